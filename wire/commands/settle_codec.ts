@@ -236,12 +236,12 @@ export function writeSettleList(
  * @throws {MalformedFrameError} when an offset is over 2^53 - 1.
  */
 export function readSettleList(bytes: Uint8Array, start: number, count: number): SettleList {
-  const offsets: number[] = [];
-  const deliveryCounts: number[] = [];
+  const offsets = new Array<number>(count);
+  const deliveryCounts = new Array<number>(count);
   const countsStart = start + 8 * count;
   for (let i = 0; i < count; i++) {
-    offsets.push(readU64(bytes, start + 8 * i));
-    deliveryCounts.push(readU32(bytes, countsStart + 4 * i));
+    offsets[i] = readU64(bytes, start + 8 * i);
+    deliveryCounts[i] = readU32(bytes, countsStart + 4 * i);
   }
   return { offsets, deliveryCounts };
 }

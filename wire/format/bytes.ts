@@ -1,7 +1,7 @@
 /**
  * Little-endian numbers and UTF-8 in byte arrays.
  *
- * Plain index arithmetic instead of `DataView`: no view object per array, and as fast in hot loops.
+ * Plain index arithmetic needs no object for each array. For long lists of numbers a `DataView` is faster.
  * The readers check no bounds; a decoder checks the length of what it reads once, up front.
  *
  * @module
@@ -34,11 +34,32 @@ export function readU32(bytes: Uint8Array, offset: number): number {
  * @throws {MalformedFrameError} when it is over `Number.MAX_SAFE_INTEGER`.
  */
 export function readU64(bytes: Uint8Array, offset: number): number {
-  const high = readU32(bytes, offset + 4);
+  return joinHalves(readU32(bytes, offset), readU32(bytes, offset + 4));
+}
+
+/** Makes a view for {@linkcode getU64} and {@linkcode setU64}. */
+export function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+/** The same as {@linkcode readU64}, from a view. */
+export function getU64(view: DataView, offset: number): number {
+  return joinHalves(view.getUint32(offset, true), view.getUint32(offset + 4, true));
+}
+
+/** The same as {@linkcode writeU64}, to a view. */
+export function setU64(view: DataView, offset: number, value: number): void {
+  view.setUint32(offset, value, true);
+  view.setUint32(offset + 4, value / two32, true);
+}
+
+function joinHalves(low: number, high: number): number {
+  // A sum would be a floating-point number for V8, which needs memory wherever it is stored.
+  if (high === 0) return low;
   if (high > safeHighMax) {
     throw new MalformedFrameError(`Cannot read a u64 over 2^53 - 1: its high half is ${high}`);
   }
-  return high * two32 + readU32(bytes, offset);
+  return high * two32 + low;
 }
 
 /** Writes a u16 at `offset`. */

@@ -5,11 +5,14 @@ import {
   decodeUtf8,
   encodeUtf8,
   encodeUtf8Into,
+  getU64,
   isUtf8,
   readU16,
   readU32,
   readU64,
+  setU64,
   utf8Length,
+  viewOf,
   writeU16,
   writeU32,
   writeU64,
@@ -23,6 +26,16 @@ Deno.test("readU64() gives back what writeU64() wrote, where DataView finds it t
     assertEquals(readU64(bytes, offset), value);
     assertEquals(new DataView(bytes.buffer).getBigUint64(offset, true), BigInt(value));
   }));
+});
+
+Deno.test("setU64() and getU64() agree with writeU64() and readU64()", () => {
+  assert(property(maxSafeNat(), (value: number) => {
+    const bytes = new Uint8Array(20).subarray(3);
+    setU64(viewOf(bytes), 0, value);
+    writeU64(bytes, 8, value);
+    assertEquals([readU64(bytes, 0), getU64(viewOf(bytes), 8)], [value, value]);
+  }));
+  assertThrows(() => getU64(viewOf(new Uint8Array(8).fill(255)), 0), MalformedFrameError);
 });
 
 Deno.test("readU32() and readU16() give back what was written", () => {

@@ -14,7 +14,7 @@
  * @module
  */
 
-import { readU32, readU64, writeU32, writeU64 } from "../format/bytes.ts";
+import { getU64, readU32, setU64, viewOf, writeU32 } from "../format/bytes.ts";
 import { PushType } from "./client_messages.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
@@ -25,6 +25,7 @@ const deliveryHeadBytes = 40;
 /** The most memory that is reserved at once for further messages. */
 const reservedBytesMax = 1 << 20;
 const noBytes = new Uint8Array(0);
+const noView = viewOf(noBytes);
 const two32 = 0x1_0000_0000;
 
 /** The consumer that a deliver frame is for, and the leader that sends it. */
@@ -55,7 +56,9 @@ export interface DeliverTarget {
 export class DeliverBuilder {
   readonly #target: DeliverTarget;
   readonly #countLikely: number;
-  #frame: Uint8Array = noBytes;
+  #frame: Uint8Array;
+  /** Of the frame. It writes four bytes at once, which counts with 40 for each message. */
+  #view: DataView;
   #length = frameHeaderBytes + deliverHeadBytes;
   #count = 0;
 
@@ -64,8 +67,11 @@ export class DeliverBuilder {
    *
    * @param countLikely How many messages will follow: there is room for them at once, if they are as long
    *   as the first, and less than a megabyte.
+   * @param memory Where to build the frame, as long as it fits. Each byte of the frame is written, so this need not be empty.
    */
-  constructor(target: DeliverTarget, countLikely = 1) {
+  constructor(target: DeliverTarget, countLikely = 1, memory?: Uint8Array) {
+    this.#frame = memory ?? noBytes;
+    this.#view = memory === undefined ? noView : viewOf(memory);
     this.#target = target;
     this.#countLikely = countLikely;
   }
@@ -99,20 +105,20 @@ export class DeliverBuilder {
     const at = this.#length;
     this.#length = at + deliveryHeadBytes + end - start;
     if (this.#length > this.#frame.length) this.#grow(this.#length - at);
-    const frame = this.#frame;
-    writeU64(frame, at, offset);
-    writeU32(frame, at + 8, deliveryCount);
-    writeU32(frame, at + 12, end - start);
-    writeU64(frame, at + 16, term);
-    writeU64(frame, at + 24, index);
-    writeU64(frame, at + 32, publishedAtMs);
-    copyBytes(source, start, end, frame, at + deliveryHeadBytes);
+    const view = this.#view;
+    setU64(view, at, offset);
+    view.setUint32(at + 8, deliveryCount, true);
+    view.setUint32(at + 12, end - start, true);
+    setU64(view, at + 16, term);
+    setU64(view, at + 24, index);
+    setU64(view, at + 32, publishedAtMs);
+    copyBytes(source, start, end, this.#frame, at + deliveryHeadBytes);
     this.#count++;
   }
 
   /** Completes the frame; the builder is used up. */
   finish(): Uint8Array {
-    if (this.#count === 0) this.#grow(0);
+    if (this.#length > this.#frame.length) this.#grow(0);
     const frame = this.#frame;
     const { shard, term, consumerId, partitionId } = this.#target;
     writeFrameHeader(frame, 0, PushType.deliver, shard, 0, this.#length - frameHeaderBytes);
@@ -130,6 +136,7 @@ export class DeliverBuilder {
     const larger = new Uint8Array(this.#length + reserved);
     larger.set(this.#frame);
     this.#frame = larger;
+    this.#view = viewOf(larger);
   }
 }
 
@@ -205,19 +212,20 @@ function checkHead(payload: Uint8Array): void {
  */
 export function visitDeliveries(payload: Uint8Array, visit: DeliveryVisitor): void {
   const count = deliverCount(payload);
+  const view = viewOf(payload);
   let at = deliverHeadBytes;
   for (let i = 0; i < count; i++) {
     const start = at + deliveryHeadBytes;
-    const end = start > payload.length ? start : start + readU32(payload, at + 12);
+    const end = start > payload.length ? start : start + view.getUint32(at + 12, true);
     if (end > payload.length || start === end) {
       throw new MalformedFrameError(`Cannot read delivery ${i} of ${count}: it is cut off`);
     }
     visit(
-      readU64(payload, at),
-      readU32(payload, at + 8),
-      readU64(payload, at + 16),
-      readU64(payload, at + 24),
-      readU64(payload, at + 32),
+      getU64(view, at),
+      view.getUint32(at + 8, true),
+      getU64(view, at + 16),
+      getU64(view, at + 24),
+      getU64(view, at + 32),
       start,
       end,
     );

@@ -29,9 +29,9 @@ const anyDelivery = record({
   record: uint8Array({ minLength: 1, maxLength: 120 }),
 });
 
-function build(deliveries: readonly Plain[], countLikely: number): Frame {
+function build(deliveries: readonly Plain[], countLikely: number, memory?: Uint8Array): Frame {
   const target = { shard: 4, term: 7, consumerId: 5, partitionId: 6 };
-  const builder = new DeliverBuilder(target, countLikely);
+  const builder = new DeliverBuilder(target, countLikely, memory);
   for (const { offset, deliveryCount, term, index, publishedAtMs, record } of deliveries) {
     const source = new Uint8Array(record.length + 10);
     source.set(record, 3);
@@ -96,4 +96,11 @@ Deno.test("visitDeliveries() notices every cut", () => {
   for (let length = 0; length < payload.length; length++) {
     assertThrows(() => readAll(payload.subarray(0, length)), MalformedFrameError);
   }
+});
+
+Deno.test("DeliverBuilder lets nothing of used memory into a frame, whether the frame fits or not", () => {
+  assert(property(array(anyDelivery), nat({ max: 1_000 }), (deliveries: Plain[], bytes: number) => {
+    const used = new Uint8Array(bytes).fill(0xaa);
+    assertEquals(build(deliveries, 1, used).bytes, build(deliveries, 1).bytes);
+  }));
 });
