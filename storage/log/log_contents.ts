@@ -51,7 +51,7 @@ export class LogContents {
     this.#segments = segments;
     this.#terms = terms;
     this.#recent = new RecentBlocks(options.recentBytesMax);
-    this.#loaded = new LoadedBlocks(options.loadedBytesMax);
+    this.#loaded = new LoadedBlocks(options.loadedBytesMax, options.readAheadBytes);
   }
 
   /** The index of the first entry, or where it would be. */
@@ -107,6 +107,11 @@ export class LogContents {
   entry(index: number): RecordEntry {
     if (this.#lastEntry?.index === index) return this.#lastEntry;
     return this.#lastEntry = this.#block(index).entry(index);
+  }
+
+  /** See {@linkcode SegmentedLog.borrowEntry}. */
+  borrowEntry(index: number): RecordEntry {
+    return this.#borrowBlock(index).entry(index);
   }
 
   /** See {@linkcode SegmentedLog.entries}. */
@@ -213,8 +218,15 @@ export class LogContents {
     this.#recent.evict(durableIndex);
   }
 
-  /** The block that holds an index, from memory or from its file. */
+  /** The block that holds an index, from memory or from its file. Its bytes never change. */
   #block(index: number): RecordBlock {
+    const block = this.#borrowBlock(index);
+    block.isKept = true;
+    return block;
+  }
+
+  /** The same, until the next block is read. */
+  #borrowBlock(index: number): RecordBlock {
     return this.#recent.find(index) ?? this.#loaded.find(index) ?? this.#load(index);
   }
 
@@ -233,11 +245,13 @@ export class LogContents {
         salt: segment.header.salt,
         size: segment.bytes,
         chunkBytes: this.#options.readAheadBytes,
+        spare: this.#loaded.takeSpare(),
       },
     );
     // The file may not yet have all that is in memory.
     offsets.length = Math.min(offsets.length, this.#memoryIndex - firstIndex);
-    const block = new RecordBlock(segment, bytes, position, firstIndex, offsets, bytes.length);
+    const cost = bytes.buffer.byteLength;
+    const block = new RecordBlock(segment, bytes, position, firstIndex, offsets, cost);
     this.#loaded.push(block);
     return block;
   }

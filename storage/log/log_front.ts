@@ -101,6 +101,11 @@ export class LogFront {
     return index >= this.#log.firstIndex ? this.#log.entry(index) : this.#archive.entry(index);
   }
 
+  /** The same, until the next entry is read. */
+  borrowEntry(index: number): RecordEntry {
+    return (index >= this.#log.firstIndex ? this.#log : this.#archive).borrowEntry(index);
+  }
+
   /**
    * Ends a rewriting that is under way as soon as possible, and leaves nothing of it behind. From now
    * on no space is given back.

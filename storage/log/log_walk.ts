@@ -248,7 +248,7 @@ function* walkRecords(
   const size = isNewest ? usedBytes(file, header) : file.size();
   let place = { position: segmentHeaderBytes, nextIndex: firstIndex, previousTerm };
   for (;;) {
-    const chunks = readSegment(file, { ...place, salt, size, chunkBytes, reuse: true });
+    const chunks = readSegment(file, { ...place, salt, size, chunkBytes });
     const { position, nextIndex, lastTerm, fault } = yield* recordsIn(path, chunks);
     if (fault !== undefined) {
       const rest = isNewest ? restOf(file, position) : undefined;
@@ -305,7 +305,6 @@ function* walkSparse(
     salt: 0,
     size,
     chunkBytes,
-    reuse: true,
     sparse: true,
   });
   let crc = 0;

@@ -140,6 +140,30 @@ Deno.test("a message that nobody acks keeps its record, and nothing that comes b
   assertEquals(rig.files().length, 1);
 });
 
+for (const where of ["in the log", "in front of the log"]) {
+  Deno.test(`entries ${where} share memory if they are borrowed, and never change otherwise`, async () => {
+    const rig = await (await new Rig(50_000).open()).fill(1_000, 200);
+    const live = Array.from({ length: 300 }, (_, at) => 1 + 2 * at);
+    if (where !== "in the log") await rig.snapshot(live);
+    assertEquals(rig.store.firstIndex() > 600, where !== "in the log");
+    const borrowAll = () =>
+      new Set(live.map((index) => {
+        const entry = rig.store.borrowEntry(index);
+        assertEquals(plain(entry), entryAt(index, 1, 200));
+        return entry.data.buffer;
+      }));
+    const { size } = borrowAll();
+    assert(size <= 6, `${size} buffers for some 20 to 40 blocks`);
+    const some = [1, 101, 301, 599];
+    const kept = some.map((index) => {
+      rig.store.borrowEntry(index);
+      return rig.store.entry(index);
+    });
+    borrowAll();
+    assertEquals(kept.map(plain), some.map((index) => entryAt(index, 1, 200)));
+  });
+}
+
 Deno.test("Raft sees a log that begins behind what was rewritten", async () => {
   const rig = await (await new Rig().open()).fill(60);
   await rig.snapshot([2, 30, 31], 50);

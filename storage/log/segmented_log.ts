@@ -223,6 +223,16 @@ export class SegmentedLog {
   }
 
   /**
+   * An entry for somebody who copies from it at once: its data may change when the next entry is read. That saves
+   * memory for each piece of a file (`loaded_blocks.ts`).
+   *
+   * @throws {CorruptRecordError} when it had to be read from its file and is damaged.
+   */
+  borrowEntry(index: number): RecordEntry {
+    return this.#contents.borrowEntry(index);
+  }
+
+  /**
    * Entries `low <= index < high`, at least one, then as many as fit into `bytesMax` of data. Their
    * data are views of bytes that never change.
    *

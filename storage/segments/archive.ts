@@ -35,7 +35,7 @@ export class Archive {
     this.#files = files;
     this.#options = options;
     this.#segments = [...segments];
-    this.#loaded = new LoadedBlocks(options.loadedBytesMax);
+    this.#loaded = new LoadedBlocks(options.loadedBytesMax, options.readAheadBytes);
   }
 
   /** The segments, the oldest first. */
@@ -65,12 +65,14 @@ export class Archive {
    */
   entry(index: number): RecordEntry {
     if (this.#lastEntry?.index === index) return this.#lastEntry;
-    const block = this.#loaded.find(index) ?? this.#load(index);
-    const offset = block.offsetOf(index);
-    if (offset === undefined) {
-      throw new CorruptRecordError(block.segment.path, block.position, index, "it is missing");
-    }
-    return this.#lastEntry = new RecordEntry(block.bytes, offset);
+    const block = this.#block(index);
+    block.isKept = true;
+    return this.#lastEntry = block.entry(index);
+  }
+
+  /** The same, but its data may change when the next entry is read. */
+  borrowEntry(index: number): RecordEntry {
+    return this.#block(index).entry(index);
   }
 
   /** Puts segments in place of those with the same indexes, or behind all others. Returns those whose files can be removed. */
@@ -113,6 +115,10 @@ export class Archive {
     this.#lastEntry = undefined;
   }
 
+  #block(index: number): Block {
+    return this.#loaded.find(index) ?? this.#load(index);
+  }
+
   /** Reads the block that an index is in, if it is there. */
   #load(index: number): Block {
     const segment = partWith(this.#segments, index);
@@ -125,6 +131,7 @@ export class Archive {
       salt,
       size,
       chunkBytes: this.#options.readAheadBytes,
+      spare: this.#loaded.takeSpare(),
       sparse,
     });
     const block = new Block(segment, bytes, position, offsets);
@@ -136,11 +143,12 @@ export class Archive {
 /** Records of one segment, as they lie in its file. */
 class Block implements LoadedBlock {
   readonly segment: ArchivedSegment;
-  readonly bytes: Uint8Array;
+  readonly buffer: Uint8Array;
   /** Where in the file the bytes begin. */
   readonly position: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
+  isKept = false;
   readonly #offsets: readonly number[];
 
   constructor(
@@ -150,7 +158,7 @@ class Block implements LoadedBlock {
     offsets: readonly number[],
   ) {
     this.segment = segment;
-    this.bytes = bytes;
+    this.buffer = bytes;
     this.position = position;
     this.#offsets = offsets;
     this.firstIndex = readU64(bytes, offsets[0]! + 16);
@@ -158,24 +166,25 @@ class Block implements LoadedBlock {
   }
 
   get endPosition(): number {
-    return this.position + new RecordEntry(this.bytes, this.#offsets.at(-1)!).end;
+    return this.position + new RecordEntry(this.buffer, this.#offsets.at(-1)!).end;
   }
 
   get cost(): number {
-    return this.bytes.length;
+    return this.buffer.buffer.byteLength;
   }
 
-  /** Where the record of an index begins, or `undefined` where it was left out. */
-  offsetOf(index: number): number | undefined {
+  /** @throws {CorruptRecordError} when the entry was left out. */
+  entry(index: number): RecordEntry {
     const offsets = this.#offsets;
     let low = 0;
     let high = offsets.length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (readU64(this.bytes, offsets[middle]! + 16) < index) low = middle + 1;
+      if (readU64(this.buffer, offsets[middle]! + 16) < index) low = middle + 1;
       else high = middle;
     }
-    const offset = offsets[low]!;
-    return readU64(this.bytes, offset + 16) === index ? offset : undefined;
+    const entry = new RecordEntry(this.buffer, offsets[low]!);
+    if (entry.index === index) return entry;
+    throw new CorruptRecordError(this.segment.path, this.position, index, "it is missing");
   }
 }

@@ -1,6 +1,10 @@
 /**
  * A cache of records that were read from files. What was not used for the longest time goes first.
  *
+ * Consumers that are behind have a node read its whole log. New memory for each block would make V8 search its whole
+ * heap several times a second. So the next block is read into the memory of one that has left the cache, if its entries
+ * were only borrowed.
+ *
  * @module
  */
 
@@ -11,6 +15,10 @@ export interface LoadedBlock {
   readonly segment: { readonly places: RecordPlaces };
   readonly firstIndex: number;
   readonly lastIndex: number;
+  /** The records. */
+  readonly buffer: Uint8Array;
+  /** Whether somebody may keep a view of the records: then they must never change. */
+  isKept: boolean;
   /** About how many bytes of memory it uses. */
   readonly cost: number;
   /** Where in the file the last record ends. */
@@ -21,10 +29,14 @@ export interface LoadedBlock {
 export class LoadedBlocks<B extends LoadedBlock> {
   readonly #blocks: B[] = [];
   readonly #costMax: number;
+  readonly #blockBytes: number;
   #cost = 0;
+  #spare: Uint8Array | undefined;
 
-  constructor(costMax: number) {
+  /** `blockBytes` is how much is read at once. Only a block with a long record is longer. */
+  constructor(costMax: number, blockBytes: number) {
     this.#costMax = costMax;
+    this.#blockBytes = blockBytes;
   }
 
   get cost(): number {
@@ -35,8 +47,17 @@ export class LoadedBlocks<B extends LoadedBlock> {
     this.#blocks.push(block);
     this.#cost += block.cost;
     while (this.#cost > this.#costMax && this.#blocks.length > 1) {
-      this.#cost -= this.#blocks.shift()!.cost;
+      const { cost, isKept, buffer: { buffer } } = this.#blocks.shift()!;
+      this.#cost -= cost;
+      if (!isKept && buffer.byteLength === this.#blockBytes) this.#spare = new Uint8Array(buffer);
     }
+  }
+
+  /** Hands out memory to read the next block into, if there is some. */
+  takeSpare(): Uint8Array | undefined {
+    const spare = this.#spare;
+    this.#spare = undefined;
+    return spare;
   }
 
   /** Finds the block that an index is in, and notes that it was used. */

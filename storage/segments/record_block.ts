@@ -16,6 +16,8 @@ export class RecordBlock {
   readonly buffer: Uint8Array;
   readonly firstIndex: number;
   cost: number;
+  /** Whether somebody may keep a view of the records. */
+  isKept = false;
   /** Position in the file less position in the buffer. */
   readonly #shift: number;
   readonly #offsets: number[];

@@ -43,24 +43,24 @@ export interface ReadSegmentOptions {
   readonly size: number;
   /** How much to read at once, at least. */
   readonly chunkBytes: number;
-  /** Whether the next chunk may be read over the one before. */
-  readonly reuse: boolean;
+  /** Memory to read into, as long as it is large enough. */
+  readonly spare?: Uint8Array | undefined;
   /** Whether indexes may be left out: then `nextIndex` is the least that may come. */
   readonly sparse?: boolean;
 }
 
-/** Reads the records of a segment and checks them, chunk by chunk. Returns where they end. */
+/** Reads the records of a segment and checks them. Each chunk is read over the one before. Returns where they end. */
 export function* readSegment(
   file: FileHandle,
   options: ReadSegmentOptions,
 ): Generator<SegmentChunk, SegmentEnd> {
-  const { salt, size, chunkBytes, reuse, sparse } = options;
+  const { salt, size, chunkBytes, sparse } = options;
   let { position, nextIndex, previousTerm } = options;
-  let buffer = new Uint8Array();
+  let buffer = options.spare ?? new Uint8Array();
   let wanted = chunkBytes;
   while (position < size) {
     const length = Math.min(wanted, size - position);
-    if (!reuse || buffer.length < length) buffer = new Uint8Array(length);
+    if (buffer.length < length) buffer = new Uint8Array(length);
     const bytes = buffer.subarray(0, readFull(file, buffer.subarray(0, length), position));
     const scan = scanRecords(bytes, nextIndex, previousTerm, salt, sparse);
     if (scan.offsets.length > 0) {
@@ -95,11 +95,11 @@ export function readChunkWith(
   files: FileSystem,
   path: string,
   index: number,
-  options: Omit<ReadSegmentOptions, "reuse">,
+  options: ReadSegmentOptions,
 ): SegmentChunk {
   const file = attempt("open", path, () => files.open(path, { read: true }));
   try {
-    const chunks = readSegment(file, { ...options, reuse: false });
+    const chunks = readSegment(file, options);
     let next = attempt("read", path, () => chunks.next());
     for (; !next.done; next = attempt("read", path, () => chunks.next())) {
       const { bytes, offsets } = next.value;

@@ -126,7 +126,6 @@ function* readStretch(file: FileHandle, source: ArchivedSegment, stretch: Stretc
     salt,
     size: stretch.endPosition,
     chunkBytes,
-    reuse: true,
     sparse,
   });
   let next = attempt("read", path, () => chunks.next());

@@ -301,6 +301,11 @@ export class ShardStore implements LogStorage {
     return this.#current.front.entry(index);
   }
 
+  /** The same, until the next entry is read; see {@linkcode SegmentedLog.borrowEntry}. */
+  borrowEntry(index: number): RecordEntry {
+    return this.#current.front.borrowEntry(index);
+  }
+
   /** Some entries; see {@linkcode SegmentedLog.entries}. */
   entries(low: number, high: number, bytesMax: number): Entry[] {
     return this.#current.log.entries(low, high, bytesMax);
