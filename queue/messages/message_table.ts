@@ -27,6 +27,8 @@ export type MessageState = (typeof MessageState)[keyof typeof MessageState];
 
 const PAGE_LENGTH = 4_096;
 const ROWS_MIN = 8;
+/** No integer: V8 would take the field for one, and compile all its readers anew when a large offset comes. */
+const NO_OFFSET = NaN;
 
 /**
  * A row is at home at its place in the page; where that is taken, so many rows further, and so on. On a full page, each
@@ -51,7 +53,6 @@ const Column = {
 } as const;
 type Column = (typeof Column)[keyof typeof Column];
 const NO_COLUMNS: readonly Float64Array[] = Object.values(Column).map(() => NO_NUMBERS);
-const ALL_COLUMNS = (1 << NO_COLUMNS.length) - 1;
 
 /** A page. */
 interface Rows extends Page {
@@ -61,8 +62,8 @@ interface Rows extends Page {
   words: Uint32Array;
   /** Those that no row has needed are empty. */
   readonly columns: Float64Array[];
-  /** One bit for each column that a capture has, too. */
-  shared: number;
+  /** One bit for each column that may be changed: it is not empty, and no capture has it. */
+  owned: number;
   /** How many rows there are. */
   size: number;
   /** How far they may be from their homes. */
@@ -75,7 +76,7 @@ function makeRows(number: number, generation: number, old: Rows | undefined): Ro
     start: number * PAGE_LENGTH,
     words: old?.words.slice() ?? new Uint32Array(ROWS_MIN),
     columns: (old?.columns ?? NO_COLUMNS).slice(),
-    shared: old === undefined ? 0 : ALL_COLUMNS,
+    owned: 0,
     size: old?.size ?? 0,
     reach: old?.reach ?? 0,
   };
@@ -89,7 +90,7 @@ export class MessageTable {
   #pages = new Pages(makeRows);
   /** The page that was found last, and the message that was looked for there, with its row. */
   #page = NOWHERE;
-  #offset = -1;
+  #offset = NO_OFFSET;
   #row = -1;
   /** Where the page begins that was made last. It keeps its room, as much comes and goes there. */
   #newest = -1;
@@ -118,27 +119,27 @@ export class MessageTable {
 
   /** How often a message was delivered, without a delivery under way. */
   deliveryCountOf(offset: number): number {
-    return this.#read(offset, Column.deliveryCount, DELIVERED, DELIVERED) ?? 0;
+    return this.#is(offset, DELIVERED, DELIVERED) ? this.#read(Column.deliveryCount) : 0;
   }
 
   /** When a delayed message is due, `undefined` where it is not delayed. */
   dueMsOf(offset: number): number | undefined {
-    return this.#read(offset, Column.place, STATE, MessageState.delayed);
+    return this.#is(offset, STATE, MessageState.delayed) ? this.#read(Column.place) : undefined;
   }
 
   /** The hash of a message's key; `NO_KEY` where it has none that matters. */
   hashOf(offset: number): number {
-    return this.#read(offset, Column.hash, KEYED, KEYED) ?? NO_KEY;
+    return this.#is(offset, KEYED, KEYED) ? this.#read(Column.hash) : NO_KEY;
   }
 
   /** The slot of a lease in the lease table, `NO_SLOT` where the message is not leased. */
   leaseOf(offset: number): number {
-    return this.#read(offset, Column.place, STATE, MessageState.leased) ?? NO_SLOT;
+    return this.#is(offset, STATE, MessageState.leased) ? this.#slot : NO_SLOT;
   }
 
   /** The link of a ready message with a key: see `KeyLinks`. */
   linkOf(offset: number): number {
-    return this.#read(offset, Column.place, STATE | KEYED, MessageState.ready | KEYED) ?? NO_SLOT;
+    return this.#is(offset, STATE | KEYED, MessageState.ready | KEYED) ? this.#slot : NO_SLOT;
   }
 
   /** Says what a message does, and how often it was delivered before. */
@@ -175,7 +176,7 @@ export class MessageTable {
     this.#ownPage(offset);
     const page = this.#page;
     page.words[row] = 0;
-    this.#offset = -1;
+    this.#offset = NO_OFFSET;
     page.size--;
     this.#size--;
     if (page.size === 0) page.reach = 0;
@@ -186,7 +187,7 @@ export class MessageTable {
   clear(): void {
     this.#pages.clear();
     this.#page = NOWHERE;
-    this.#offset = -1;
+    this.#offset = NO_OFFSET;
     this.#newest = -1;
     this.#size = 0;
   }
@@ -248,7 +249,10 @@ export class MessageTable {
 
   /** Finds the row of a message in `#page`, -1 where the message is not here. */
   #find(offset: number): number {
-    if (offset === this.#offset) return this.#row;
+    return offset === this.#offset ? this.#row : this.#search(offset);
+  }
+
+  #search(offset: number): number {
     let place = offset - this.#page.start;
     if (!(place >= 0 && place < PAGE_LENGTH)) {
       const page = this.#pages.find(Math.floor(offset / PAGE_LENGTH));
@@ -286,7 +290,10 @@ export class MessageTable {
     const { start, generation } = this.#page;
     const isHere = offset >= start && offset < start + PAGE_LENGTH;
     if (isHere && generation === this.#pages.generation) return;
-    const number = Math.floor(offset / PAGE_LENGTH);
+    this.#turnTo(Math.floor(offset / PAGE_LENGTH));
+  }
+
+  #turnTo(number: number): void {
     const isNew = this.#pages.find(number) === undefined;
     this.#page = this.#pages.own(number);
     if (!isNew) return;
@@ -309,20 +316,36 @@ export class MessageTable {
     }
   }
 
-  /** Reads a number of a message, if some bits of its word are as they should. */
-  #read(offset: number, column: Column, mask: number, bits: number): number | undefined {
+  /** Finds a message, and tells whether some bits of its word are as they should. */
+  #is(offset: number, mask: number, bits: number): boolean {
     const row = this.#find(offset);
-    if (row < 0 || (this.#page.words[row]! & mask) !== bits) return undefined;
-    return this.#page.columns[column]![row];
+    return row >= 0 && (this.#page.words[row]! & mask) === bits;
+  }
+
+  /** Reads a number of the message that was found last. */
+  #read(column: Column): number {
+    return this.#page.columns[column]![this.#row]!;
+  }
+
+  /** Its place, as an integer: lists of slots are slower with floating-point numbers. */
+  get #slot(): number {
+    return this.#read(Column.place) | 0;
   }
 
   #write(row: number, column: Column, number: number): void {
-    const { columns, shared, words } = this.#page;
-    if (columns[column]!.length === 0) columns[column] = new Float64Array(words.length);
-    else if ((shared & 1 << column) !== 0) columns[column] = columns[column]!.slice();
-    this.#page.shared &= ~(1 << column);
-    columns[column]![row] = number;
+    const page = this.#page;
+    if ((page.owned & 1 << column) === 0) ownColumn(page, column);
+    page.columns[column]![row] = number;
   }
+}
+
+/** Gives a page a column that it may change: a new one, or a copy of one that a capture has, too. */
+function ownColumn(page: Rows, column: Column): void {
+  const numbers = page.columns[column]!;
+  page.columns[column] = numbers.length === 0
+    ? new Float64Array(page.words.length)
+    : numbers.slice();
+  page.owned |= 1 << column;
 }
 
 function rowIn({ words, reach }: Rows, place: number): number {
@@ -359,9 +382,11 @@ function resize(page: Rows, length: number): void {
   const { words, columns } = page;
   const before = columns.slice();
   page.words = new Uint32Array(length);
-  page.size = page.reach = page.shared = 0;
+  page.size = page.reach = 0;
   for (let at = 0; at < before.length; at++) {
-    if (before[at]!.length > 0) columns[at] = new Float64Array(length);
+    if (before[at]!.length === 0) continue;
+    columns[at] = new Float64Array(length);
+    page.owned |= 1 << at;
   }
   for (let from = 0; from < words.length; from++) {
     if (words[from] === 0) continue;

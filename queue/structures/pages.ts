@@ -9,6 +9,9 @@
 
 import { NO_MAP } from "./nothing.ts";
 
+/** No integer, for the same reason as `NO_OFFSET` in `message_table.ts`. */
+const NO_PAGE = NaN;
+
 /** What every page has. */
 export interface Page {
   /** The generation of the pages in which it was made. An older one belongs to a capture, too. */
@@ -28,7 +31,7 @@ export class Pages<P extends Page> {
   #pages: Map<number, P> = NO_MAP;
   /** The page that was found last. Neighbours mostly come together. */
   #near: P | undefined;
-  #nearNumber = -1;
+  #nearNumber = NO_PAGE;
   #generation = 0;
 
   constructor(make: MakePage<P>) {
@@ -65,14 +68,14 @@ export class Pages<P extends Page> {
   /** Takes a page out. */
   delete(number: number): void {
     this.#pages.delete(number);
-    this.#nearNumber = -1;
+    this.#nearNumber = NO_PAGE;
     if (this.#pages.size === 0) this.#pages = NO_MAP;
   }
 
   /** Takes all pages out. */
   clear(): void {
     this.#pages = NO_MAP;
-    this.#nearNumber = -1;
+    this.#nearNumber = NO_PAGE;
   }
 
   /** Takes hold of the pages as they are now. */
