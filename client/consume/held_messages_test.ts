@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { assert, infiniteStream, nat, noBias, property } from "fast-check";
 import { HeldMessages } from "./held_messages.ts";
 
 Deno.test("HeldMessages takes each delivery once, and the newest one of a message", () => {
@@ -18,9 +19,47 @@ Deno.test("HeldMessages takes each delivery once, and the newest one of a messag
 });
 
 Deno.test("HeldMessages.dropOldest() forgets what came first", () => {
-  const held = new HeldMessages([[3, 1], [1, 1], [2, 4]]);
+  const held = new HeldMessages();
+  for (const [offset, count] of [[3, 1], [1, 1], [2, 4]] as const) held.receive(offset, count);
   held.dropOldest(3);
   assertEquals(held.size, 3);
   held.dropOldest(1);
   assertEquals([...held], [[2, 4]]);
+});
+
+Deno.test("HeldMessages does what a Map does, in and out of order", () => {
+  assert(property(noBias(infiniteStream(nat({ max: 999 }))), (numbers) => {
+    const below = (end: number) => Math.floor(numbers.next().value * end / 1_000);
+    const held = new HeldMessages();
+    const model = new Map<number, number>();
+    const inOrderPercent = below(101);
+    let highest = 2 ** 32 - 300;
+    for (let step = 0; step < 1_500; step++) {
+      const any = highest - below(200);
+      const isInOrder = below(100) < inOrderPercent;
+      const action = below(100);
+      if (action < 45) {
+        const [offset, count] = isInOrder ? [highest += 1 + below(3), 1] : [any, 1 + below(2)];
+        const isNew = model.get(offset) !== count;
+        assertEquals(held.receive(offset, count), isNew);
+        if (isNew) model.delete(offset);
+        model.set(offset, count);
+      } else if (action < 85) {
+        const [offset, count] = (isInOrder && model.entries().next().value) || [any, 1];
+        held.letGo(offset, count);
+        if (model.get(offset) === count) model.delete(offset);
+      } else if (action < 99) {
+        assertEquals(held.get(any), model.get(any));
+      } else {
+        const countMax = below(100);
+        held.dropOldest(countMax);
+        for (const offset of model.keys()) if (model.size > countMax) model.delete(offset);
+        assertEquals([...held], [...model]);
+      }
+      assertEquals(held.size, model.size);
+    }
+    assertEquals([...held], [...model]);
+    held.clear();
+    assertEquals([held.size, ...held], [0]);
+  }));
 });

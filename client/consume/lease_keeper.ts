@@ -8,6 +8,8 @@
  * @module
  */
 
+import type { HeldMessages } from "./held_messages.ts";
+
 /** A message as a round has seen it. */
 interface Aged {
   readonly deliveryCount: number;
@@ -37,7 +39,7 @@ export class LeaseKeeper {
   }
 
   /** Holds a round if it is time for one, and returns the offsets of the leases to extend. */
-  due(nowMs: number, held: ReadonlyMap<number, number>): number[] {
+  due(nowMs: number, held: HeldMessages): number[] {
     if (nowMs < this.#nextMs || held.size === 0) return [];
     this.#nextMs = nowMs + this.#intervalMs;
     const aged = new Map<number, Aged>();

@@ -170,7 +170,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "held: [],",
     }, {
       file: "client/consume/held_messages.ts",
-      find: "if (heldCount === deliveryCount) return false;",
+      find: "if (row !== NONE && this.#deliveryCounts[row] === deliveryCount) return false;",
       replace: "",
     }],
     foundBy: "cluster",
