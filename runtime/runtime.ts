@@ -36,7 +36,7 @@ export interface Address {
 export interface ByteStream {
   /** Reads up to `buffer.length` bytes; `null` at the end. */
   read(buffer: Uint8Array): Promise<number | null>;
-  /** Writes some of the bytes, and says how many. */
+  /** Writes some of the bytes, and says how many. After that the caller may change them. */
   write(bytes: Uint8Array): Promise<number>;
   /** Ends both directions; a read or write under way ends or rejects. May be called again. */
   close(): void;

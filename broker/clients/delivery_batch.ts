@@ -42,6 +42,11 @@ export class DeliveryBatch {
     this.next = 0;
   }
 
+  isFor(sessionId: number, consumerId: number, partitionId: number): boolean {
+    return this.sessionId === sessionId && this.consumerId === consumerId &&
+      this.partitionId === partitionId;
+  }
+
   /** Adds a delivery at the end. */
   add(offset: number, deliveryCount: number, entryIndex: number, position: number): void {
     const at = this.count++;

@@ -13,11 +13,18 @@ import { DeliverBuilder, encodePush } from "../../wire/mod.ts";
 import type { ClientLink, SessionBindings } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { type Delivered, DeliveryBatch } from "./delivery_batch.ts";
+import { FramePool } from "./frame_pool.ts";
 import { MessageCopier } from "./message_copier.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** A frame that has reached this size is sent and another one begun. */
 const FRAME_BYTES_SOFT = 1 << 20;
+
+/** For all shards of a thread. A buffer has room for a last message that goes beyond that size. */
+const FRAMES = new FramePool(8, FRAME_BYTES_SOFT + (64 << 10));
+
+/** Frames with fewer messages are mostly short: the pool would cost more than it saves. */
+const POOLED_COUNT_MIN = 16;
 
 /** How many empty batches are kept to be used again, and how many deliveries such a batch may have held. */
 const EMPTY_MAX = 64;
@@ -50,9 +57,12 @@ export class DeliverySender {
   add(deliveries: Deliveries): void {
     const { count, sessionId, consumerId, partitionId } = deliveries;
     const { offset, deliveryCount, entryIndex, position } = deliveries;
+    let batch: DeliveryBatch | undefined;
     for (let i = 0; i < count; i++) {
-      if (this.#bindings.link(sessionId[i]!) === undefined) continue;
-      const batch = this.#batch(sessionId[i]!, consumerId[i]!, partitionId[i]!);
+      if (!batch?.isFor(sessionId[i]!, consumerId[i]!, partitionId[i]!)) {
+        if (this.#bindings.link(sessionId[i]!) === undefined) continue;
+        batch = this.#batch(sessionId[i]!, consumerId[i]!, partitionId[i]!);
+      }
       batch.add(offset[i]!, deliveryCount[i]!, entryIndex[i]!, position[i]!);
     }
   }
@@ -152,9 +162,7 @@ export class DeliverySender {
   #batch(sessionId: number, consumerId: number, partitionId: number): DeliveryBatch {
     let batches = this.#batches.get(sessionId);
     if (batches === undefined) this.#batches.set(sessionId, batches = []);
-    for (const batch of batches) {
-      if (batch.consumerId === consumerId && batch.partitionId === partitionId) return batch;
-    }
+    for (const batch of batches) if (batch.isFor(sessionId, consumerId, partitionId)) return batch;
     const batch = this.#empty.pop() ?? new DeliveryBatch();
     batch.reset(sessionId, consumerId, partitionId);
     batches.push(batch);
@@ -165,26 +173,28 @@ export class DeliverySender {
   #send(link: ClientLink, batch: DeliveryBatch): boolean {
     const { consumerId, partitionId } = batch;
     const { id: shard, term } = this.#shard;
-    const copier = new MessageCopier(this.#shard);
     while (batch.next < batch.count) {
       if (link.waitingBytes > WAITING_BYTES_MAX.deliveries) return false;
-      const target = { shard, term, consumerId, partitionId };
-      const builder = new DeliverBuilder(target, batch.count - batch.next);
-      while (batch.next < batch.count && builder.byteLength < FRAME_BYTES_SOFT) {
-        const i = batch.next++;
-        copier.add(
-          builder,
-          batch.offset[i]!,
-          batch.deliveryCount[i]!,
-          batch.entryIndex[i]!,
-          batch.position[i]!,
-        );
-      }
+      const count = batch.count - batch.next;
+      const memory = link.keepsNoFrames && count >= POOLED_COUNT_MIN ? FRAMES.take() : undefined;
+      const builder = new DeliverBuilder({ shard, term, consumerId, partitionId }, count, memory);
+      this.#fill(builder, batch);
       link.send(builder.finish());
+      if (memory !== undefined) void link.flushed().then(() => FRAMES.giveBack(memory));
     }
     if (batch.drained) {
       link.send(encodePush({ kind: "drained", term, consumerId, partitionId }, shard));
     }
     return true;
+  }
+
+  /** Copies the next messages of a batch into a frame. */
+  #fill(builder: DeliverBuilder, batch: DeliveryBatch): void {
+    const { offset, deliveryCount, entryIndex, position } = batch;
+    const copier = new MessageCopier(this.#shard);
+    while (batch.next < batch.count && builder.byteLength < FRAME_BYTES_SOFT) {
+      const i = batch.next++;
+      copier.add(builder, offset[i]!, deliveryCount[i]!, entryIndex[i]!, position[i]!);
+    }
   }
 }

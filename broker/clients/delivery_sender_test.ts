@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStrictEquals } from "@std/assert";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { decodeFrame, encodePublishCommand, PushType, visitDeliveries } from "../../wire/mod.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
@@ -16,11 +16,12 @@ class Rig {
   #sent: [number, number][] = [];
   #index = 0;
 
-  constructor() {
+  /** `link` says how the link of the consumer differs from one that takes each frame at once. */
+  constructor(link: Partial<ClientLink> = {}) {
     const data = encodePublishCommand({ ...consumer, baseSequence: 0 }, [
       { body: new Uint8Array(1) },
     ]);
-    const store = { entry: (index: number) => ({ index, term: 1, data }) };
+    const store = { borrowEntry: (index: number) => ({ index, term: 1, data }) };
     const dateOf = (ms: number) => ms;
     const shard = { id: 0, term: 1, machine: this.#machine, store, dateOf } as unknown as Shard;
     this.#clients = new ShardClients(shard, {} as ShardHost);
@@ -28,8 +29,8 @@ class Rig {
     const identity = { queueId: 1, queueName: "jobs", partitionNumber: 0, settings };
     this.apply({ kind: "createPartition", partitionId: 5, ...identity });
     this.apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test" });
-    const link = { closed: false, waitingBytes: 0, send: (frame: Uint8Array) => this.#see(frame) };
-    this.#clients.bind(consumer.sessionId, link as unknown as ClientLink, this.#index);
+    const quick = { closed: false, waitingBytes: 0, send: (frame: Uint8Array) => this.#see(frame) };
+    this.#clients.bind(consumer.sessionId, { ...quick, ...link } as ClientLink, this.#index);
   }
 
   apply(command: Command, answer = () => {}): void {
@@ -43,10 +44,10 @@ class Rig {
     this.apply({ kind: "publish", ...consumer, baseSequence, count: 1, bytes: 1 });
   }
 
-  attach(held: [offset: number, deliveryCount: number][]): void {
+  attach(held: [offset: number, deliveryCount: number][], prefetch = 10): void {
     const { sessionId, consumerId, partitionId } = consumer;
     this.apply(
-      { kind: "attachConsumer", ...consumer, prefetch: 10, drain: false },
+      { kind: "attachConsumer", ...consumer, prefetch, drain: false },
       () => this.#clients.deliverMissing(sessionId, consumerId, partitionId, held),
     );
   }
@@ -85,4 +86,52 @@ Deno.test("what crossed an attach and is settled in the same turn is not sent ag
   rig.settle(1, 1);
   rig.publish(3);
   assertEquals(rig.endTurn(), [[2, 1], [1, 2], [3, 1]]);
+});
+
+/** A consumer that gets a long frame in each turn, over a link that is flushed when the test says so. */
+function longFrames(keepsNoFrames: boolean): { next(): Uint8Array; flush(): Promise<void> } {
+  const frames: Uint8Array[] = [];
+  const { promise: flushed, resolve } = Promise.withResolvers<void>();
+  const rig = new Rig({
+    keepsNoFrames,
+    send: (frame) => frames.push(frame),
+    flushed: () => flushed,
+  });
+  rig.attach([], 10_000);
+  let sequence = 0;
+  return {
+    next() {
+      for (let i = 0; i < 50; i++) rig.publish(sequence++);
+      rig.endTurn();
+      return frames.pop()!;
+    },
+    flush() {
+      resolve();
+      return flushed;
+    },
+  };
+}
+
+function firstOffsetIn(frame: Uint8Array): number {
+  const offsets: number[] = [];
+  visitDeliveries(decodeFrame(frame).payload, (offset) => offsets.push(offset));
+  return offsets[0]!;
+}
+
+Deno.test("the memory of a long frame is used again once the frame was sent, and no sooner", async () => {
+  const { next, flush } = longFrames(true);
+  // More than the pool has.
+  const waiting = Array.from({ length: 12 }, next);
+  assertEquals(waiting.map(firstOffsetIn), waiting.map((_, turn) => 50 * turn));
+  await flush();
+  const later = next();
+  assertStrictEquals(later.buffer, waiting[7]!.buffer);
+  assertEquals(firstOffsetIn(later), 600);
+});
+
+Deno.test("a link that keeps frames gets memory of its own for each", async () => {
+  const { next, flush } = longFrames(false);
+  const kept = next();
+  await flush();
+  assertEquals([next(), kept].map(firstOffsetIn), [50, 0]);
 });

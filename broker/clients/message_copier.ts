@@ -14,7 +14,7 @@ import {
 } from "../../wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** Neighbours are mostly in one entry, which is looked up once. */
+/** Neighbours are mostly in one entry, which is borrowed once. So nobody else may read the log while a copier is in use. */
 export class MessageCopier {
   readonly #shard: RunningShard;
   #entry: Entry | undefined;
@@ -53,7 +53,7 @@ export class MessageCopier {
   }
 
   #open(index: number, position: number): void {
-    const entry = this.#shard.store.entry(index);
+    const entry = this.#shard.store.borrowEntry(index);
     this.#entry = entry;
     this.#hasMoved = arrivedDate(entry.data, position) !== undefined;
     this.#publishedAtMs = this.#shard.dateOf(commandTimestampMs(entry.data));

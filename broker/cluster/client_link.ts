@@ -28,6 +28,8 @@ export interface ClientLink {
   readonly waitingBytes: number;
   /** Resolves when all frames so far were sent. */
   flushed(): Promise<void>;
+  /** Whether nobody reads a frame any more once `flushed()` has resolved, so that its memory can be used again. */
+  readonly keepsNoFrames?: boolean;
 }
 
 /** Brings the requests of clients to the shards that they are about, wherever these are led. */

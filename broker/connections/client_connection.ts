@@ -59,6 +59,7 @@ const PART_INTERVAL_MS = 1_000;
 export class ClientConnection implements ClientLink {
   readonly name: string;
   readonly relayed = false;
+  readonly keepsNoFrames = true;
   readonly localAddress: string | undefined;
   tokenHash: string | undefined;
   readonly #stream: AcceptedStream;

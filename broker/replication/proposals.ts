@@ -19,11 +19,13 @@ interface Proposal {
 
 interface Pending {
   readonly term: number;
-  readonly done: OutcomeCallback;
+  done: OutcomeCallback;
 }
 
 /** Bytes that are proposed in one go: as much as goes into one message to a follower. */
 const PROPOSE_BYTES_MAX = 1 << 20;
+
+const nobody: OutcomeCallback = () => {};
 
 /** The proposals of one shard. */
 export class Proposals {
@@ -99,7 +101,10 @@ export class Proposals {
     const pending = this.#pending.get(index);
     if (pending === undefined) return;
     this.#pending.delete(index);
-    pending.done(
+    const { done } = pending;
+    // Former tables of the map still refer to `pending`, and would keep the client's frame: `docs/design/process.md`.
+    pending.done = nobody;
+    done(
       pending.term === term ? { kind: "applied", reply, index, term } : { kind: "leadershipLost" },
     );
   }

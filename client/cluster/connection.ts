@@ -273,8 +273,7 @@ export class Connection {
     if (pending !== undefined) {
       const { handler } = pending;
       this.#pending.delete(frame.correlationId);
-      // A `Map` through which much goes outgrows one table after the other. Each of them leads to the next, and still
-      // has what was in it. Once one is old, V8 keeps all that follow until it searches the whole heap.
+      // Former tables of the map still refer to `pending`, and would keep the request: `docs/design/process.md`.
       pending.handler = nobody;
       try {
         if (frame.type === ReplyType.error && this.#isLoggedOut(frame, handler)) return;

@@ -75,7 +75,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     breaks: "a leader that applies its log delivers nothing of what was delivered long ago",
     edits: [{
       file: "broker/clients/delivery_sender.ts",
-      find: "      if (this.#bindings.link(sessionId[i]!) === undefined) continue;\n",
+      find: "        if (this.#bindings.link(sessionId[i]!) === undefined) continue;\n",
       replace: "",
     }, {
       file: "broker/clients/delivery_sender.ts",
@@ -313,5 +313,15 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     }],
     foundBy: "stories",
     why: "after some seconds the connection counts as lost, and that wakes the shard as well",
+  },
+  {
+    name: "builds-a-frame-over-one-that-waits",
+    breaks: "a deliver frame stays as it is until it was sent",
+    edits: [{
+      file: "broker/clients/delivery_sender.ts",
+      find: "void link.flushed().then(() => FRAMES.giveBack(memory));",
+      replace: "FRAMES.giveBack(memory);",
+    }],
+    foundBy: "cluster",
   },
 ];
