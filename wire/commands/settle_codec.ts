@@ -119,6 +119,15 @@ function writeSettleCommand(
  * @throws {MalformedFrameError} when it is not a settle command.
  */
 export function checkSettleCommand(command: Uint8Array): void {
+  checkLayout(command);
+  const count = readU32(command, countOffset);
+  for (let i = 0, at = settleListOffset; i < count; i++, at += 8) readU64(command, at);
+  const optionBytes = readU32(command, optionBytesOffset);
+  if (optionBytes > 0) readSettleOptions(command, optionBytes);
+}
+
+/** Checks all but the offsets and the options: these are checked when they are read. */
+function checkLayout(command: Uint8Array): void {
   if (command.length < settleListOffset) {
     throw new MalformedFrameError(`Cannot read a settle command of ${command.length} bytes`);
   }
@@ -134,8 +143,6 @@ export function checkSettleCommand(command: Uint8Array): void {
       `Cannot read a settle command of ${count} offsets in ${command.length} bytes`,
     );
   }
-  for (let i = 0, at = settleListOffset; i < count; i++, at += 8) readU64(command, at);
-  if (optionBytes > 0) readSettleOptions(command, optionBytes);
 }
 
 /** Whether a settle command gives messages back without a failure. */
@@ -188,7 +195,7 @@ function readSettleOptions(
  * @throws {MalformedFrameError} when it is not one.
  */
 export function decodeSettle(bytes: Uint8Array): SettleCommand {
-  checkSettleCommand(bytes);
+  checkLayout(bytes);
   const command: SettleCommand = {
     kind: "settle",
     sessionId: readU64(bytes, commandHeaderBytes),
