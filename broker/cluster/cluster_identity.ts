@@ -25,7 +25,7 @@ import {
   type NodeConfig,
   SHARDS_MAX,
 } from "../common/config.ts";
-import type { Members } from "./members.ts";
+import type { KnownMembers } from "./members.ts";
 
 /** What a hello says about the cluster of its sender. */
 export type ClusterHello = Pick<PeerHello, "clusterId" | "shardCount" | "isNew" | "uid">;
@@ -33,12 +33,26 @@ export type ClusterHello = Pick<PeerHello, "clusterId" | "shardCount" | "isNew" 
 /** The same, and who says it. */
 type StrangerHello = ClusterHello & Pick<PeerHello, "nodeId" | "peerAddress">;
 
+/** Which cluster this is, as each thread of a node knows. */
+export interface KnownCluster {
+  /** What this node tells others in its hello. */
+  readonly hello: ClusterHello;
+}
+
+/** Decides which other nodes belong to the cluster. */
+export interface PeerAdmission extends KnownCluster {
+  /** Says why another node does not belong to this cluster; `undefined` if it does. Both nodes say the same. */
+  problemWith(hello: StrangerHello): string | undefined;
+  /** Another node belongs to this cluster. If this one is new, it takes id and number of shards from it. */
+  meet(hello: ClusterHello): void;
+}
+
 /** See the module comment. */
-export class ClusterIdentity {
+export class ClusterIdentity implements PeerAdmission {
   readonly #nodeId: NodeId;
   /** The nodes of `--cluster`. */
   readonly #told: readonly ClusterMember[];
-  readonly #members: Pick<Members, "list">;
+  readonly #members: KnownMembers;
   readonly #directory: DataDirectory;
   readonly #changed: () => void;
   /** `undefined` while it would be that of a new cluster. */
@@ -48,7 +62,7 @@ export class ClusterIdentity {
   /** @param changed Called when this node turns out to belong to another cluster than it has told so far. */
   constructor(
     config: NodeConfig,
-    members: Pick<Members, "list">,
+    members: KnownMembers,
     directory: DataDirectory,
     changed: () => void,
   ) {
@@ -78,7 +92,6 @@ export class ClusterIdentity {
     return this.#clusterId !== undefined;
   }
 
-  /** What this node tells others in its hello. */
   get hello(): ClusterHello {
     const { clusterId, firstShards: shardCount } = this;
     const uid = this.#members.list?.uid;
@@ -90,7 +103,6 @@ export class ClusterIdentity {
     };
   }
 
-  /** Says why another node does not belong to this cluster; `undefined` if it does. Both nodes say the same. */
   problemWith(hello: StrangerHello): string | undefined {
     const { nodeId, uid, clusterId, shardCount, isNew = false } = hello;
     const nodes = `Nodes ${inOrder(nodeId, this.#nodeId)}`;
@@ -137,7 +149,6 @@ export class ClusterIdentity {
     return known.some((node) => node.id === nodeId && node.peerAddress === peerAddress);
   }
 
-  /** Another node belongs to this cluster. If this one is new, it takes id and number of shards from it. */
   meet({ clusterId, shardCount, isNew = false }: ClusterHello): void {
     if (isNew || this.isSure) return;
     const isOther = clusterId !== this.clusterId;

@@ -3,6 +3,7 @@ import type { MemberList } from "../../queue/mod.ts";
 import { newDisk, randomFrom } from "../../storage/_testing.ts";
 import { DataDirectory } from "../../storage/mod.ts";
 import { type ClusterHello, ClusterIdentity } from "./cluster_identity.ts";
+import { Members } from "./members.ts";
 import { clusterIdOf, clusterIdsOf, type NodeConfig } from "../common/config.ts";
 
 const member = (id: number, port = 7402) => ({ id, peerAddress: { hostname: "h", port } });
@@ -23,7 +24,12 @@ async function newIdentity(shards?: number, clusterId?: string, list?: MemberLis
     cluster: members,
     ...(shards && { shards }),
   } as unknown as NodeConfig;
-  const identity = new ClusterIdentity(config, { list }, directory, () => changes++);
+  const identity = new ClusterIdentity(
+    config,
+    new Members(1, members, list),
+    directory,
+    () => changes++,
+  );
   /** Says hello as another node: why it is refused, or what this one learns. */
   const meet = (other: ClusterHello, peerAddress = "h:7412") => {
     const problem = identity.problemWith({ ...other, nodeId: 2, peerAddress });

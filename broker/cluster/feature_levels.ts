@@ -12,7 +12,7 @@
 import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { PeerStanding } from "../../wire/mod.ts";
-import type { Members } from "./members.ts";
+import type { KnownMembers } from "./members.ts";
 
 /** What a node tells of its level. */
 export type ToldLevel = Pick<PeerStanding, "level" | "understands">;
@@ -25,7 +25,7 @@ export function toldLevel(holds: boolean, levels: Iterable<number>): ToldLevel {
 
 /** The feature levels of all nodes. */
 export class FeatureLevels {
-  readonly #members: Pick<Members, "others">;
+  readonly #members: KnownMembers;
   readonly #own: () => number;
   readonly #heard = new Map<NodeId, ToldLevel>();
 
@@ -33,7 +33,7 @@ export class FeatureLevels {
    * @param members All nodes.
    * @param own The level that this node tells.
    */
-  constructor(members: Pick<Members, "others">, own: () => number) {
+  constructor(members: KnownMembers, own: () => number) {
     this.#members = members;
     this.#own = own;
   }

@@ -1,11 +1,12 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { membersOf } from "./_testing.ts";
 import { FeatureLevels, toldLevel } from "./feature_levels.ts";
 
 const newest = { level: FEATURE_LEVEL };
 
 Deno.test("a cluster has the level of its oldest node, and none while a node is away", () => {
-  const levels = new FeatureLevels({ others: [2, 3] }, () => FEATURE_LEVEL);
+  const levels = new FeatureLevels(membersOf(1, 2, 3), () => FEATURE_LEVEL);
   assertEquals(levels.common, 0);
   levels.heard(2, newest);
   assertEquals(levels.common, 0);
@@ -20,7 +21,7 @@ Deno.test("a cluster has the level of its oldest node, and none while a node is 
 });
 
 Deno.test("a node alone understands what it understands", () => {
-  assertEquals(new FeatureLevels({ others: [] }, () => FEATURE_LEVEL).common, FEATURE_LEVEL);
+  assertEquals(new FeatureLevels(membersOf(1), () => FEATURE_LEVEL).common, FEATURE_LEVEL);
 });
 
 Deno.test("any node can hold the newest level off, until a log has it", () => {
@@ -30,11 +31,11 @@ Deno.test("any node can hold the newest level off, until a log has it", () => {
   assertEquals(toldLevel(true, [FEATURE_LEVEL - 1, FEATURE_LEVEL]), newest);
   assertEquals(toldLevel(false, [0]), newest);
 
-  const others = new FeatureLevels({ others: [2] }, () => FEATURE_LEVEL);
+  const others = new FeatureLevels(membersOf(1, 2), () => FEATURE_LEVEL);
   others.heard(2, held);
   assertEquals([others.common, others.of(2)], [FEATURE_LEVEL - 1, FEATURE_LEVEL]);
   assertEquals(others.obstacle, undefined);
-  const own = new FeatureLevels({ others: [2] }, () => held.level);
+  const own = new FeatureLevels(membersOf(1, 2), () => held.level);
   own.heard(2, newest);
   assertEquals(own.common, FEATURE_LEVEL - 1);
 });

@@ -15,8 +15,24 @@ import type { NodeId } from "../../raft/mod.ts";
 import { parseAddress } from "../../runtime/address.ts";
 import type { ClusterMember } from "../common/config.ts";
 
+/** The nodes of the cluster, for those who change nothing of the list. */
+export interface KnownMembers {
+  /** The list of shard 0; `undefined` until there is one. */
+  readonly list: MemberList | undefined;
+  /** All nodes, also those that are joining or leaving, each with the address where the others reach it. */
+  readonly nodes: readonly ClusterMember[];
+  /** The numbers of all nodes but this one. */
+  readonly others: readonly NodeId[];
+  /** Whether other nodes have all that this one has. Before that, nothing here may be given up. */
+  readonly hasCopies: boolean;
+  /** Whether a node was removed: it had a number, and nobody else gets that. */
+  isGone(node: NodeId): boolean;
+  /** Calls back after each change. */
+  watch(changed: () => void): void;
+}
+
 /** See the module comment. */
-export class Members {
+export class Members implements KnownMembers {
   readonly #nodeId: NodeId;
   #nodes: readonly ClusterMember[];
   #list: MemberList | undefined;
@@ -34,12 +50,10 @@ export class Members {
     if (list !== undefined) this.#take(list);
   }
 
-  /** The list of shard 0; `undefined` until there is one. */
   get list(): MemberList | undefined {
     return this.#list;
   }
 
-  /** All nodes, also those that are joining or leaving, each with the address where the others reach it. */
   get nodes(): readonly ClusterMember[] {
     return this.#nodes;
   }
@@ -49,7 +63,6 @@ export class Members {
     return this.#nodes.map(({ id }) => id);
   }
 
-  /** The numbers of all nodes but this one. */
   get others(): readonly NodeId[] {
     return this.ids.filter((id) => id !== this.#nodeId);
   }
@@ -59,7 +72,6 @@ export class Members {
     return this.#settled.length;
   }
 
-  /** Whether other nodes have all that this one has. Before that, nothing here may be given up. */
   get hasCopies(): boolean {
     return this.#settled.some((id) => id !== this.#nodeId);
   }
@@ -69,7 +81,6 @@ export class Members {
     return this.ids.filter((id) => !joining.some((node) => node.id === id));
   }
 
-  /** Whether a node was removed: it had a number, and nobody else gets that. */
   isGone(node: NodeId): boolean {
     return this.#list !== undefined && node <= this.#list.lastId && !this.ids.includes(node);
   }
@@ -94,7 +105,6 @@ export class Members {
     if (list !== undefined && ageOf(list, this.#list) > 0) this.#take(list);
   }
 
-  /** Calls back after each change. */
   watch(changed: () => void): void {
     this.#watchers.push(changed);
   }

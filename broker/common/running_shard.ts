@@ -43,8 +43,14 @@ export interface SnapshotTaker {
   offer(message: InstallSnapshot, staged: StagedShard, machine: ShardMachine): void;
 }
 
+/** Makes dates of the times in a log. */
+export interface LogDates {
+  /** What the calendar said at a time of the log, as far as is known now. */
+  dateOf(logMs: number): number;
+}
+
 /** See the module comment. */
-export interface RunningShard extends ReplicaName {
+export interface RunningShard extends ReplicaName, LogDates {
   /** The queue machine. Another one takes its place when a snapshot arrives. */
   readonly machine: ShardMachine;
   readonly store: ShardStore;
@@ -104,6 +110,4 @@ export interface RunningShard extends ReplicaName {
   readonly nowMs: number;
   /** What the calendar says, as far as this shard is concerned. */
   readonly calendarMs: number;
-  /** What the calendar said at a time of the log, as far as is known now. */
-  dateOf(logMs: number): number;
 }

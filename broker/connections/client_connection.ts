@@ -24,14 +24,13 @@ import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { STRANGERS, WAITING_BYTES_MAX } from "../common/config.ts";
 import type { FrameRoom } from "./frame_room.ts";
 import type { Logger } from "../common/logger.ts";
-import type { Logins } from "./logins.ts";
+import type { ClientLogins } from "./logins.ts";
 
 /** What the node does with a connection. */
 export interface ConnectionEvents extends RequestRouter {
   /** Waits until the node has room for more work; called after each read. */
   room(link: ClientLink): Promise<void> | undefined;
-  /** Which clients are taken. */
-  readonly logins: Pick<Logins, "holds" | "userOf" | "denial">;
+  readonly logins: ClientLogins;
 }
 
 /**

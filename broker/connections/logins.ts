@@ -11,21 +11,21 @@ import type { Address, Clock } from "../../runtime/runtime.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import type { ReplyOf } from "../../wire/mod.ts";
-import type { CalendarClock } from "../cluster/calendar_clock.ts";
+import type { Calendar } from "../cluster/calendar_clock.ts";
 import { STRANGERS } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import { type Denial, loginDenial } from "../clients/permissions.ts";
 import { isServed } from "../shard/readiness.ts";
-import type { Shard } from "../shard/shard.ts";
+import type { RunningShard } from "../common/running_shard.ts";
 
 /** What this takes of the node. */
 export interface LoginsHost {
   /** The shard that has the users, once it is open. */
   userShard():
-    | Pick<Shard, "machine" | "leading" | "hasBegunTerm" | "leader" | "status">
+    | RunningShard
     | undefined;
-  readonly calendar: Pick<CalendarClock, "now">;
+  readonly calendar: Calendar;
   readonly clock: Clock;
   readonly log: Logger;
   /** See `NodeConfig`. */
@@ -62,8 +62,23 @@ const WRONG_SIGNATURE: Denial = {
   message: "The signature of a request does not fit its access key",
 };
 
+/** Says which clients are taken. */
+export interface ClientLogins {
+  /** Whether a client with this token is taken now. */
+  holds(tokenHash: string | undefined): boolean;
+  /** Who has a token; `undefined` where nobody has, as in an open cluster. */
+  userOf(tokenHash: string | undefined): string | undefined;
+  /**
+   * Says why a client is not taken, `undefined` if it is. A token may be so new that this node does not know it yet:
+   * it gets some time, and guessing takes long.
+   *
+   * @param address Where the client comes from, as `host:port`.
+   */
+  denial(tokenHash: string | undefined, address: string): Promise<Denial | undefined>;
+}
+
 /** See the module comment. */
-export class Logins {
+export class Logins implements ClientLogins {
   /** How many clients were refused since the node started. */
   failed = 0;
   readonly #host: LoginsHost;
@@ -80,7 +95,6 @@ export class Logins {
     return !isLoopback(this.#host.address) && this.holds(undefined);
   }
 
-  /** Whether a client with this token is taken now. */
   holds(tokenHash: string | undefined): boolean {
     const { adminTokenHash } = this.#host;
     const first = this.#host.userShard();
@@ -112,7 +126,6 @@ export class Logins {
     return first !== undefined && first.machine.appliedIndex > 0 && isServed(first);
   }
 
-  /** Who has a token; `undefined` where nobody has, as in an open cluster. */
   userOf(tokenHash: string | undefined): string | undefined {
     if (tokenHash === undefined) return undefined;
     const { calendar } = this.#host;
@@ -128,12 +141,6 @@ export class Logins {
     return { kind: "whoAmIReply", ...(user === undefined ? {} : { user }), allow, isOpen };
   }
 
-  /**
-   * Says why a client is not taken, `undefined` if it is. A token may be so new that this node does not know it yet:
-   * it gets some time, and guessing takes long.
-   *
-   * @param address Where the client comes from, as `host:port`.
-   */
   async denial(tokenHash: string | undefined, address: string): Promise<Denial | undefined> {
     if (tokenHash !== undefined) {
       if (await this.#learns(() => this.holds(tokenHash))) return undefined;

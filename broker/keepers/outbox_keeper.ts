@@ -42,7 +42,7 @@ import {
   withReplayNote,
 } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
-import type { RunningShard } from "../common/running_shard.ts";
+import type { LogDates } from "../common/running_shard.ts";
 import { ANSWERS_LEVEL, replyQueueFor } from "./dead_requests.ts";
 import { Keeper } from "./keeper.ts";
 
@@ -206,7 +206,7 @@ export function isReturn({ replayOf, as }: Transfer): boolean {
  */
 export function addTransferred(
   messages: PublishBatch,
-  source: Pick<RunningShard, "dateOf">,
+  source: LogDates,
   { target, death, replayOf, as, position }: Transfer,
   data: Uint8Array,
   { start, end }: MessageBounds,

@@ -8,32 +8,31 @@
  * @module
  */
 
-import { adminsEndAtMs, type UserRecord } from "../../queue/mod.ts";
+import { adminsEndAtMs, type ShardMachine, type UserRecord } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { COMMAND_BOUNDS } from "../../wire/mod.ts";
-import type { CalendarClock } from "../cluster/calendar_clock.ts";
+import type { Calendar } from "../cluster/calendar_clock.ts";
 import type { NodeConfig } from "../common/config.ts";
 import type { InternalClient } from "../cluster/internal_client.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Logins } from "../connections/logins.ts";
-import type { Shard } from "../shard/shard.ts";
 
 /** What this takes of the node. */
 export interface AdminsHost extends Pick<NodeConfig, "adminTokenHash" | "adminRequest"> {
   readonly nodeId: NodeId;
   /** The shard that has the users, once it is open. */
-  userShard(): { readonly machine: Pick<Shard["machine"], "access"> } | undefined;
+  userShard(): { readonly machine: Pick<ShardMachine, "access"> } | undefined;
   readonly logins: Pick<Logins, "isCurrent">;
   readonly client: Pick<InternalClient, "setUser">;
-  readonly calendar: Pick<CalendarClock, "now">;
+  readonly calendar: Calendar;
   readonly clock: Clock;
   readonly log: Logger;
 }
 
-type Users = Shard["machine"]["access"];
+type Users = ShardMachine["access"];
 
 /** How often there may be something to do, in milliseconds. */
 export const ADMIN_CHECK_MS = 2_000;

@@ -10,15 +10,15 @@
 import type { DataDirectory } from "../../storage/mod.ts";
 import type { ReplicaTerm } from "../../wire/mod.ts";
 import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
-import type { Members } from "../cluster/members.ts";
+import type { KnownMembers } from "../cluster/members.ts";
 import type { ShardRunner } from "../shard/shard_runner.ts";
 import type { ShardThreads } from "../threads/shard_threads.ts";
 
 /** The node, as far as its shards are opened. */
 export interface ShardOwner {
   readonly directory: DataDirectory;
-  readonly identity: Pick<ClusterIdentity, "firstShards" | "isSure" | "hello">;
-  readonly members: Pick<Members, "hasCopies">;
+  readonly identity: ClusterIdentity;
+  readonly members: KnownMembers;
   /** The shards of this thread, and the other threads. */
   readonly runner: () => ShardRunner;
   readonly threads: ShardThreads | undefined;

@@ -7,9 +7,9 @@
 import type { NodeId } from "../../raft/mod.ts";
 import { encodePeerStanding, type PeerStanding } from "../../wire/mod.ts";
 import type { CalendarClock } from "../cluster/calendar_clock.ts";
-import type { Members } from "../cluster/members.ts";
+import type { KnownMembers } from "../cluster/members.ts";
 import type { DiskSpace } from "../common/disk_space.ts";
-import type { PeerNetwork } from "./peer_network.ts";
+import type { PeerSender } from "./peer_network.ts";
 
 /** What a node has to tell, besides how its disk and its clock are at the moment. */
 export type NodeStanding = Omit<PeerStanding, "isDiskLow" | "diskRoomBytes" | "clockMs">;
@@ -18,9 +18,9 @@ export type NodeStanding = Omit<PeerStanding, "isDiskLow" | "diskRoomBytes" | "c
 export interface StandingHost {
   readonly calendar: Pick<CalendarClock, "clockMs">;
   /** All nodes. */
-  readonly members: Pick<Members, "others">;
+  readonly members: KnownMembers;
   readonly disk: Pick<DiskSpace, "isLow" | "roomBytes">;
-  readonly peers: Pick<PeerNetwork, "send">;
+  readonly peers: PeerSender;
   /** `undefined` as long as nothing is told. */
   standing(): NodeStanding | undefined;
 }

@@ -44,7 +44,7 @@ Deno.test("a peer hears that a disk has room again, however much waits for it", 
   );
   const disk = { isLow: true, roomBytes: Infinity };
   const standing = new OwnStanding({
-    members: { others: [2] },
+    members: membersOf(1, 2),
     disk,
     calendar: { clockMs: 1 },
     peers,

@@ -28,7 +28,7 @@ import {
   wideChunkBytes,
 } from "../../wire/mod.ts";
 import { acceptAll } from "./accept.ts";
-import type { Members } from "../cluster/members.ts";
+import type { KnownMembers } from "../cluster/members.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import type { OutgoingStream } from "./outgoing_stream.ts";
@@ -41,7 +41,7 @@ export interface PeerListenerHost {
   readonly identity: PeerIdentity;
   readonly clock: Clock;
   readonly log: Logger;
-  readonly events: Pick<PeerEvents, "received" | "noticed" | "moved">;
+  readonly events: PeerEvents;
   readonly obstacles: PeerObstacles;
   /** Where nodes have to prove who they are. */
   readonly proofs: PeerProofs | undefined;
@@ -95,7 +95,7 @@ export class PeerListener {
   readonly #newest = new Map<NodeId, number>();
   readonly #clientAddresses = new Map<NodeId, string>();
   #listener: Listener | undefined;
-  #members: Pick<Members, "isGone"> | undefined;
+  #members: KnownMembers | undefined;
   #accepting: Promise<void> | undefined;
   #isClosed = false;
 
@@ -105,7 +105,7 @@ export class PeerListener {
   }
 
   /** Accepts connections from now on. */
-  open(listener: Listener, members: Pick<Members, "isGone">): void {
+  open(listener: Listener, members: KnownMembers): void {
     this.#members = members;
     this.#listener = listener;
     this.#accepting = this.#accept(listener);

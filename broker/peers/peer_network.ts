@@ -29,8 +29,8 @@ import {
 } from "../../wire/mod.ts";
 import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import type { Logger } from "../common/logger.ts";
-import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
-import type { Members } from "../cluster/members.ts";
+import type { PeerAdmission } from "../cluster/cluster_identity.ts";
+import type { KnownMembers } from "../cluster/members.ts";
 import { formatAddress, isReachableFrom } from "../../runtime/address.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
@@ -45,7 +45,7 @@ export interface PeerIdentity {
   readonly nodeId: NodeId;
   /** Which thread of the node this is. It is connected to the same one of others. @default {0} */
   readonly thread?: number;
-  readonly cluster: Pick<ClusterIdentity, "hello" | "problemWith" | "meet">;
+  readonly cluster: PeerAdmission;
   /** Where clients reach this node. */
   readonly clientAddress: string;
   /** Where other nodes reach it; absent where they are not told. */
@@ -68,8 +68,28 @@ export interface PeerEvents {
   removed?(): void;
 }
 
+/** Sends frames to other nodes. */
+export interface PeerSender {
+  /** Whether frames can be sent to a peer now. */
+  connected(to: NodeId): boolean;
+  /** Sends a frame that nobody would repeat, so it goes however much waits. Returns `false` without a connection. */
+  send(to: NodeId, parts: readonly Uint8Array[]): boolean;
+}
+
+/** The connections of one thread to the other nodes. */
+export interface PeerConnections extends PeerSender {
+  /**
+   * Sends a message of Raft, unless there is no connection or too much waits on it: then it returns `false`. Raft
+   * repeats what is lost.
+   */
+  sendRaft(to: NodeId, parts: readonly Uint8Array[]): boolean;
+  /** Pings all peers, and gives up connections that are dead; called again and again. */
+  check(): void;
+  close(): void;
+}
+
 /** All streams from and to the peers of one node. */
-export class PeerNetwork {
+export class PeerNetwork implements PeerConnections {
   readonly #identity: PeerIdentity;
   readonly #runtime: NodeRuntime;
   readonly #events: PeerEvents;
@@ -116,7 +136,7 @@ export class PeerNetwork {
    */
   start(
     listener: Listener,
-    members: Pick<Members, "others" | "isGone" | "watch">,
+    members: KnownMembers,
     placesOf: (peer: NodeId) => readonly Address[],
   ): void {
     this.#listener.open(listener, members);
@@ -227,12 +247,10 @@ export class PeerNetwork {
     this.#outgoing.get(id)?.hurry();
   }
 
-  /** Pings all peers, and gives up connections that are dead; called again and again. */
   check(): void {
     for (const stream of this.#outgoing.values()) stream.check();
   }
 
-  /** Whether frames can be sent to a peer now. */
   connected(to: NodeId): boolean {
     return this.#outgoing.get(to)?.connected ?? false;
   }
@@ -254,10 +272,6 @@ export class PeerNetwork {
       : this.#listener.clientAddress(id);
   }
 
-  /**
-   * Sends a message of Raft, unless there is no connection or too much waits on it: then it returns `false`. Raft
-   * repeats what is lost.
-   */
   sendRaft(to: NodeId, parts: readonly Uint8Array[]): boolean {
     const stream = this.#outgoing.get(to);
     if (!stream?.connected || stream.waitingBytes > WAITING_BYTES_MAX.peer) return false;
@@ -265,7 +279,6 @@ export class PeerNetwork {
     return true;
   }
 
-  /** Sends a frame that nobody would repeat, so it goes however much waits. Returns `false` without a connection. */
   send(to: NodeId, parts: readonly Uint8Array[]): boolean {
     const stream = this.#outgoing.get(to);
     if (!stream?.connected) return false;

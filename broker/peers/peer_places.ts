@@ -11,7 +11,7 @@
 import type { NodeId } from "../../raft/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import type { Address } from "../../runtime/runtime.ts";
-import type { Members } from "../cluster/members.ts";
+import type { KnownMembers } from "../cluster/members.ts";
 import type { ClusterMember } from "../common/config.ts";
 
 /** What a node has said where it is, and what the list said at that time. */
@@ -22,12 +22,12 @@ interface Told {
 
 /** See the module comment. */
 export class PeerPlaces {
-  readonly #members: Pick<Members, "nodes">;
+  readonly #members: KnownMembers;
   readonly #configured: readonly ClusterMember[];
   readonly #told = new Map<NodeId, Told>();
 
   /** @param configured The nodes of `--cluster`. */
-  constructor(members: Pick<Members, "nodes">, configured: readonly ClusterMember[]) {
+  constructor(members: KnownMembers, configured: readonly ClusterMember[]) {
     this.#members = members;
     this.#configured = configured;
   }

@@ -6,8 +6,8 @@
 
 import type { CommandOf, Redrive, RedriveInfo } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
-import type { Shard } from "../shard/shard.ts";
 import { refuseUnknown, type ShardCall } from "./shard_call.ts";
+import type { LogDates } from "../common/running_shard.ts";
 
 export function startRedrive(call: ShardCall, request: RequestOf<"startRedrive">): void {
   // The letters go only where this user may publish. Nobody, if the cluster has no users.
@@ -44,7 +44,7 @@ function propose(call: ShardCall, command: CommandOf<"startRedrive" | "cancelRed
   });
 }
 
-function infoOf(redrive: Redrive, shard: Pick<Shard, "dateOf">): RedriveInfo {
+function infoOf(redrive: Redrive, shard: LogDates): RedriveInfo {
   const { id, state, to, diedIn, ratePerSecond, total, moved, left, reason } = redrive;
   const { startedAtMs, endedAtMs } = redrive;
   return {

@@ -24,7 +24,7 @@ import { NODE_REQUESTS, type ShardRequest, ShardRequests } from "./shard_request
 /** The thread, as the handler sees it. */
 export interface RequestHost extends ServingHost {
   /** The shards of this thread. */
-  readonly shards: Pick<ShardRunner, "get">;
+  readonly shards: ShardRunner;
   /**
    * Answers, relays or refuses a request that no shard of this thread serves.
    *

@@ -18,7 +18,7 @@ import {
   refuseReply,
 } from "../clients/answers.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
-import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
+import type { KnownCluster } from "../cluster/cluster_identity.ts";
 import type { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import type { PublishRoom } from "../cluster/publish_room.ts";
@@ -28,7 +28,7 @@ import type { Shard } from "../shard/shard.ts";
 export interface ServingHost {
   readonly nodeId: NodeId;
   /** Which cluster this is. */
-  readonly cluster: Pick<ClusterIdentity, "hello">;
+  readonly cluster: KnownCluster;
   /** Whether another node can be reached. */
   isConnected(node: NodeId): boolean;
   /** How many shards work. */
@@ -43,7 +43,7 @@ export interface ServingHost {
 }
 
 /** Why something is not written yet that takes a feature level. */
-export function neededFor(level: number, { agreements }: Pick<Shard, "agreements">): string {
+export function neededFor(level: number, { agreements }: Shard): string {
   if (agreements.isUpgradeHeld) {
     return `A node holds off what came with FlowMQ ${
       LEVEL_VERSIONS[level]

@@ -8,7 +8,7 @@
 import type { NodeId } from "../../raft/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { encodeReplicaFrame } from "../../wire/mod.ts";
-import type { Members } from "../cluster/members.ts";
+import type { KnownMembers } from "../cluster/members.ts";
 import type { Logger } from "../common/logger.ts";
 import { isSettled } from "../replication/replacement.ts";
 import type { Shard } from "./shard.ts";
@@ -27,7 +27,7 @@ export interface JoiningHost {
   readonly clock: Clock;
   readonly log: Logger;
   /** All nodes. */
-  readonly members: Pick<Members, "others">;
+  readonly members: KnownMembers;
   send(to: NodeId, parts: readonly Uint8Array[]): void;
   /** This replica has its vote: the files of the lost one before it are not needed any more. */
   joined(shard: Shard): void;

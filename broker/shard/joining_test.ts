@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { bootstrapConfiguration, type Configuration } from "../../raft/mod.ts";
+import { membersOf } from "../cluster/_testing.ts";
 import { JOIN_MS, Joining } from "./joining.ts";
 import { silentLogger } from "../common/logger.ts";
 import type { Shard } from "./shard.ts";
@@ -19,7 +20,7 @@ function newJoining() {
       clearTimeout: () => {},
     },
     log: silentLogger,
-    members: { others: [2, 3] },
+    members: membersOf(1, 2, 3),
     send: (to) => asked.push(to),
     joined: ({ id }) => joined.push(id),
     fail: (error) => failures.push(error.message),

@@ -11,7 +11,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import { clientProtocolVersion, defaultLimits, type PeerStanding } from "../../wire/mod.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
-import type { ClusterIdentity } from "../cluster/cluster_identity.ts";
+import type { KnownCluster } from "../cluster/cluster_identity.ts";
 import { ClusterKnowledge } from "../cluster/cluster_knowledge.ts";
 import { InternalClient } from "../cluster/internal_client.ts";
 import { clientsMax, DISK_RESERVE_BYTES, type NodeConfig } from "../common/config.ts";
@@ -23,10 +23,10 @@ import { version } from "../common/version.ts";
 import { ClientListener } from "../connections/client_listener.ts";
 import { Logins } from "../connections/logins.ts";
 import { Relays } from "../connections/relay.ts";
-import type { RelayHost } from "../connections/relay_host.ts";
+import type { RelayEnds, RelayHost } from "../connections/relay_host.ts";
 import { PING_INTERVAL_MS } from "../peers/outgoing_stream.ts";
 import { type NodeStanding, OwnStanding } from "../peers/own_standing.ts";
-import type { PeerNetwork } from "../peers/peer_network.ts";
+import type { PeerConnections } from "../peers/peer_network.ts";
 import { RequestHandler, type RequestHost } from "../requests/request_handler.ts";
 import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
@@ -52,9 +52,9 @@ export interface ThreadHost extends
   readonly thread: number;
   /** Where clients come in. */
   readonly listen: Address;
-  readonly peers: Pick<PeerNetwork, "connected" | "send" | "sendRaft" | "check" | "close">;
+  readonly peers: PeerConnections;
   /** Which cluster this is. */
-  readonly cluster: Pick<ClusterIdentity, "hello">;
+  readonly cluster: KnownCluster;
   /** The feature level that this node tells others. */
   level(): number;
   /** What other nodes are told, once the shards may run. */
@@ -192,7 +192,7 @@ export class NodeThread {
   }
 
   /** Relays clients to and from other nodes, or other threads of this one. */
-  relay(to: Pick<RelayHost, "connections" | "levels" | "isLastHop">): Relays {
+  relay(to: RelayEnds): Relays {
     const relays = new Relays({ ...to, ...this.#relayHost, ...this.#router });
     this.#relays.push(relays);
     return relays;

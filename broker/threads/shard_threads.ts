@@ -9,7 +9,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { NodeRuntime, ThreadPort } from "../../runtime/runtime.ts";
 import type { Frame, PeerStanding, ReplicaTerm, ShardStatus } from "../../wire/mod.ts";
 import type { ClockDifference } from "../cluster/calendar_clock.ts";
-import type { Members } from "../cluster/members.ts";
+import type { KnownMembers } from "../cluster/members.ts";
 import type { NodeConfig } from "../common/config.ts";
 import type { Logger } from "../common/logger.ts";
 import type { ReplicaId } from "../common/replica_id.ts";
@@ -105,7 +105,7 @@ export class DistantShard {
 export interface ThreadsHost {
   readonly log: Logger;
   /** All nodes. */
-  readonly members: Pick<Members, "list" | "watch">;
+  readonly members: KnownMembers;
   /** Takes what one of the threads relays for its keepers, and answers of its shards. */
   relayed(thread: number, frame: Frame): void;
   /** Sends something to another node, or drops it. Says whether it was taken. */

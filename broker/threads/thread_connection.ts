@@ -11,7 +11,7 @@
 import { FEATURE_LEVEL } from "../../queue/mod.ts";
 import type { ThreadPort } from "../../runtime/runtime.ts";
 import { Frame, readU32 } from "../../wire/mod.ts";
-import type { RelayHost } from "../connections/relay_host.ts";
+import type { RelayEnds } from "../connections/relay_host.ts";
 
 /** A message that has frames in it. */
 export interface FramesMessage {
@@ -115,7 +115,7 @@ export class ThreadConnection {
 /** For relays to other threads: these are always there, and have the same version. */
 export function betweenThreads(
   connectionTo: (thread: number) => ThreadConnection,
-): Pick<RelayHost, "connections" | "levels"> {
+): Omit<RelayEnds, "isLastHop"> {
   return {
     connections: {
       connected: () => true,

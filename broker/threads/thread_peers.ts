@@ -23,7 +23,7 @@ export class ThreadPeers {
   readonly #threads: number;
   readonly #members: Members;
   readonly #thread: number;
-  readonly #first: Pick<ThreadConnection, "send">;
+  readonly #first: ThreadConnection;
   readonly #own: PeerNetwork;
   /** Where the same thread of each node listens. */
   readonly #addresses = new Map<NodeId, Address>();
@@ -39,7 +39,7 @@ export class ThreadPeers {
     thread: number,
     hello: ClusterHello,
     events: PeerEvents,
-    first: Pick<ThreadConnection, "send">,
+    first: ThreadConnection,
   ) {
     const { nodeId, threads = 1 } = config;
     this.#threads = threads;
