@@ -37,7 +37,7 @@
  * which entries are still needed (`live_entries.ts`).
  *
  * **Memory is for exceptions.** A message that was published and never delivered takes none of its own, only
- * its batch has a record. Most tables are typed arrays, so that a million messages are not a million objects.
+ * its batch has a row. Most tables are typed arrays, so that a million messages are not a million objects.
  *
  * **A snapshot shares what it can.** Taking hold of the state takes microseconds, however much waits: large
  * tables are in chunks that never change, or are copied before they do. The parts of the snapshot are made of

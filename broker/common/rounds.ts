@@ -48,21 +48,21 @@ export class Rounds {
   every(everyMs: number, run: () => void, restMs = everyMs): void {
     const dueMs = nextMultiple(everyMs, this.#clock.monotonic());
     this.#works.push({ everyMs, restMs, run, dueMs });
-    this.#plan(0);
+    this.#setTimer(0);
   }
 
   /** The node has something to do. */
   wake(): void {
-    if (this.#isResting) this.#plan(0);
+    if (this.#isResting) this.#setTimer(0);
   }
 
   close(): void {
     this.#works.length = 0;
-    this.#plan(0);
+    this.#setTimer(0);
   }
 
   /** Sets the timer for the next round. */
-  #plan(restMs: number): void {
+  #setTimer(restMs: number): void {
     if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
     if (this.#works.length === 0) return;
     const nowMs = this.#clock.monotonic();
@@ -87,7 +87,7 @@ export class Rounds {
       work.dueMs = nextMultiple(this.#isResting ? work.restMs : work.everyMs, nowMs);
       work.run();
     }
-    this.#plan(this.#restMs());
+    this.#setTimer(this.#restMs());
   }
 }
 

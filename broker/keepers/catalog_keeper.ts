@@ -1,7 +1,7 @@
 /**
  * Carries out what the catalog decides.
  *
- * The catalog, in shard 0, only records that a queue's partitions are to be made, changed or deleted. The keeper
+ * The catalog, in shard 0, only notes that a queue's partitions are to be made, changed or deleted. The keeper
  * proposes each change in the partition's own shard, wherever that is led, and notes it in the catalog once it is
  * committed.
  *

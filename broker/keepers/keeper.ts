@@ -124,7 +124,7 @@ export abstract class Keeper<T> {
     this.#waiting.add({ isDone, tell });
   }
 
-  /** Whether {@linkcode lookIn} has planned a look. */
+  /** Whether {@linkcode lookIn} has set the timer for a look. */
   protected get willLook(): boolean {
     return this.#timer !== undefined;
   }

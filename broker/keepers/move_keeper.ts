@@ -38,11 +38,11 @@ export class MoveKeeper extends Keeper<number> {
 
   /** How far a partition is on its way to another shard; `undefined` if it stays here. */
   progressOf(partitionId: number): MoveProgress | undefined {
-    const plan = this.shard.machine.moveOf(partitionId);
-    if (plan === undefined) return undefined;
+    const move = this.shard.machine.moveOf(partitionId);
+    if (move === undefined) return undefined;
     const percent = this.#moves.get(partitionId)?.percent ?? 0;
     const obstacle = this.obstacle(partitionId);
-    return { shard: plan.shard, percent, ...(obstacle === undefined ? {} : { obstacle }) };
+    return { shard: move.shard, percent, ...(obstacle === undefined ? {} : { obstacle }) };
   }
 
   override lead(leading: boolean): void {
@@ -110,7 +110,7 @@ class Move {
   readonly #term: AbortSignal;
   /** All messages below that are needed have arrived, as far as is known here. */
   #copiedTo = 0;
-  /** The revision of the plan for which `#copiedTo` was true. */
+  /** The revision of the move for which `#copiedTo` was true. */
   #revision = 0;
 
   constructor(
@@ -131,7 +131,7 @@ class Move {
   }
 
   /** Where to; `undefined` when the partition has moved, or was deleted. */
-  get plan(): PartitionMove | undefined {
+  get move(): PartitionMove | undefined {
     return this.#shard.machine.moveOf(this.partitionId);
   }
 
@@ -167,14 +167,14 @@ class Move {
     const { partitionId } = this;
     // Since the last attempt it may have left, come back, and be about to leave once more.
     this.#copiedTo = 0;
-    const { queueName, isClosed } = this.#plan;
+    const { queueName, isClosed } = this.#move;
     if (!isClosed) {
       do this.#checkRoom(); while (!await this.#copy());
       // An empty one has not shown yet that the new shard takes it.
       if (this.#copiedTo === 0) await this.#knock();
       await this.#client.submit(this.#shard.id, { kind: "closePartition", partitionId });
     }
-    const { revision, shard } = this.#plan;
+    const { revision, shard } = this.#move;
     while (!await this.#copy());
     await this.#copyState();
     const moved = { partitionId, revision, shard };
@@ -182,16 +182,16 @@ class Move {
     await this.#client.submit(this.#shard.id, { kind: "leavePartition", ...moved });
   }
 
-  get #plan(): PartitionMove {
+  get #move(): PartitionMove {
     this.#term.throwIfAborted();
-    const { plan } = this;
-    if (plan === undefined) throw new Error(`Partition ${this.partitionId} does not move any more`);
-    return plan;
+    const { move } = this;
+    if (move === undefined) throw new Error(`Partition ${this.partitionId} does not move any more`);
+    return move;
   }
 
   /** Copies some of the messages that have not arrived. Returns whether these were all. */
   async #copy(): Promise<boolean> {
-    const { shard, revision } = this.#plan;
+    const { shard, revision } = this.#move;
     // The move may have been cancelled, and another one begun: the new shard says how far that is.
     if (revision !== this.#revision) this.#copiedTo = 0;
     this.#revision = revision;
@@ -212,7 +212,7 @@ class Move {
 
   /** Asks whether the new shard takes the partition, by bringing nothing. */
   async #knock(): Promise<void> {
-    const { shard, revision } = this.#plan;
+    const { shard, revision } = this.#move;
     const head = { partitionId: this.partitionId, revision, from: this.#shard.id, after: 0 };
     const nothing = encodeArriveState(
       { ...head, isLast: false, closedMs: 0, calendarAheadMs: 0 },
@@ -228,7 +228,7 @@ class Move {
 
   /** Copies the parts of its state from one on. Returns where to go on, `Infinity` when the partition lives there. */
   async #copyParts(from: number): Promise<number> {
-    const { shard, revision } = this.#plan;
+    const { shard, revision } = this.#move;
     const departure = this.#shard.machine.departure(this.partitionId)!;
     const { closedMs, calendarAheadMs } = departure;
     const where = { partitionId: this.partitionId, revision, from: this.#shard.id };
@@ -239,7 +239,7 @@ class Move {
       // An earlier leader has come further, or not so far.
       if (answer.parts !== end) return answer.parts;
       // It may have been deleted meanwhile.
-      this.#plan;
+      this.#move;
     }
     throw new Error("The state of a partition has an end");
   }

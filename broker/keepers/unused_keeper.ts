@@ -15,7 +15,7 @@ import { Keeper } from "./keeper.ts";
 
 /** What is known of a queue. */
 interface Watched {
-  /** Its record: if that has changed, the time begins anew. */
+  /** Its info: if that has changed, the time begins anew. */
   readonly queue: QueueInfo;
   /** When its partitions were used last; `undefined` while it is in use. */
   readonly lastUses: string | undefined;

@@ -155,13 +155,13 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
     });
   },
 
-  /** Answers when it is on record. The partitions move one after the other, while they are in use. */
+  /** Answers when it is in the catalog. The partitions move one after the other, while they are in use. */
   moveQueue: (call, request) =>
     call.propose({ ...request, shardCount: call.host.shardCount() }, () => {
       answerQueue(call, request.name, false);
     }),
 
-  /** Answers when it is on record. What was closed by then goes on. */
+  /** Answers when it is in the catalog. What was closed by then goes on. */
   cancelMove: (call, request) =>
     call.propose(request, () => answerQueue(call, request.name, false)),
 

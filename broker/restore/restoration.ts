@@ -92,8 +92,8 @@ export class Restorer {
     await atATime(this.plan.queues, async ({ saved, name, settings, paused }) => {
       const { growingFrom } = saved;
       const growth = growingFrom === undefined ? {} : { growingFrom };
-      const record = { name, settings, paused, ...growth, restoration };
-      const queue = await cluster.restoreQueue(record);
+      const info = { name, settings, paused, ...growth, restoration };
+      const queue = await cluster.restoreQueue(info);
       for (const { id: savedId, number, shard } of saved.partitions) {
         const from = this.#shards[shard]!;
         from.ensurePartition(saved, savedId);

@@ -154,10 +154,10 @@ async function sendAtRate(
   const confirmed = connections.map((connection) =>
     readConfirmations(connection, framesEach, latency, () => {})
   );
-  const plan = { ratePerSecond: load.rate, messages: framesEach * connections.length };
+  const pace = { ratePerSecond: load.rate, messages: framesEach * connections.length };
   await Promise.all([
     ...confirmed,
-    sendOnSchedule(plan, (number, dueAt) => {
+    sendOnSchedule(pace, (number, dueAt) => {
       connections[number % connections.length]!.send(frameOf(load, dueAt));
     }),
   ]);

@@ -72,7 +72,7 @@ function mainLatency({ delivery, confirm }: Figures): Percentiles | undefined {
 }
 
 /** Describes a report for programs. */
-export function benchRecord(report: BenchReport): Record<string, unknown> {
+export function benchJson(report: BenchReport): Record<string, unknown> {
   const { load, runs, figures, check, faults, tlsRatios } = report;
   const { workload, ...amounts } = load;
   const several = runs.length > 1;

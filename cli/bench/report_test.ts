@@ -3,7 +3,7 @@ import { paintFor } from "../terminal/terminal.ts";
 import type { CheckVerdict } from "./checker.ts";
 import { median } from "./figures.ts";
 import { Histogram } from "./histogram.ts";
-import { benchRecord, benchTables, encryptedReport, reportOf } from "./report.ts";
+import { benchJson, benchTables, encryptedReport, reportOf } from "./report.ts";
 import type { RunResult } from "./run.ts";
 import { workloadNamed, workloads } from "./workloads/mod.ts";
 
@@ -47,8 +47,8 @@ function runOf(seconds: number, check: Partial<CheckVerdict> = {}): RunResult {
 
 const load = workloadNamed("publish").defaults;
 
-Deno.test("benchRecord() has one shape, with ratios to the bare pipeline", () => {
-  const record = benchRecord(reportOf(load, [runOf(2)]));
+Deno.test("benchJson() has one shape, with ratios to the bare pipeline", () => {
+  const record = benchJson(reportOf(load, [runOf(2)]));
   assertEquals(JSON.parse(JSON.stringify(record)), {
     ...load,
     messages: 1_000,
@@ -105,7 +105,7 @@ Deno.test("without processor time of the bare pipeline there is no ratio to it",
 });
 
 Deno.test("several runs give the median of each figure, and the ratios one by one", () => {
-  const record = benchRecord(reportOf(load, [runOf(4), runOf(1), runOf(2)]));
+  const record = benchJson(reportOf(load, [runOf(4), runOf(1), runOf(2)]));
   assertEquals(record.runs, 3);
   assertEquals(record.messagesPerSecond, 500);
   assertEquals(record.limitRatio, 0.5);
@@ -138,7 +138,7 @@ Deno.test("gaps are reported by the kind of fault, with the nearest rank", () =>
   const ms = Array.from({ length: 150 }, (_, i) => i + 1);
   const failover = workloadNamed("failover").defaults;
   const gaps = new Map([["kill-leader", ms], ["pause", []]] as const);
-  const record = benchRecord(
+  const record = benchJson(
     reportOf(failover, [{ ...runOf(1), measurement: { messages: 1_000, seconds: 1, gaps } }]),
   );
   assertEquals(record.gaps, {
@@ -172,7 +172,7 @@ Deno.test("every workload says what it sends, in a load that carries its name", 
 Deno.test("encryptedReport() compares each run with the one before it, without encryption", () => {
   const plain = reportOf(load, [runOf(1), runOf(2), runOf(4)]);
   const report = encryptedReport(plain, [runOf(2), runOf(2), runOf(5)]);
-  assertEquals(benchRecord(report).tlsRatio, 0.8);
-  assertEquals(benchRecord(report).tlsRatioOfRuns, [0.5, 1, 0.8]);
+  assertEquals(benchJson(report).tlsRatio, 0.8);
+  assertEquals(benchJson(report).tlsRatioOfRuns, [0.5, 1, 0.8]);
   assertMatch(benchTables([plain, report], paintFor(false)).join("\n"), /publish, TLS .* 80 %/);
 });

@@ -19,7 +19,7 @@ import { Pipeline, type PipelineResult } from "./pipeline.ts";
 import type { Measurement, Workload } from "./workload.ts";
 
 /** What is wanted of every run. */
-export interface RunPlan {
+export interface RunSettings {
   /** The cluster that is measured; `undefined` stands for a temporary one. */
   readonly servers: readonly string[] | undefined;
   /** How clients log in, and encrypt, where the cluster is not a temporary one. */
@@ -60,38 +60,38 @@ export interface RunResult {
 export async function runOnce(
   workload: Workload,
   load: BenchLoad,
-  plan: RunPlan,
+  settings: RunSettings,
 ): Promise<RunResult> {
-  const { warmUpMessages, ...result } = await measureCluster(workload, load, plan);
+  const { warmUpMessages, ...result } = await measureCluster(workload, load, settings);
   const { messages } = result.measurement;
   if (messages === 0) {
     throw new CommandError(
       `nothing could be measured: no message of workload ${load.workload} was confirmed in time`,
     );
   }
-  const compared = plan.limit && workload.noLimit === undefined;
+  const compared = settings.limit && workload.noLimit === undefined;
   if (!compared) return { ...result, limit: undefined };
-  return { ...result, limit: await measureLimit(load, { warmUpMessages, messages }, plan) };
+  return { ...result, limit: await measureLimit(load, { warmUpMessages, messages }, settings) };
 }
 
 async function measureCluster(
   workload: Workload,
   load: BenchLoad,
-  plan: RunPlan,
+  settings: RunSettings,
 ): Promise<Omit<RunResult, "limit"> & { warmUpMessages: number }> {
-  const { servers, nodes, shards, threads, secure, signal, check, timeoutMs } = plan;
+  const { servers, nodes, shards, threads, secure, signal, check, timeoutMs } = settings;
   const serveArguments = [`--shards=${shards}`, `--threads=${threads}`];
   // The workload that does harm kills the leader, unless --chaos says otherwise.
   const isFaulty = workload.injectsFaults === true;
-  const faultKinds = isFaulty && plan.faultKinds.length === 0
+  const faultKinds = isFaulty && settings.faultKinds.length === 0
     ? ["kill-leader"] as const
-    : plan.faultKinds;
-  plan.onStage("starting", () => 0);
+    : settings.faultKinds;
+  settings.onStage("starting", () => 0);
   await using stack = new AsyncDisposableStack();
   const cluster = servers === undefined
     ? stack.use(await LocalCluster.start({ nodes, secure, serveArguments }))
     : undefined;
-  const access = cluster === undefined ? plan.access : { secureDir: cluster.secureDir };
+  const access = cluster === undefined ? settings.access : { secureDir: cluster.secureDir };
   const unseen = { servers: servers ?? cluster!.servers, access, cluster, timeoutMs, signal };
   const survey = new Arena({ ...unseen, pids: () => [], faultKinds: [] });
   const pids =
@@ -101,12 +101,12 @@ async function measureCluster(
   // A smaller run comes first, so that nothing is measured that happens only once.
   if (!isFaulty) {
     await using arena = new Arena({ ...at, faultKinds: [] });
-    plan.onStage("warming up", () => arena.done);
+    settings.onStage("warming up", () => arena.done);
     warmUpMessages = (await workload.run(arena, warmUpLoad(load))).messages;
   }
   const checker = check ? new Checker(load.clients) : undefined;
   await using arena = new Arena({ ...at, checker, faultKinds });
-  plan.onStage("measuring", () => arena.done);
+  settings.onStage("measuring", () => arena.done);
   const measurement = await workload.run(arena, load);
   const wanted = faultKinds.length > 0 && !isFaulty;
   if (wanted && Object.keys(arena.faults).length === 0) {
@@ -150,17 +150,17 @@ async function findNodes(arena: Arena): Promise<() => number[]> {
 async function measureLimit(
   load: BenchLoad,
   { warmUpMessages, messages }: { warmUpMessages: number; messages: number },
-  plan: RunPlan,
+  settings: RunSettings,
 ): Promise<PipelineResult> {
   await using pipeline = await Pipeline.start();
-  plan.onStage("bare pipeline", () => 0);
+  settings.onStage("bare pipeline", () => 0);
   const { promise: interrupted, reject } = Promise.withResolvers<never>();
-  const onAbort = (): void => reject(plan.signal.reason);
-  plan.signal.addEventListener("abort", onAbort, { once: true });
+  const onAbort = (): void => reject(settings.signal.reason);
+  settings.signal.addEventListener("abort", onAbort, { once: true });
   try {
     await Promise.race([pipeline.measure({ ...load, messages: warmUpMessages }), interrupted]);
     return await Promise.race([pipeline.measure({ ...load, messages }), interrupted]);
   } finally {
-    plan.signal.removeEventListener("abort", onAbort);
+    settings.signal.removeEventListener("abort", onAbort);
   }
 }

@@ -22,7 +22,7 @@ export interface ScheduleClock {
 const realTime: ScheduleClock = { now: () => performance.now(), sleep };
 
 /** What is to be sent. */
-export interface SchedulePlan {
+export interface Pace {
   readonly ratePerSecond: number;
   readonly messages: number;
   /** Stops sending. */
@@ -37,7 +37,7 @@ export interface SchedulePlan {
  * @returns How many were sent, once the last one is.
  */
 export async function sendOnSchedule(
-  { ratePerSecond, messages, signal, clock = realTime }: SchedulePlan,
+  { ratePerSecond, messages, signal, clock = realTime }: Pace,
   send: (number: number, dueAt: number) => void,
 ): Promise<number> {
   const startedAt = clock.now();

@@ -8,22 +8,22 @@ import { benchFlags, type BenchFlagValues, loadsOf } from "./bench_flags.ts";
 import { LiveProgress } from "../bench/live_progress.ts";
 import { type BenchLoad, describeLoad } from "../bench/load.ts";
 import {
-  benchRecord,
+  benchJson,
   type BenchReport,
   benchTables,
   encryptedReport,
   reportOf,
 } from "../bench/report.ts";
-import { runOnce, type RunPlan, type RunResult } from "../bench/run.ts";
+import { runOnce, type RunResult, type RunSettings } from "../bench/run.ts";
 import { workloadNamed, workloads } from "../bench/workloads/mod.ts";
 import { defineCommand } from "../flags/command.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 
-/** Measures one load, as often as `runs` says; if the plan is to be secure, each time without that first. */
+/** Measures one load, as often as `runs` says; if it is to be secure, each time without that first. */
 async function measure(
   load: BenchLoad,
-  plan: Omit<RunPlan, "onStage">,
+  settings: Omit<RunSettings, "onStage">,
   runs: number,
   terminal: Terminal,
 ): Promise<BenchReport[]> {
@@ -35,18 +35,18 @@ async function measure(
     const which = runs === 1 ? "" : ` (run ${run} of ${runs})`;
     const onStage = (stage: string, done: () => number): void =>
       progress.stage(`${describeLoad(load)}${which}, ${stage}`, done);
-    plain.push(await runOnce(workload, load, { ...plan, secure: false, onStage }));
-    if (plan.secure) encrypted.push(await runOnce(workload, load, { ...plan, onStage }));
+    plain.push(await runOnce(workload, load, { ...settings, secure: false, onStage }));
+    if (settings.secure) encrypted.push(await runOnce(workload, load, { ...settings, onStage }));
   }
   const report = reportOf(load, plain);
-  return plan.secure ? [report, encryptedReport(report, encrypted)] : [report];
+  return settings.secure ? [report, encryptedReport(report, encrypted)] : [report];
 }
 
-function planOf(
+function settingsOf(
   values: BenchFlagValues,
   servers: readonly string[] | undefined,
   terminal: Terminal,
-): Omit<RunPlan, "onStage"> {
+): Omit<RunSettings, "onStage"> {
   const { nodes, shards, threads, check, limit, timeout } = values;
   return {
     servers,
@@ -89,14 +89,14 @@ export const bench = defineCommand({
 
   async run({ flags: values, given }, terminal): Promise<ExitCode> {
     const loads = loadsOf(values, given);
-    const plan = planOf(values, given.has("server") ? values.server : undefined, terminal);
+    const settings = settingsOf(values, given.has("server") ? values.server : undefined, terminal);
     const reports: BenchReport[] = [];
     try {
       for (const load of loads) {
-        for (const report of await measure(load, plan, values.runs, terminal)) {
+        for (const report of await measure(load, settings, values.runs, terminal)) {
           reports.push(report);
           // A program may read each report at once.
-          if (values.json) terminal.stdout.line(JSON.stringify(benchRecord(report)));
+          if (values.json) terminal.stdout.line(JSON.stringify(benchJson(report)));
         }
       }
     } finally {

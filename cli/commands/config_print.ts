@@ -8,7 +8,7 @@ import { formatAddress } from "../../runtime/address.ts";
 import type { Given } from "../flags/arguments.ts";
 import { defineCommand } from "../flags/command.ts";
 import { configFlag, jsonFlag } from "../flags/common_arguments.ts";
-import { settingRecord, settingsText } from "../flags/config_text.ts";
+import { settingJson, settingsText } from "../flags/config_text.ts";
 import { membersOf } from "../node/node_place.ts";
 import { nodeSettings } from "./serve.ts";
 
@@ -35,7 +35,7 @@ export const configPrint = defineCommand({
     const defaultText = formatAddress(membersOf(values, given).peerListen);
     const settings = { ...nodeSettings, peer: { ...nodeSettings.peer, defaultText } };
     return {
-      json: Object.entries(settings).map(([key, flag]) => settingRecord(key, flag, found.get(key))),
+      json: Object.entries(settings).map(([key, flag]) => settingJson(key, flag, found.get(key))),
       text: settingsText(settings, given),
     };
   },

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { flagName, type Given, parseArguments, variableName } from "../flags/arguments.ts";
 import { readConfig, settingsOf } from "../flags/config_file.ts";
-import { settingRecord, settingsText } from "../flags/config_text.ts";
+import { settingJson, settingsText } from "../flags/config_text.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { UsageError } from "../terminal/failures.ts";
 import {
@@ -241,7 +241,7 @@ Deno.test("settings that are written and read again are the same, and secrets ar
   const text = settingsText(settings, given).join("\n");
   assert(!/hidden|1234/.test(text));
   assertMatch(text, /^# token = "TEXT" +# secret, from --token$/m);
-  assertEquals(settingRecord("token", settings.token, given.get("token")), {
+  assertEquals(settingJson("token", settings.token, given.get("token")), {
     name: "token",
     value: null,
     from: "flag",

@@ -60,12 +60,12 @@ async function lookOnce(client: Client, { stdout, interrupted }: Terminal): Prom
   await sleep(BETWEEN_MS, interrupted);
   const overview = await overviews.get(first);
   return {
-    json: recordOf(clusterId, overview),
+    json: jsonOf(clusterId, overview),
     text: drawPage(clusterId, overview, stdout.columns, stdout.paint),
   };
 }
 
-function recordOf(clusterId: string, { atMs, queues, nodes, shards }: Overview): object {
+function jsonOf(clusterId: string, { atMs, queues, nodes, shards }: Overview): object {
   const at = new Date(atMs).toISOString();
   return { clusterId, at, nodes, shards, queues: [...queues.values()] };
 }

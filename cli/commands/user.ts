@@ -5,7 +5,7 @@
  */
 
 import { hashOrDigits } from "../../client/manage/users.ts";
-import { tokenId, tokenRecord, userRecord } from "../../http/common/records.ts";
+import { tokenId, tokenJson, userJson } from "../../http/common/json_forms.ts";
 import type { TokenRecord, UserRecord, Users, UserWithToken } from "../../mod.ts";
 import { adminNote, patternNotes } from "../messages/access_notes.ts";
 import type { Answer } from "../terminal/answer.ts";
@@ -88,7 +88,7 @@ export const userEdit = clusterCommand({
     }
     const [user, before] = await change(ask, (users) => users.edit(name!, flags.allow!));
     return {
-      json: userRecord(user),
+      json: userJson(user),
       text: `${user.name} may now: ${user.allow.join(", ")}`,
       notes: [...patternNotes(flags.allow), adminNote(withUser(before, user))],
     };
@@ -117,7 +117,7 @@ export const userLs = clusterCommand({
     const titles = ["name", "may", "tokens", ...(hasKeys ? ["SQS keys"] : [])];
     const table = formatTable(titles, rows, stdout.paint.dim);
     return {
-      json: users.map(userRecord),
+      json: users.map(userJson),
       text: users.length === 0 ? [] : table,
       textNotes: users.length === 0
         ? [
@@ -206,7 +206,7 @@ export const tokenLs = clusterCommand({
     ]);
     const titles = ["id", "label", "made", "ends", ...(hasKeys ? ["SQS key"] : [])];
     return {
-      json: user.tokens.map(tokenRecord),
+      json: user.tokens.map(tokenJson),
       text: formatTable(titles, rows, stdout.paint.dim),
     };
   },
@@ -264,7 +264,7 @@ function showToken(
   const isKey = accessKeyId !== undefined;
   return {
     json: {
-      ...userRecord(user),
+      ...userJson(user),
       token,
       ...(isKey ? { accessKeyId, secretAccessKey: token } : {}),
     },

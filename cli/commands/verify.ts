@@ -84,7 +84,7 @@ function summary(verdicts: readonly Verdict[], shards: number, paint: Paint): st
     parts.join(", ");
 }
 
-function recordsOf(comparisons: readonly ShardComparison[]): object[] {
+function jsonOf(comparisons: readonly ShardComparison[]): object[] {
   return comparisons.flatMap(({ shard, replicas }) => {
     const verdicts = verdictsOf(replicas);
     return replicas.map(({ nodeId, address, index, hash, problem }, i) => ({
@@ -141,7 +141,7 @@ export const verify = clusterCommand({
     const verdicts = comparisons.flatMap(({ replicas }) => verdictsOf(replicas));
     const isGood = verdicts.every((verdict) => verdict === "same");
     return {
-      json: recordsOf(comparisons),
+      json: jsonOf(comparisons),
       text: [
         summary(verdicts, comparisons.length, paint),
         "",

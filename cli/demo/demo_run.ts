@@ -13,7 +13,7 @@ import { LocalCluster } from "../local_cluster/local_cluster.ts";
 import { sleep, waitForCount } from "../terminal/waiting.ts";
 
 /** What is played. */
-export interface DemoPlan {
+export interface DemoSettings {
   /** The messages. */
   readonly bodies: readonly Uint8Array[];
   readonly nodes: number;
@@ -75,7 +75,7 @@ const heldBackPart = 0.25;
 
 /** One run. */
 class Demo {
-  readonly #plan: DemoPlan;
+  readonly #settings: DemoSettings;
   readonly #listener: DemoListener;
   readonly #cluster: LocalCluster;
   readonly #ledger: DeliveryLedger;
@@ -88,16 +88,16 @@ class Demo {
   #over = false;
   #failure: string | undefined;
 
-  constructor(plan: DemoPlan, listener: DemoListener, cluster: LocalCluster) {
-    this.#plan = plan;
+  constructor(settings: DemoSettings, listener: DemoListener, cluster: LocalCluster) {
+    this.#settings = settings;
     this.#listener = listener;
     this.#cluster = cluster;
-    this.#ledger = new DeliveryLedger(plan.bodies.length);
-    this.#allowed = Math.floor(plan.bodies.length * (1 - heldBackPart));
+    this.#ledger = new DeliveryLedger(settings.bodies.length);
+    this.#allowed = Math.floor(settings.bodies.length * (1 - heldBackPart));
   }
 
   async play(): Promise<Omit<DemoResult, "directory">> {
-    const { signal, bodies } = this.#plan;
+    const { signal, bodies } = this.#settings;
     const ledger = this.#ledger;
     const startedAt = performance.now();
     const admin = await this.#connect("watcher");
@@ -140,7 +140,7 @@ class Demo {
 
   /** Kills the leader, watches the election, starts the node again and waits until it is level. */
   async #killLeader(admin: Client): Promise<Failover> {
-    const { signal } = this.#plan;
+    const { signal } = this.#settings;
     const servers = this.#cluster.servers;
     const before = await waitForLeader(admin, servers, 0, signal);
     const node = this.#cluster.node(before.nodeId);
@@ -154,7 +154,7 @@ class Demo {
     this.#listener.killed?.(node.id, this.#ledger);
     // Messages are confirmed in order: any beyond these was published to the new leader.
     const publishedBefore = this.#published;
-    this.#allowed = this.#plan.bodies.length;
+    this.#allowed = this.#settings.bodies.length;
     const after = await waitForLeader(admin, survivors, 0, signal);
     const electionMs = performance.now() - killedAt;
     this.#listener.elected?.(after.nodeId, after.shard.term, electionMs);
@@ -190,15 +190,15 @@ class Demo {
   async #connect(name: string): Promise<Client> {
     const client = await connect(this.#cluster.servers, {
       name: `flowmq demo ${name}`,
-      signal: this.#plan.signal,
+      signal: this.#settings.signal,
     });
     this.#clients.push(client);
     return client;
   }
 
-  /** Publishes everything at the planned rate; the number of a message goes with it as a header. */
+  /** Publishes everything at the rate that is set; the number of a message goes with it as a header. */
   async #publish(client: Client): Promise<void> {
-    const { bodies, ratePerSecond, signal } = this.#plan;
+    const { bodies, ratePerSecond, signal } = this.#settings;
     const queue = client.queue(queueName);
     const startedAt = performance.now();
     while (this.#published < bodies.length) {
@@ -238,7 +238,7 @@ class Demo {
   }
 
   #isIntact(delivery: Delivery, number: number): boolean {
-    const published = this.#plan.bodies[number];
+    const published = this.#settings.bodies[number];
     const { body } = delivery;
     return published?.length === body.length &&
       published.every((byte, i) => byte === body[i]);
@@ -252,7 +252,7 @@ class Demo {
   /** Waits for a count of messages; gives up when it stands still, or a failure makes it hopeless. */
   async #until(what: string, messages: number, count: () => number): Promise<void> {
     const countOrEnd = () => this.#failure === undefined ? count() : Infinity;
-    const { signal } = this.#plan;
+    const { signal } = this.#settings;
     if (await waitForCount(countOrEnd, messages, stallMs, signal) >= messages) return;
     this.#failure = `nothing moved for ${stallMs / 1_000} s while the demo wanted to ${what}: ` +
       await this.#describeNodes();
@@ -277,11 +277,14 @@ function rounded(value: number): number {
 }
 
 /** Plays the demo. */
-export async function playDemo(plan: DemoPlan, listener: DemoListener): Promise<DemoResult> {
+export async function playDemo(
+  settings: DemoSettings,
+  listener: DemoListener,
+): Promise<DemoResult> {
   const startedAt = performance.now();
-  await using cluster = await LocalCluster.start({ nodes: plan.nodes });
+  await using cluster = await LocalCluster.start({ nodes: settings.nodes });
   listener.started?.(cluster, performance.now() - startedAt);
-  const result = await new Demo(plan, listener, cluster).play();
+  const result = await new Demo(settings, listener, cluster).play();
   const isGood = result.verdict.ok && result.failure === undefined;
   return { ...result, directory: isGood ? undefined : cluster.keep() };
 }

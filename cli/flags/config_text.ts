@@ -10,7 +10,7 @@ import type { Flag, Flags } from "./flags.ts";
 import { resolve } from "../terminal/paths.ts";
 
 /** A setting as programs get it. */
-interface SettingRecord {
+interface SettingJson {
   readonly name: string;
   /** As TOML and JSON have it; `null` for a secret, and where there is no value. */
   readonly value: unknown;
@@ -20,7 +20,7 @@ interface SettingRecord {
 }
 
 /** Tells the value of a setting, and where it comes from. */
-export function settingRecord(key: string, flag: Flag, given: Given | undefined): SettingRecord {
+export function settingJson(key: string, flag: Flag, given: Given | undefined): SettingJson {
   const value = flag.isSecret === true ? null : valueOf(flag, given);
   const { from = "default", place = null } = given ?? {};
   return { name: settingName(key), value, from, place };
@@ -49,7 +49,7 @@ export function settingsText(
 ): string[] {
   const rows = Object.entries(settings).map(([key, flag]) => {
     const found = given.get(key);
-    const { name, value, place } = settingRecord(key, flag, found);
+    const { name, value, place } = settingJson(key, flag, found);
     const form = "valueName" in flag ? flag.valueName : true;
     const setting = `${name} = ${JSON.stringify(value ?? form).replaceAll('","', '", "')}`;
     if (found === undefined) return [`# ${setting}`, value === null ? "not set" : "default"];

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { bodyOf } from "../../http/common/records.ts";
+import { bodyOf } from "../../http/common/json_forms.ts";
 import type { MessageOptions, MessageProperties, PeekedMessage } from "../../mod.ts";
 
 /** What is read of a message. */

@@ -29,7 +29,7 @@ const windowLimits = { messagesMax: 16_384, bytesMax: 8 * 1024 * 1024 };
 export type Numbered = Partial<Receipt> & { readonly sequence?: number };
 
 /** What is published, and how. */
-interface PublishPlan {
+interface PublishingSettings {
   readonly client: Client;
   readonly queue: string;
   readonly source: MessageSource;
@@ -42,7 +42,7 @@ interface PublishPlan {
 
 /** One run through the messages of a source. */
 export class Publishing {
-  readonly #plan: PublishPlan;
+  readonly #settings: PublishingSettings;
   readonly #terminal: Terminal;
   readonly #window: PublishWindow<ReadMessage, Numbered>;
   readonly #receipts: DeliveryPrinter<Record<string, unknown>>;
@@ -56,19 +56,19 @@ export class Publishing {
   /** Why receipts cannot be written. */
   #unprinted: unknown;
 
-  constructor(plan: PublishPlan, terminal: Terminal) {
-    this.#plan = plan;
+  constructor(settings: PublishingSettings, terminal: Terminal) {
+    this.#settings = settings;
     this.#terminal = terminal;
     this.#receipts = receiptPrinter(terminal);
     this.#progress = new ProgressLine(terminal.stderr);
-    this.#watch = new OutageWatch(plan.client, {
+    this.#watch = new OutageWatch(settings.client, {
       line: (text) => {
         this.#progress.clear();
         terminal.stderr.line(text);
       },
     });
     this.#window = new PublishWindow(
-      plan.publish,
+      settings.publish,
       windowLimits,
       (number, receipt) => this.#confirmed(number, receipt),
     );
@@ -102,7 +102,7 @@ export class Publishing {
     const { confirmed, confirmedBytes } = this.#window;
     const where = confirmed === 1 && this.#lastId !== undefined
       ? `as ${this.#lastId}`
-      : `by queue ${this.#plan.queue}`;
+      : `by queue ${this.#settings.queue}`;
     const before = this.known === 0 ? "" : `, ${formatCount(this.known)} of them stored before`;
     return `${formatMany(confirmed, "message")} confirmed ${where}: ${
       formatBytes(confirmedBytes)
@@ -111,7 +111,7 @@ export class Publishing {
   }
 
   async #publishAll(grace: Promise<void>): Promise<void> {
-    const { source, printsReceipts } = this.#plan;
+    const { source, printsReceipts } = this.#settings;
     const window = this.#window;
     const { interrupted } = this.#terminal;
     const parts = new Stoppable(source.parts);
@@ -130,7 +130,7 @@ export class Publishing {
 
   #confirmed(number: number, receipt: Numbered): void {
     this.#watch.heard();
-    const { queue, printsReceipts, isUnique } = this.#plan;
+    const { queue, printsReceipts, isUnique } = this.#settings;
     const { partition, offset } = receipt;
     const isPlaced = partition !== undefined && offset !== undefined;
     if (!isPlaced || receipt.duplicate && isUnique) this.known++;
@@ -156,14 +156,14 @@ export class Publishing {
     const { published, failed, firstFailure } = this.#window;
     const confirmed = `${formatMany(this.#window.confirmed, "message")} confirmed`;
     if (firstFailure !== undefined) {
-      const { line, exitCode } = describeFailure(firstFailure, this.#plan.source);
+      const { line, exitCode } = describeFailure(firstFailure, this.#settings.source);
       throw new CommandError(
         published === 1 ? line : `${confirmed}, ${formatCount(failed)} not confirmed: ${line}`,
         exitCode,
       );
     }
     if (unread !== undefined) {
-      const { line, exitCode } = describeUnread(unread.error, this.#plan.source);
+      const { line, exitCode } = describeUnread(unread.error, this.#settings.source);
       throw new CommandError(`${confirmed}; ${line}`, exitCode);
     }
     if (this.#window.confirmed < published) {
@@ -185,7 +185,7 @@ export class Publishing {
 /** Prints receipts at the pace of whoever reads them, while publishing goes on. */
 function receiptPrinter({ stdout }: Terminal): DeliveryPrinter<Record<string, unknown>> {
   return new DeliveryPrinter({
-    format: (record) => [jsonLine(record)],
+    format: (object) => [jsonLine(object)],
     write: (bytes) => stdout.write(bytes),
     settle: undefined,
     onSettleFailed() {},

@@ -33,7 +33,7 @@ export function consumersOf(report: QueueReport): number {
 }
 
 /** Describes a queue for programs. */
-export function queueRecord(report: QueueReport): Record<string, unknown> {
+export function queueJson(report: QueueReport): Record<string, unknown> {
   const { name, id, settings, paused, growingFrom, partitions, ...counts } = report;
   return {
     name,

@@ -25,14 +25,14 @@ export interface Answer {
 const encoder = new TextEncoder();
 
 /** A line of JSON in bytes, for commands that print more of them than one `Answer` holds. */
-export function jsonLine(record: object): Uint8Array {
-  return encoder.encode(safeLine(JSON.stringify(record)) + "\n");
+export function jsonLine(object: object): Uint8Array {
+  return encoder.encode(safeLine(JSON.stringify(object)) + "\n");
 }
 
 /** Writes an answer. */
 export function tell(answer: Answer, asJson: boolean, { stdout, stderr }: Terminal): ExitCode {
   const { json, text, notes = [], textNotes = [], exitCode = ExitCode.ok } = answer;
-  const lines = asJson ? [json].flat().map((record) => JSON.stringify(record)) : [text].flat();
+  const lines = asJson ? [json].flat().map((object) => JSON.stringify(object)) : [text].flat();
   // At once, as there may be very many.
   if (lines.length > 0) stdout.text(lines.map((line) => safeLine(line) + "\n").join(""));
   for (const note of asJson ? notes : [...notes, ...textNotes]) {

@@ -26,7 +26,7 @@ export interface ListQueuesOptions extends WaitOptions {
 
 const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNames];
 
-/** A request about one queue, whose record is in the answer. */
+/** A request about one queue, whose info is in the answer. */
 type QueueRequest = RequestToAsk<
   "findQueue" | "createQueue" | "editQueue" | "moveQueue" | "cancelMove"
 >;
@@ -42,7 +42,7 @@ export class KnownQueues {
     this.#clock = clock;
   }
 
-  /** Finds a queue. The client may know it from before; then the record can be out of date. */
+  /** Finds a queue. The client may know it from before; then the info can be out of date. */
   async find(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
     return this.#known.get(name)?.info ?? await this.refresh(name, options);
   }
@@ -140,7 +140,7 @@ export class KnownQueues {
     return queues;
   }
 
-  /** Forgets the record of a queue, if it is at least `ageMs` old. */
+  /** Forgets the info of a queue, if it is at least `ageMs` old. */
   forget(name: string, ageMs = 0): void {
     const known = this.#known.get(name);
     if (known !== undefined && this.#clock.monotonic() - known.atMs >= ageMs) {

@@ -80,12 +80,12 @@ export function checkOptionNames<T>(
 }
 
 /**
- * The same for a record that may have fields of its own, such as a row of a table: tells only of those that are
+ * The same for an object that may have fields of its own, such as a row of a table: tells only of those that are
  * close to an option, or an option elsewhere. It never throws.
  */
-export function checkFieldNames<T>(what: string, record: object, known: OptionNames<T>): void {
-  for (const name in record) {
-    if (isKnownOrAbsent(name, record, known)) continue;
+export function checkFieldNames<T>(what: string, object: object, known: OptionNames<T>): void {
+  for (const name in object) {
+    if (isKnownOrAbsent(name, object, known)) continue;
     warnOfName(what, name, meantBy(name, known));
   }
 }
@@ -126,7 +126,7 @@ function isNear(name: string, option: string): boolean {
   const plain = withoutUnit(name);
   const real = withoutUnit(option);
   if (plain === real) return true;
-  // Many records have a field "created": that is not "create".
+  // Many rows have a field "created": that is not "create".
   if (plain === `${real}d`) return false;
   const length = Math.min(plain.length, real.length);
   return length >= 5 && editDistance(plain, real) <= (length >= 8 ? 2 : 1);

@@ -5,7 +5,7 @@
  * A promise that resolves wakes its waiters one microtask after the other, some only after several. A
  * callback in the next microtask would run in the middle of them. So `look` checks in each microtask whether
  * more has come, and runs the callback after a few microtasks that brought nothing. One microtask checks for
- * all callers, because a consumer's loop takes one message a round, which makes many rounds.
+ * all callers, because a consumer's loop takes one message a microtask, which makes many of them.
  *
  * @module
  */
@@ -17,18 +17,18 @@ interface Gathering {
   readonly size: () => number;
   readonly flush: () => void;
   last: number;
-  quietRounds: number;
+  quietMicrotasks: number;
 }
 
-/** From one publish to the next, a call through a few `async` functions takes a few rounds. */
-const quietRoundsMin = 4;
+/** From one publish to the next, a call through a few `async` functions takes a few microtasks. */
+const quietMicrotasksMin = 4;
 
 /** All that wait for the end of the turn. */
 const gatherings: Gathering[] = [];
 
 /** Runs `flush` once, in a microtask after `size()` has stopped growing. */
 export function atEndOfTurn(size: () => number, flush: () => void): void {
-  if (gatherings.push({ size, flush, last: size(), quietRounds: 0 }) === 1) soon(look);
+  if (gatherings.push({ size, flush, last: size(), quietMicrotasks: 0 }) === 1) soon(look);
 }
 
 function look(): void {
@@ -45,7 +45,7 @@ function look(): void {
 
 function isOver(one: Gathering): boolean {
   const now = one.size();
-  one.quietRounds = now === one.last ? one.quietRounds + 1 : 0;
+  one.quietMicrotasks = now === one.last ? one.quietMicrotasks + 1 : 0;
   one.last = now;
-  return now === 0 || one.quietRounds >= quietRoundsMin;
+  return now === 0 || one.quietMicrotasks >= quietMicrotasksMin;
 }

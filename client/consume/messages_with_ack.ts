@@ -64,7 +64,7 @@ export async function prepareMessages(
       targets.push({ queue, partition: 0 });
       continue;
     }
-    // An older record may be from before the queue grew, or was deleted.
+    // Older info may be from before the queue grew, or was deleted.
     core.queues.forget(queue, placeAgeMsMax);
     const { partitions, settings: { messageBytesMax } } = create
       ? await core.queues.findOrCreate(queue)

@@ -89,8 +89,8 @@ class Attempt implements ReplyHandler {
     readonly producer: PartitionProducer,
     readonly batch: Batch,
     readonly connection: Connection,
-    /** The producer's round at that time: errors of an earlier round no longer count. */
-    readonly round: number,
+    /** The producer's epoch at that time: errors of an earlier epoch no longer count. */
+    readonly epoch: number,
   ) {
     this.#timesTakenBack = batch.timesTakenBack;
   }
@@ -280,8 +280,8 @@ export class PartitionProducer implements SessionMember {
         `Cannot take a confirmation of ${published.count} messages for ${batch.messages.count}`,
       );
     }
-    this.#window.landed(attempt.batch, attempt.round);
-    const isRecent = attempt.round === this.#window.round;
+    this.#window.landed(attempt.batch, attempt.epoch);
+    const isRecent = attempt.epoch === this.#window.epoch;
     if (!this.#window.remove(batch)) return;
     this.#pause.taken();
     if (shard !== this.session.shard) {
@@ -299,10 +299,10 @@ export class PartitionProducer implements SessionMember {
 
   /** A batch was refused, or its answer was lost. */
   refused(attempt: Attempt, error: FlowMQError): void {
-    this.#window.landed(attempt.batch, attempt.round);
+    this.#window.landed(attempt.batch, attempt.epoch);
     const { batch, connection } = attempt;
     if (!error.maybeApplied && !attempt.isOver) batch.attemptsInDoubt--;
-    if (attempt.round !== this.#window.round || !this.#window.batches.includes(batch)) return;
+    if (attempt.epoch !== this.#window.epoch || !this.#window.batches.includes(batch)) return;
     if (error.code === ErrorCode.sequenceGap) {
       // A batch before this one was lost. If this is the first one, its number is wrong for good.
       if (batch === this.#window.batches[0]) this.#giveUp(error);
@@ -517,7 +517,7 @@ export class PartitionProducer implements SessionMember {
   }
 
   #send(batch: Batch, connection: Connection): void {
-    const attempt = new Attempt(this, batch, connection, this.#window.round);
+    const attempt = new Attempt(this, batch, connection, this.#window.epoch);
     const correlationId = connection.expect(attempt);
     const type = batch.messages.hasTimes ? publishUniqueFor : RequestType.publish;
     const head = batch.messages.encodeHead(type, correlationId, {

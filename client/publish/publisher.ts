@@ -89,7 +89,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   #nextOrder = 0;
   #unconfirmedBytes = 0;
   #waiting: Waiting[] = [];
-  /** Set while the publisher sends nothing new, as the queue has grown or may be deleted. `info` is the new record. */
+  /** Set while the publisher sends nothing new, as the queue has grown or may be deleted. `info` is how the queue is now. */
   #move: { readonly isDeleted: boolean; info?: QueueInfo } | undefined;
   /** While the queue is getting more partitions: the messages that these do not take yet. */
   #heldBack: HeldBack | undefined;
@@ -471,7 +471,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     return producer;
   }
 
-  /** The queue has grown: asks for its record until that has more partitions than were known. */
+  /** The queue has grown: asks for its info until that has more partitions than were known. */
   async #learnGrowth(growth: { info?: QueueInfo }): Promise<void> {
     const { runtime: { clock }, cluster: { closed } } = this.#core;
     while (this.#move === growth && !closed.aborted) {
@@ -506,7 +506,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     held.isAwaited = false;
   }
 
-  /** Asks for the record of the queue; `undefined` if that failed, or if it was deleted, which is then seen to. */
+  /** Asks for the info of the queue; `undefined` if that failed, or if it was deleted, which is then seen to. */
   async #refresh(isAwaited: () => boolean): Promise<QueueInfo | undefined> {
     try {
       const info = await this.#core.queues.refresh(this.#queue);

@@ -2,7 +2,7 @@
  * The batches of a producer that are not confirmed, and the numbers of their messages.
  *
  * The batches that were sent come first. Their numbers have no gap. After a failure all of them are sent
- * again, the oldest first: a new round begins, and errors from an earlier round no longer count.
+ * again, the oldest first: a new epoch begins, and errors from an earlier epoch no longer count.
  *
  * @module
  */
@@ -16,14 +16,14 @@ export class SendWindow {
   /** The number of the first message in the next batch that is sent for the first time. */
   nextSequence: number;
   #inFlight = 0;
-  #round = 0;
+  #epoch = 0;
 
   constructor(nextSequence: number) {
     this.nextSequence = nextSequence;
   }
 
-  get round(): number {
-    return this.#round;
+  get epoch(): number {
+    return this.#epoch;
   }
 
   get isFull(): boolean {
@@ -54,16 +54,16 @@ export class SendWindow {
     return undefined;
   }
 
-  /** An attempt of a round was answered: if that is the present round, another batch may be sent. */
-  landed(batch: Batch, round: number): void {
-    if (round !== this.#round || !batch.isInFlight) return;
+  /** An attempt of an epoch was answered: if that is the present epoch, another batch may be sent. */
+  landed(batch: Batch, epoch: number): void {
+    if (epoch !== this.#epoch || !batch.isInFlight) return;
     batch.isInFlight = false;
     this.#inFlight--;
   }
 
-  /** Begins a new round: all batches that were sent are to be sent again. */
+  /** Begins a new epoch: all batches that were sent are to be sent again. */
   goBack(): void {
-    this.#round++;
+    this.#epoch++;
     this.#inFlight = 0;
     for (const batch of this.batches) batch.isInFlight = false;
   }
@@ -110,7 +110,7 @@ export class SendWindow {
     if (at === -1) return false;
     if (at === 0) this.batches.shift();
     else this.batches.splice(at, 1);
-    this.landed(batch, this.#round);
+    this.landed(batch, this.#epoch);
     return true;
   }
 }

@@ -6,7 +6,7 @@
 
 import { useState } from "preact/hooks";
 import { ask, path } from "../api/ask.ts";
-import type { DeadLetter } from "../api/records.ts";
+import type { DeadLetter } from "../api/json_forms.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Trouble, When } from "../parts/marks.tsx";
 import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
@@ -15,7 +15,7 @@ import { live } from "../state/live.ts";
 import { progress, redrive, stop } from "../state/redrive.ts";
 import { messageLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLetterPlaceOf, deadLettersOf } from "../state/standing.ts";
+import { deadLetterPlaceOf, deadLettersOf } from "../state/condition.ts";
 import { count, many } from "../words/numbers.ts";
 import { previewOf } from "./messages.tsx";
 import type { QueueProps } from "./queue.tsx";

@@ -11,7 +11,7 @@ import type {
   Happening,
   Message,
   MessageHistory,
-} from "../api/records.ts";
+} from "../api/json_forms.ts";
 import { BodyView } from "../parts/body_view.tsx";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Card, type Mood, StateBadge, Trouble } from "../parts/marks.tsx";

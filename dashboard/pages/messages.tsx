@@ -6,7 +6,7 @@
 
 import { useState } from "preact/hooks";
 import { path } from "../api/ask.ts";
-import type { Message } from "../api/records.ts";
+import type { Message } from "../api/json_forms.ts";
 import { StateBadge, Trouble } from "../parts/marks.tsx";
 import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
 import { useAnswer } from "../state/answers.ts";
@@ -120,7 +120,7 @@ const COLUMNS: Column<Message>[] = [
     name: "State",
     width: 190,
     cell: ({ state, dueAt, lease }) => (
-      <span class="standing">
+      <span class="condition">
         <StateBadge state={state} />
         {dueAt !== undefined && <small>{until(dueAt)}</small>}
         {lease !== undefined && <small>{lease.client || "a client"}</small>}

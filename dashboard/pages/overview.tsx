@@ -6,7 +6,7 @@
 
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
-import type { Trend, WatchedNode } from "../api/records.ts";
+import type { Trend, WatchedNode } from "../api/json_forms.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Health } from "../parts/health.tsx";
 import { Card, Figure } from "../parts/marks.tsx";
@@ -14,7 +14,7 @@ import { useAnswer } from "../state/answers.ts";
 import { live, moments } from "../state/live.ts";
 import { cluster, useNodes } from "../state/nodes.ts";
 import { link, queueLink } from "../state/route.ts";
-import { deadLettersWaiting, standsStill } from "../state/standing.ts";
+import { deadLettersWaiting, standsStill } from "../state/condition.ts";
 import { isSilent } from "../words/health.ts";
 import { brief, count, rate, size } from "../words/numbers.ts";
 import { ratesOf, series } from "../words/series.ts";
@@ -29,7 +29,7 @@ export function Overview() {
       <h1 class="unseen">Queues</h1>
       <div>
         <Health details={details} />
-        <StandingStill />
+        <StalledQueues />
       </div>
       <div class="columns">
         <Flow />
@@ -44,7 +44,7 @@ export function Overview() {
 const NAMES_MAX = 4;
 
 /** The queues in which messages wait that nobody gets. */
-function StandingStill() {
+function StalledQueues() {
   const { queues, atMs } = live.value!;
   const still = [...queues.values()].filter((queue) => standsStill(queue, atMs))
     .toSorted((a, b) => b.ready - a.ready);

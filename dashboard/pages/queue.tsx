@@ -7,12 +7,12 @@
 import type { ComponentType } from "preact";
 import { originOfDead } from "../../queue/format/queue_name.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
-import { StandingBadge } from "../parts/standing.tsx";
+import { ConditionBadge } from "../parts/condition.tsx";
 import { live, type LiveQueue } from "../state/live.ts";
 import { pause, purge, remove } from "../state/orders.ts";
 import { goTo, queueLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLettersOf } from "../state/standing.ts";
+import { deadLettersOf } from "../state/condition.ts";
 import { brief, many } from "../words/numbers.ts";
 import { DeadLetters } from "./dead_letters.tsx";
 import { Messages } from "./messages.tsx";
@@ -68,7 +68,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
     <>
       <header class="title">
         <h1>{name}</h1>
-        <StandingBadge queue={queue} nowMs={live.value.atMs} />
+        <ConditionBadge queue={queue} nowMs={live.value.atMs} />
         <Orders queue={queue} />
       </header>
       <nav class="tabs" aria-label={`Parts of ${name}`}>

@@ -6,11 +6,11 @@
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { type Column, type Sorting, VirtualTable } from "../parts/virtual_table.tsx";
-import { Standing, StandingBadge } from "../parts/standing.tsx";
+import { Condition, ConditionBadge } from "../parts/condition.tsx";
 import { live, type LiveQueue } from "../state/live.ts";
 import { goTo, isMessageId, messageLink, queueLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLettersOf, isForDeadLetters, standsStill } from "../state/standing.ts";
+import { deadLettersOf, isForDeadLetters, standsStill } from "../state/condition.ts";
 import { age, brief, count, rate } from "../words/numbers.ts";
 import { NewQueue } from "./new_queue.tsx";
 
@@ -149,7 +149,7 @@ function columnsFor(numbers: Numbers): Column<string>[] {
         <>
           <a class="name" href={queueLink(name)} title={name}>{name}</a>
           <span class="below">
-            <StandingBadge queue={queues.get(name)!} nowMs={atMs} />
+            <ConditionBadge queue={queues.get(name)!} nowMs={atMs} />
           </span>
         </>
       ),
@@ -157,7 +157,7 @@ function columnsFor(numbers: Numbers): Column<string>[] {
     {
       name: "Standing",
       isWide: true,
-      cell: (name) => <Standing queue={queues.get(name)!} nowMs={atMs} />,
+      cell: (name) => <Condition queue={queues.get(name)!} nowMs={atMs} />,
     },
     number("In", ({ rates }) => rate(rates.published), {
       title: "Messages published a second",

@@ -6,14 +6,14 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { path } from "../api/ask.ts";
-import type { Activity, Cluster, Consumer, Explanation, Queue, Trend } from "../api/records.ts";
+import type { Activity, Cluster, Consumer, Explanation, Queue, Trend } from "../api/json_forms.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Badge, Card, Figure, Trouble, When, WideTable } from "../parts/marks.tsx";
 import { HowToConsume, Why } from "../parts/why.tsx";
 import { useAnswer } from "../state/answers.ts";
 import { live, type LiveQueue, moments } from "../state/live.ts";
 import { route } from "../state/route.ts";
-import { deadLettersOf, standingOf } from "../state/standing.ts";
+import { conditionOf, deadLettersOf } from "../state/condition.ts";
 import { age, brief, count, many, rate } from "../words/numbers.ts";
 import { ratesOf, series, type Values } from "../words/series.ts";
 import type { QueueProps } from "./queue.tsx";
@@ -50,8 +50,8 @@ const REASONS_MAX = 3;
 
 function Reasons({ queue }: QueueProps) {
   const { name, ready, leased, delayed } = queue;
-  const standing = standingOf(queue, live.value!.atMs);
-  const isWaiting = ready + leased + delayed > 0 && standing !== "moving" && standing !== "kept";
+  const condition = conditionOf(queue, live.value!.atMs);
+  const isWaiting = ready + leased + delayed > 0 && condition !== "moving" && condition !== "kept";
   const { value, error } = useAnswer<{ explanations: readonly Explanation[] }>(
     isWaiting ? `GET ${path`/queues/${name}/explanation`}` : undefined,
     {},

@@ -7,7 +7,7 @@
 import { useState } from "preact/hooks";
 import { parseDuration, writeDuration } from "../../text/times.ts";
 import { ask, path, Refusal } from "../api/ask.ts";
-import type { Schedule } from "../api/records.ts";
+import type { Schedule } from "../api/json_forms.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { Badge, Trouble, When } from "../parts/marks.tsx";

@@ -6,7 +6,7 @@
 
 import { useState } from "preact/hooks";
 import { path } from "../api/ask.ts";
-import type { Queue } from "../api/records.ts";
+import type { Queue } from "../api/json_forms.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Card, Trouble } from "../parts/marks.tsx";

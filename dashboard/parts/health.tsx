@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Node } from "../api/records.ts";
+import type { Node } from "../api/json_forms.ts";
 import { live } from "../state/live.ts";
 import { allIsWell, findings } from "../words/health.ts";
 

@@ -7,7 +7,7 @@
 
 import { signal } from "@preact/signals";
 import { loginWanted, readLines, Refusal, send } from "../api/ask.ts";
-import type { QueueNumbers, WatchedNode, WatchedShards, WatchEvent } from "../api/records.ts";
+import type { QueueNumbers, WatchedNode, WatchedShards, WatchEvent } from "../api/json_forms.ts";
 
 /** A queue, and since when it stands still. */
 export interface LiveQueue extends QueueNumbers {

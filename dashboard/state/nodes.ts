@@ -6,7 +6,7 @@
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { Cluster, Node } from "../api/records.ts";
+import type { Cluster, Node } from "../api/json_forms.ts";
 import { useAnswer } from "./answers.ts";
 import { live } from "./live.ts";
 import { may } from "./session.ts";

@@ -6,7 +6,7 @@
 
 import { signal } from "@preact/signals";
 import { ask, path } from "../api/ask.ts";
-import type { DeadLetter } from "../api/records.ts";
+import type { DeadLetter } from "../api/json_forms.ts";
 
 /** Which dead letters: all, those of a reason, or those that were chosen. */
 export interface Choice {

@@ -7,7 +7,7 @@
 import { signal } from "@preact/signals";
 import { matches, type Verb } from "../../queue/tables/access.ts";
 import { ask, hasToken, keepToken, loginWanted, Refusal } from "../api/ask.ts";
-import type { Me } from "../api/records.ts";
+import type { Me } from "../api/json_forms.ts";
 
 /** `undefined` until the node has said it. */
 export const me = signal<Me | undefined>(undefined);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Body } from "../api/records.ts";
+import type { Body } from "../api/json_forms.ts";
 
 export type Form = "text" | "json" | "hex";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Node, WatchedNode, WatchedShards } from "../api/records.ts";
+import type { Node, WatchedNode, WatchedShards } from "../api/json_forms.ts";
 import { bytes, many, span } from "./numbers.ts";
 
 export interface Finding {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Node, WatchedNode } from "../api/records.ts";
+import type { Node, WatchedNode } from "../api/json_forms.ts";
 import { allIsWell, findings } from "./health.ts";
 
 const NOW_MS = Date.parse("2026-12-24T18:00:00Z");

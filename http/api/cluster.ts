@@ -7,7 +7,7 @@
 import type { Client, NodeInfo, WaitOptions } from "../../client/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { RequestError } from "../common/problem.ts";
-import { withMoments } from "../common/records.ts";
+import { withMoments } from "../common/json_forms.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { listOf, named, object } from "./schemas.ts";
 
@@ -17,7 +17,7 @@ const tag = "Cluster";
 const PATIENCE_MS = 2_000;
 
 /** All nodes, or one of them: what each tells, and whether it joins or leaves, as far as that is known. */
-async function nodeRecords(
+async function nodesJson(
   client: Client,
   nodes: readonly NodeInfo[],
   signal: AbortSignal | undefined,
@@ -25,16 +25,16 @@ async function nodeRecords(
   // Without a majority nobody knows.
   const members = client.nodes({ timeoutMs: PATIENCE_MS, signal }).catch(() => []);
   return await Promise.all(nodes.map(async (node) => {
-    const record = await nodeRecord(client, node, signal);
+    const object = await nodeJson(client, node, signal);
     const member = (await members).find(({ nodeId }) => nodeId === node.id);
-    if (member === undefined) return record;
+    if (member === undefined) return object;
     const { state, shardsLeft, isDrained } = member;
-    return { ...record, state, shardsLeft, isDrained };
+    return { ...object, state, shardsLeft, isDrained };
   }));
 }
 
 /** What a node tells, or why it does not. */
-async function nodeRecord(
+async function nodeJson(
   client: Client,
   { id: nodeId, address }: NodeInfo,
   signal: AbortSignal | undefined,
@@ -99,7 +99,7 @@ export const clusterOperations = [
     answers: { 200: jsonAnswer("The nodes", object({ nodes: listOf(named("Node")) })) },
     async answer({ client, wait }) {
       const { nodes } = await client.metadata(wait);
-      return json(withMoments({ nodes: await nodeRecords(client, nodes, wait.signal) }));
+      return json(withMoments({ nodes: await nodesJson(client, nodes, wait.signal) }));
     },
   }),
   operation({
@@ -157,8 +157,8 @@ async function oneNode(client: Client, number: string, wait: WaitOptions): Promi
     const message = `There is no node ${number}: the cluster has ${known}`;
     throw new RequestError(message, "invalidArgument", 404);
   }
-  const [record] = await nodeRecords(client, [node], wait.signal);
-  return withMoments(record!);
+  const [object] = await nodesJson(client, [node], wait.signal);
+  return withMoments(object!);
 }
 
 function numberOf(node: string): number {

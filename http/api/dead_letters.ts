@@ -13,7 +13,7 @@ import {
 import { deadLetterPlaceBy } from "../../client/manage/dead_letter_place.ts";
 import { asPublished } from "../../client/manage/incoming.ts";
 import { describeProblem } from "../common/problem.ts";
-import { deadLetterRecord, withMoments } from "../common/records.ts";
+import { deadLetterJson, withMoments } from "../common/json_forms.ts";
 import { jsonList } from "./json_list.ts";
 import { max, preview } from "./messages.ts";
 import { json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
@@ -82,7 +82,7 @@ export const deadLetterOperations = [
       const options = { pageSize: Math.min(max, 100), ...wait };
       const letters = deadLettersOf(client, path.queue, reason, options);
       return await jsonList("deadLetters", letters, max, ({ letter, place }) => {
-        return deadLetterRecord(letter, place, preview);
+        return deadLetterJson(letter, place, preview);
       });
     },
   }),

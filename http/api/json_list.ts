@@ -15,7 +15,7 @@ export async function jsonList<T>(
   name: string,
   items: AsyncGenerator<T, void>,
   max: number,
-  record: (item: T) => object,
+  jsonOf: (item: T) => object,
 ): Promise<Response> {
   let next = await items.next();
   let count = 0;
@@ -29,7 +29,7 @@ export async function jsonList<T>(
         return;
       }
       const comma = count++ === 0 ? "" : ",";
-      controller.enqueue(encoder.encode(comma + JSON.stringify(record(next.value))));
+      controller.enqueue(encoder.encode(comma + JSON.stringify(jsonOf(next.value))));
       if (count < max) next = await items.next();
     },
     async cancel() {

@@ -12,7 +12,7 @@ import type { HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { describeProblem, type Problem, RequestError } from "../common/problem.ts";
 import { publishedMessage, withProperties } from "../common/published_message.ts";
-import { receiptRecord } from "../common/records.ts";
+import { receiptJson } from "../common/json_forms.ts";
 import { readLines } from "../common/body.ts";
 
 /** A line that was read, and its answer once there is one. */
@@ -108,7 +108,7 @@ class MessageStream {
     try {
       const client = await this.#host.clientFor(this.#request);
       const receipt = await client.queue(this.#queue).publish(body, options);
-      this.#answer(line, receiptRecord(this.#queue, receipt));
+      this.#answer(line, receiptJson(this.#queue, receipt));
     } catch (error) {
       this.#answer(line, { error: this.#problem(error) });
     }
@@ -125,8 +125,8 @@ class MessageStream {
     return describeProblem(error, this.#request, this.#host.log);
   }
 
-  #answer(line: Line, record: object): void {
-    line.answer = JSON.stringify(record);
+  #answer(line: Line, object: object): void {
+    line.answer = JSON.stringify(object);
     // Messages are confirmed together: so are their answers sent.
     if (line === this.#lines[0]) queueMicrotask(() => this.#send());
   }

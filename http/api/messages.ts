@@ -7,7 +7,7 @@
 import { formatMessageId } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
-import { happeningRecord, messageRecord, withMoments } from "../common/records.ts";
+import { happeningJson, messageJson, withMoments } from "../common/json_forms.ts";
 import { jsonList } from "./json_list.ts";
 import { json, jsonAnswer, operation } from "./operation.ts";
 import { choice, pastTime, text, wholeNumber } from "./parameters.ts";
@@ -64,7 +64,7 @@ export const messageOperations = [
       const pageSize = Math.min(max, 100);
       const which = { state, key, partition, offset, from, to, pageSize };
       const messages = client.queue(path.queue).peek({ ...which, ...wait });
-      return await jsonList("messages", messages, max, (one) => messageRecord(one, preview));
+      return await jsonList("messages", messages, max, (one) => messageJson(one, preview));
     },
   }),
   operation({
@@ -99,13 +99,13 @@ export const messageOperations = [
         idOf(path),
         wait,
       );
-      const record = message && messageRecord(message);
+      const shown = message && messageJson(message);
       return json({
         id,
         state,
         now: new Date(nowMs).toISOString(),
         nextOffset,
-        message: record,
+        message: shown,
         departure,
       });
     },
@@ -159,8 +159,8 @@ export const messageOperations = [
         idOf(path),
         wait,
       );
-      const records = happenings.map((one) => happeningRecord(id, one));
-      return json(withMoments({ id, state, historyMs, sinceMs, happenings: records }));
+      const shown = happenings.map((one) => happeningJson(id, one));
+      return json(withMoments({ id, state, historyMs, sinceMs, happenings: shown }));
     },
   }),
   operation({

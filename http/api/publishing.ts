@@ -8,7 +8,7 @@ import type { PublishMessageOptions } from "../../client/mod.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
-import { receiptRecord } from "../common/records.ts";
+import { receiptJson } from "../common/json_forms.ts";
 import { otherRequests } from "../common/other_requests.ts";
 import { readBytes } from "../common/body.ts";
 import { headersFrom } from "./message_headers.ts";
@@ -114,8 +114,8 @@ export const publishMessage = operation({
     await otherRequests();
     const all = key === null ? options : await withKey(key, body, options);
     const receipt = await client.queue(path.queue).publish(body, { ...all, headers });
-    if (key === null || !receipt.duplicate) return json(receiptRecord(path.queue, receipt), 201);
-    const first = json(receiptRecord(path.queue, { ...receipt, duplicate: false }), 201);
+    if (key === null || !receipt.duplicate) return json(receiptJson(path.queue, receipt), 201);
+    const first = json(receiptJson(path.queue, { ...receipt, duplicate: false }), 201);
     first.headers.set("idempotent-replayed", "true");
     return first;
   },

@@ -7,7 +7,7 @@
 import type { QueueReport, SomeQueueSettings } from "../../client/mod.ts";
 import { consumersOf } from "../common/overview.ts";
 import { RequestError } from "../common/problem.ts";
-import { withMoments } from "../common/records.ts";
+import { withMoments } from "../common/json_forms.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { pastTime, type Schema, tags, yesOrNo } from "./parameters.ts";
 import { count, listOf, moment, named, object, orNull, settingsSchema, text } from "./schemas.ts";
@@ -42,7 +42,7 @@ const trendAnswer = jsonAnswer(
 );
 
 /** A queue as it is told. */
-function queueRecord(report: QueueReport): QueueReport {
+function queueJson(report: QueueReport): QueueReport {
   return { ...report, consumers: consumersOf(report) };
 }
 
@@ -57,7 +57,7 @@ export const queueOperations = [
     answers: { 200: jsonAnswer("Sorted by name", object({ queues: listOf(named("Queue")) })) },
     async answer({ client, query: { tag }, wait }) {
       const reports = await client.queueReports({ tags: tag, ...wait });
-      return json({ queues: reports.map(queueRecord) });
+      return json({ queues: reports.map(queueJson) });
     },
   }),
   operation({
@@ -77,7 +77,7 @@ export const queueOperations = [
     answers: { 201: jsonAnswer("The queue", named("Queue")) },
     async answer({ client, body: { name, ...settings }, wait }) {
       await client.createQueue(name, { ...settings, ...wait });
-      return json(queueRecord(await client.queue(name).info(wait)), 201);
+      return json(queueJson(await client.queue(name).info(wait)), 201);
     },
   }),
   operation({
@@ -88,7 +88,7 @@ export const queueOperations = [
     summary: "A queue, with its settings and what is in it",
     answers: { 200: jsonAnswer("The queue", named("Queue")) },
     async answer({ client, path, wait }) {
-      return json(queueRecord(await client.queue(path.queue).info(wait)));
+      return json(queueJson(await client.queue(path.queue).info(wait)));
     },
   }),
   operation({
@@ -102,7 +102,7 @@ export const queueOperations = [
     answers: { 200: jsonAnswer("The queue", named("Queue")) },
     async answer({ client, path, body, wait }) {
       await client.ensureQueue(path.queue, { ...body, ...wait });
-      return json(queueRecord(await client.queue(path.queue).info(wait)));
+      return json(queueJson(await client.queue(path.queue).info(wait)));
     },
   }),
   operation({
@@ -115,7 +115,7 @@ export const queueOperations = [
     answers: { 200: jsonAnswer("The queue", named("Queue")) },
     async answer({ client, path, body, wait }) {
       await client.editQueue(path.queue, { ...body, ...wait });
-      return json(queueRecord(await client.queue(path.queue).info(wait)));
+      return json(queueJson(await client.queue(path.queue).info(wait)));
     },
   }),
   operation({

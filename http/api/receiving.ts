@@ -8,7 +8,7 @@ import type { LeasedMessage, LeaseSettle } from "../../client/mod.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { refusal, RequestError } from "../common/problem.ts";
-import { deliveryRecord } from "../common/records.ts";
+import { deliveryJson } from "../common/json_forms.ts";
 import { headersTo } from "./message_headers.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { otherRequests } from "../common/other_requests.ts";
@@ -35,10 +35,10 @@ function messageResponse(message: LeasedMessage): Response {
   return new Response(message.body as Uint8Array<ArrayBuffer>, { headers });
 }
 
-function leasedRecord(message: LeasedMessage): object {
+function leasedJson(message: LeasedMessage): object {
   const { id, leaseId, leaseEndsAtMs } = message;
   const leaseEndsAt = new Date(leaseEndsAtMs).toISOString();
-  return { id, leaseId, leaseEndsAt, ...deliveryRecord(message) };
+  return { id, leaseId, leaseEndsAt, ...deliveryJson(message) };
 }
 
 const header = (description: string) => ({ description, schema: textSchema });
@@ -94,7 +94,7 @@ export const receivingOperations = [
       const options = { max, waitMs, leaseMs, shared, keyRuns, ...wait };
       await otherRequests();
       const messages = await client.queue(path.queue).receive(options);
-      if (max !== undefined) return json({ messages: messages.map(leasedRecord) });
+      if (max !== undefined) return json({ messages: messages.map(leasedJson) });
       const [message] = messages;
       return message === undefined ? done() : messageResponse(message);
     },

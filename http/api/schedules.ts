@@ -6,7 +6,7 @@
 
 import type { ScheduleOptions } from "../../client/mod.ts";
 import { RequestError } from "../common/problem.ts";
-import { scheduleRecord } from "../common/records.ts";
+import { scheduleJson } from "../common/json_forms.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { listOf, named, object, text } from "./schemas.ts";
 
@@ -76,7 +76,7 @@ export const scheduleOperations = [
     },
     async answer({ client, path, wait }) {
       const schedules = await client.queue(path.queue).schedules.list(wait);
-      return json({ schedules: schedules.map((one) => scheduleRecord(path.queue, one)) });
+      return json({ schedules: schedules.map((one) => scheduleJson(path.queue, one)) });
     },
   }),
   operation({
@@ -93,7 +93,7 @@ export const scheduleOperations = [
     async answer({ client, path, body, wait }) {
       const { schedules } = client.queue(path.queue);
       const { schedule, created } = await schedules.add({ ...optionsOf(body), ...wait });
-      return json(scheduleRecord(path.queue, schedule), created ? 201 : 200);
+      return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },
   }),
   operation({
@@ -112,7 +112,7 @@ export const scheduleOperations = [
       const { schedules } = client.queue(path.queue);
       const options = { ...optionsOf(body), ...wait };
       const { schedule, created } = await schedules.ensure(path.schedule, options);
-      return json(scheduleRecord(path.queue, schedule), created ? 201 : 200);
+      return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },
   }),
   operation({
@@ -137,7 +137,7 @@ export const scheduleOperations = [
     answers: { 200: jsonAnswer("The schedule", named("Schedule")) },
     async answer({ client, path, wait }) {
       const schedule = await client.queue(path.queue).schedules.pause(path.schedule, wait);
-      return json(scheduleRecord(path.queue, schedule));
+      return json(scheduleJson(path.queue, schedule));
     },
   }),
   operation({
@@ -149,7 +149,7 @@ export const scheduleOperations = [
     answers: { 200: jsonAnswer("The schedule", named("Schedule")) },
     async answer({ client, path, wait }) {
       const schedule = await client.queue(path.queue).schedules.resume(path.schedule, wait);
-      return json(scheduleRecord(path.queue, schedule));
+      return json(scheduleJson(path.queue, schedule));
     },
   }),
 ];

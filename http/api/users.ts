@@ -6,7 +6,7 @@
 
 import type { UserWithToken } from "../../client/mod.ts";
 import { RequestError } from "../common/problem.ts";
-import { userRecord } from "../common/records.ts";
+import { userJson } from "../common/json_forms.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { listOf, moment, named, object, orNull, text, yes } from "./schemas.ts";
 
@@ -46,7 +46,7 @@ function tokenOptions({ label, endsAt, sqs }: TokenWanted) {
 }
 
 function answerWithToken({ user, ...made }: UserWithToken): Response {
-  return json({ ...userRecord(user), ...made }, 201);
+  return json({ ...userJson(user), ...made }, 201);
 }
 
 export const userOperations = [
@@ -86,7 +86,7 @@ export const userOperations = [
       ),
     },
     async answer({ client, wait }) {
-      return json({ users: (await client.users.list(wait)).map(userRecord) });
+      return json({ users: (await client.users.list(wait)).map(userJson) });
     },
   }),
   operation({
@@ -129,7 +129,7 @@ export const userOperations = [
     } as JsonOf<{ allow: string[] }>,
     answers: { 200: jsonAnswer("The user", named("User")) },
     async answer({ client, path, body: { allow }, wait }) {
-      return json(userRecord(await client.users.edit(path.user, allow, wait)));
+      return json(userJson(await client.users.edit(path.user, allow, wait)));
     },
   }),
   operation({

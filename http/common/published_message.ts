@@ -1,11 +1,11 @@
 /**
- * Reads a message to be published from JSON, as `records.ts` writes it.
+ * Reads a message to be published from JSON, as `json_forms.ts` writes it.
  *
  * @module
  */
 
 import type { MessageOptions, MessageProperties, PublishMessageOptions } from "../../client/mod.ts";
-import type { DeliveryRecord } from "./records.ts";
+import type { DeliveryJson } from "./json_forms.ts";
 
 /** A message before it is published. */
 export interface SourceMessage {
@@ -15,7 +15,7 @@ export interface SourceMessage {
 }
 
 /** The fields that are read. All others that `flowmq` prints are about the old message, not the new one. */
-const fields: readonly (keyof DeliveryRecord)[] = [
+const fields: readonly (keyof DeliveryJson)[] = [
   "body",
   "bodyBase64",
   "key",
@@ -39,15 +39,15 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
  *
  * @throws {SyntaxError} If it is no message.
  */
-export function publishedMessage(record: unknown): SourceMessage {
-  if (!isObject(record)) throw new SyntaxError("it is no JSON object");
+export function publishedMessage(object: unknown): SourceMessage {
+  if (!isObject(object)) throw new SyntaxError("it is no JSON object");
   // Our own lines have an offset, and fields to be ignored. By hand, an unknown field is a mistake.
-  if (!("offset" in record)) refuseOthers("field", record, fields);
-  const { key, headers = {}, options = {}, publishedAt = "" } = record as Partial<DeliveryRecord>;
+  if (!("offset" in object)) refuseOthers("field", object, fields);
+  const { key, headers = {}, options = {}, publishedAt = "" } = object as Partial<DeliveryJson>;
   if (!isObject(options)) throw new SyntaxError("options is no JSON object");
   refuseOthers("option", options, optionNames);
   return {
-    body: bodyOf(record),
+    body: bodyOf(object),
     properties: {
       ...(key === undefined || key === null ? {} : { key }),
       headers,
@@ -76,8 +76,8 @@ function bodyOf({ body, bodyBase64 }: Readonly<Record<string, unknown>>): Uint8A
   throw new SyntaxError("it takes either body, a text, or bodyBase64");
 }
 
-function refuseOthers(what: string, record: object, known: readonly string[]): void {
-  const other = Object.keys(record).find((name) => !known.includes(name));
+function refuseOthers(what: string, object: object, known: readonly string[]): void {
+  const other = Object.keys(object).find((name) => !known.includes(name));
   if (other === undefined) return;
   throw new SyntaxError(`there is no ${what} ${JSON.stringify(other)}, only ${known.join(", ")}`);
 }

@@ -12,7 +12,7 @@
  *                     └──────────── deleteQueue ───────────┴─▶ deleting ── all deleted ─▶ (none)
  * ```
  *
- * `editQueue` changes the record of a queue that is creating or ready, and raises its revision. The state
+ * `editQueue` changes the info of a queue that is creating or ready, and raises its revision. The state
  * stays. Partitions that exist learn of it by an update, others by their creation. A partition has no task
  * once it knows the newest revision.
  *
@@ -24,9 +24,9 @@
 import {
   type CatalogQueue,
   countOf,
+  infoFor,
   isCreated,
   placeByName,
-  recordFor,
   type Task,
 } from "./catalog_queue.ts";
 import type { CommandOf, PartitionAction } from "../format/commands.ts";
@@ -35,7 +35,7 @@ import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn, type MachineLimits } from "../format/limits.ts";
 import type { CatalogNumbers, QueueSnapshot } from "../format/machine_snapshot.ts";
 import { planMoves } from "./moving_queues.ts";
-import { plansOf } from "./plans.ts";
+import { extrasOf } from "./extras.ts";
 import { NO_MAP } from "../structures/nothing.ts";
 import { PartitionCounts } from "./partition_counts.ts";
 import type { PartitionTask } from "./partition_task.ts";
@@ -70,7 +70,7 @@ export class Catalog {
   readonly #links = new QueueLinks((name) => this.find(name));
   #nextQueueId = 1;
   #nextPartitionId = 1;
-  /** The records, sorted by name, from when somebody first asks for them. */
+  /** The info of all queues, sorted by name, from when somebody first asks for them. */
   #sorted: QueueInfo[] | undefined;
 
   constructor(limits: MachineLimits) {
@@ -82,7 +82,7 @@ export class Catalog {
     return this.#queues.get(name)?.info;
   }
 
-  /** Lists the records of all queues, sorted by name. */
+  /** Lists the info of all queues, sorted by name. */
   list(): readonly QueueInfo[] {
     this.#sorted ??= Array.from(this.#queues.values(), (queue) => queue.info)
       .sort((a, b) => a.name < b.name ? -1 : 1);
@@ -107,8 +107,8 @@ export class Catalog {
         partitionNumber,
         paused,
         revision,
-        ...recordFor(queue, partitionNumber),
-        ...plansOf({ feedPartitions: this.#links.feedPartitions(queue.info.settings) }),
+        ...infoFor(queue, partitionNumber),
+        ...extrasOf({ feedPartitions: this.#links.feedPartitions(queue.info.settings) }),
       });
     }
     return tasks.sort((a, b) => a.partitionId - b.partitionId);
@@ -266,7 +266,7 @@ export class Catalog {
     const { id, number, shard } = partition;
     const staying = { id, number, shard };
     this.#replace(queue, partition, staying);
-    // The record may have changed meanwhile.
+    // The info may have changed meanwhile.
     this.#await(queue, staying, "update");
   }
 
@@ -357,7 +357,7 @@ export class Catalog {
 
   /**
    * Takes hold of the queues, in the order of their ids. A queue for which nobody has to do anything is
-   * only its record, as there may be very many: see `snapshotOfQueue`.
+   * only its info, as there may be very many: see `snapshotOfQueue`.
    */
   capture(): (QueueInfo | QueueSnapshot)[] {
     return Array.from(
@@ -385,9 +385,9 @@ export class Catalog {
     const { id, name, partitions: known, state, paused = false, revision = 0 } = saved;
     const { growingFrom, restoration } = saved;
     const settings = sharedSettings(saved.settings);
-    const record = { id, name, settings, paused, revision, partitions: known, state };
+    const basics = { id, name, settings, paused, revision, partitions: known, state };
     const info: QueueInfo = {
-      ...record,
+      ...basics,
       ...(growingFrom === undefined ? {} : { growingFrom }),
       ...(restoration === undefined ? {} : { restoration }),
     };
@@ -506,7 +506,7 @@ export class Catalog {
     return partitions;
   }
 
-  /** Changes the record of a queue, and has its partitions told. */
+  /** Changes the info of a queue, and has its partitions told. */
   #revise(queue: CatalogQueue, change: Partial<QueueInfo>): void {
     this.#change(queue, { ...change, revision: queue.info.revision + 1 });
     // Its partitions may not be there yet, and are told at the end.
@@ -532,7 +532,7 @@ export class Catalog {
     this.#relist(queue.info.name);
   }
 
-  /** Puts a partition on record as it is now. */
+  /** Puts a partition into the catalog as it is now. */
   #replace(queue: CatalogQueue, before: PartitionInfo, now: PartitionInfo): void {
     this.#counts.remove(before);
     this.#counts.add(now);

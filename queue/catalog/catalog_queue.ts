@@ -1,12 +1,12 @@
 /**
- * What the catalog knows of one queue: its record, and what its shards still have to do so that the
- * record is true.
+ * What the catalog knows of one queue: its info, and what its shards still have to do so that the
+ * info is true.
  *
  * @module
  */
 
 import type { PartitionAction } from "../format/commands.ts";
-import { type PartitionPlans, plansOf } from "./plans.ts";
+import { extrasOf, type PartitionExtras } from "./extras.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 import { partitionSettings, type QueueSettings } from "../format/settings.ts";
 
@@ -27,11 +27,11 @@ export interface Task {
 
 /** How far a queue has come that is getting more partitions. */
 export interface Growth {
-  /** Partitions that are being created; none when all are in the record. */
+  /** Partitions that are being created; none when all are in the info. */
   readonly added: readonly PartitionInfo[];
   /** Ids of the partitions that may still have messages from before. */
   readonly draining: Set<number>;
-  /** The revision of the record since which it has all partitions, 0 before that. */
+  /** The revision of the info since which it has all partitions, 0 before that. */
   readonly revision: number;
 }
 
@@ -58,10 +58,10 @@ export function isCreated({ tasks }: CatalogQueue): boolean {
 }
 
 /** What a partition has to know of its queue. A new partition knows all partitions before the others do. */
-export function recordFor(
+export function infoFor(
   queue: CatalogQueue,
   partitionNumber: number,
-): { readonly settings: QueueSettings } & PartitionPlans {
+): { readonly settings: QueueSettings } & PartitionExtras {
   const { partitions, growingFrom } = queue.info;
   const settings = partitionSettings(queue.info.settings);
   const { length: known } = partitions;
@@ -69,5 +69,5 @@ export function recordFor(
     return { settings: { ...settings, partitions: countOf(queue) }, growingFrom: known };
   }
   const { movingTo, isCancelled } = partitions[partitionNumber]!;
-  return { settings, ...plansOf({ growingFrom, movingTo: isCancelled ? undefined : movingTo }) };
+  return { settings, ...extrasOf({ growingFrom, movingTo: isCancelled ? undefined : movingTo }) };
 }

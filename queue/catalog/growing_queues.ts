@@ -2,7 +2,7 @@
  * How a queue gets more partitions (`docs/design/growing.md`):
  *
  * ```text
- *   editQueue ─▶ added: created, in no record ── all created ─▶ known ── all old ones drained ─▶ over
+ *   editQueue ─▶ added: created, in no info ── all created ─▶ known ── all old ones drained ─▶ over
  *                                                              (growingFrom)
  * ```
  *
@@ -26,7 +26,7 @@ export interface GrowthHost {
   place(firstNumber: number, count: number, shardCount: number): PartitionInfo[] | Reply;
   /** Has a shard do something about a partition. */
   ask(queue: CatalogQueue, partition: PartitionInfo, action: PartitionAction): void;
-  /** Changes the record of a queue, and has its partitions told. */
+  /** Changes the info of a queue, and has its partitions told. */
   revise(queue: CatalogQueue, change: Partial<QueueInfo>): void;
 }
 
@@ -73,7 +73,7 @@ export class GrowingQueues {
   }
 
   /**
-   * Puts the new partitions of a queue into its record, as all are created: clients see them from
+   * Puts the new partitions of a queue into its info, as all are created: clients see them from
    * now on.
    */
   makeKnown(queue: CatalogQueue, { added }: Growth): void {
@@ -132,7 +132,7 @@ export class GrowingQueues {
       );
       invariant(
         (info.growingFrom !== undefined) === (growth !== undefined && growth.draining.size > 0),
-        "The record of a queue says that it grows while its old partitions are drained",
+        "The info of a queue says that it grows while its old partitions are drained",
       );
       for (const id of growth?.draining ?? NONE) {
         invariant(this.#draining.get(id) === queue, "What is to be drained is on the list");

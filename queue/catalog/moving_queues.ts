@@ -2,7 +2,7 @@
  * Which partitions of a queue move, and where to (`docs/design/moving.md`). Each goes by itself:
  *
  * ```text
- *   moveQueue ─▶ on record: `movingTo` ── the keeper of its shard brings it there ─▶ `shard` is the new one
+ *   moveQueue ─▶ in the catalog: `movingTo` ── the keeper of its shard brings it there ─▶ `shard` is the new one
  *                     └── cancelMove ─▶ its shard is told ── not closed yet ─▶ the new shard forgets it: it stays
  * ```
  *
@@ -16,7 +16,7 @@ import type { PartitionInfo } from "../format/queue_info.ts";
 import { refused, type Reply } from "../format/replies.ts";
 
 /**
- * Gives the new record of all partitions of a queue, an empty one where nothing has to change, or refuses.
+ * Gives the new info of all partitions of a queue, an empty one where nothing has to change, or refuses.
  *
  * @param shards Where they should live: see `moveQueue` in `command_table.ts`.
  */

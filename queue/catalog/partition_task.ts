@@ -6,11 +6,11 @@
 
 import type { CommandOf, PartitionAction } from "../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
-import { type PartitionPlans, plansOf } from "./plans.ts";
+import { extrasOf, type PartitionExtras } from "./extras.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
 /** What a shard has to do about a partition. */
-export interface PartitionTask extends PartitionPlans {
+export interface PartitionTask extends PartitionExtras {
   readonly action: PartitionAction;
   readonly partitionId: number;
   /** Which shard has to do it. */
@@ -22,7 +22,7 @@ export interface PartitionTask extends PartitionPlans {
   readonly partitionNumber: number;
   readonly settings: QueueSettings;
   readonly paused: boolean;
-  /** The revision of the queue's record that this is. */
+  /** The revision of the queue's info that this is. */
   readonly revision: number;
 }
 
@@ -43,7 +43,7 @@ export function taskCommand(
         settings,
         paused,
         revision,
-        ...plansOf(task),
+        ...extrasOf(task),
       };
     case "update":
       return {
@@ -52,7 +52,7 @@ export function taskCommand(
         settings,
         paused,
         revision,
-        ...plansOf(task),
+        ...extrasOf(task),
       };
     case "delete":
       return { kind: "deletePartition", partitionId };

@@ -280,7 +280,7 @@ export const COMMANDS = {
       partitionNumber: "uint",
       settings: "settings",
       paused: "boolean?",
-      /** The revision of the queue's record. @default {0} */
+      /** The revision of the queue's info. @default {0} */
       revision: "uint?",
       /** See `PartitionIdentity`. */
       growingFrom: "uint?",
@@ -341,7 +341,7 @@ export const COMMANDS = {
     level: 1,
     fields: {
       partitionId: "uint",
-      /** The revision of its queue's record that it knew when it was closed, or by which it stays. */
+      /** The revision of its queue's info that it knew when it was closed, or by which it stays. */
       revision: "uint",
       /** Where it lives. */
       shard: "uint",
@@ -440,10 +440,10 @@ export const COMMANDS = {
       partitionId: "uint",
       /**
        * Which task. Without it, a late "create" could pass for the "delete" that the catalog waits for:
-       * the record would go, and the partition would live on.
+       * the info would go, and the partition would live on.
        */
       action: "partitionAction",
-      /** The revision of the queue's record that was carried out. There may be a newer one. @default {0} */
+      /** The revision of the queue's info that was carried out. There may be a newer one. @default {0} */
       revision: "uint?",
       /** Of a partition that was to move: the shard that has deleted it. It has to go from the other one, too. */
       shard: "uint?",

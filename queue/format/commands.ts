@@ -180,7 +180,7 @@ export interface FireScheduleCommand {
 export interface ArriveMessagesCommand {
   readonly kind: "arriveMessages";
   readonly partitionId: number;
-  /** The revision of the queue's record that the partition knew in its old shard: it tells one move from another. */
+  /** The revision of the queue's info that the partition knew in its old shard: it tells one move from another. */
   readonly revision: number;
   /** All messages below that are needed have arrived before. */
   readonly after: number;

@@ -32,7 +32,7 @@ export const SNAPSHOT_VERSION_0 = 2;
 /** The most items of a list in one part. */
 export const PART_ITEMS_MAX = 256;
 
-/** The most batch records in one part. */
+/** The most batch rows in one part. */
 export const PART_BATCHES_MAX = 32_768;
 
 /** The most runs of neighbours in one part. */
@@ -331,7 +331,7 @@ export interface ConsumerSnapshot {
   readonly leaseMs?: number;
 }
 
-/** Batch records: the first, then the steps from one record to the next (`step_codec.ts`). */
+/** Batch rows: the first, then the steps from one row to the next (`step_codec.ts`). */
 export interface BatchRun {
   readonly firstOffset: number;
   readonly entryIndex: number;

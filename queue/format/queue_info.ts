@@ -6,7 +6,7 @@
 
 import type { QueueSettings } from "./settings.ts";
 
-/** The catalog's record of a queue. */
+/** The catalog's info of a queue. */
 export interface QueueInfo {
   /** Unique in the cluster, and never used again. */
   readonly id: number;
@@ -28,7 +28,7 @@ export interface QueueInfo {
   readonly restoration?: string;
 }
 
-/** The catalog's record of a partition. */
+/** The catalog's info of a partition. */
 export interface PartitionInfo {
   /** Unique in the cluster, and never used again. */
   readonly id: number;
@@ -38,7 +38,7 @@ export interface PartitionInfo {
   readonly shard: number;
   /** The shard that it is moving to. */
   readonly movingTo?: number;
-  /** The revision of the record by which it began to move. */
+  /** The revision of the info by which it began to move. */
   readonly movingSince?: number;
   /** The move was cancelled. It is over when the shards know, or the partition has arrived all the same. */
   readonly isCancelled?: boolean;
@@ -54,7 +54,7 @@ export interface PartitionIdentity {
   readonly settings: QueueSettings;
   /** The queue is paused: nothing is delivered. */
   readonly paused: boolean;
-  /** The revision of the queue's record that it knows. */
+  /** The revision of the queue's info that it knows. */
   readonly revision: number;
   /**
    * While the queue is getting more partitions: how many it had before. A partition with a lower

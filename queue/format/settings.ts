@@ -341,11 +341,11 @@ export function levelOfSettings(given: GivenSettings): number {
   return Math.max(0, ...levels);
 }
 
-/** Records that the tables of a machine have taken lately. */
+/** Settings that the tables of a machine have taken lately. */
 const takenLately: QueueSettings[] = [DEFAULTS];
 const LATELY_MAX = 16;
 
-/** The same for a table: very many queues have the same settings, and share a record. */
+/** The same for a table: very many queues have the same settings, and share one copy. */
 export function sharedSettings(asked: GivenSettings): QueueSettings {
   if (Object.keys(asked).length === 0) return DEFAULTS;
   const given = withChangedTags(asked);

@@ -87,7 +87,7 @@ import { hashAll } from "./state_hash.ts";
 export interface PartitionMove {
   readonly partitionId: number;
   readonly queueName: string;
-  /** The revision of the queue's record that it knows. */
+  /** The revision of the queue's info that it knows. */
   readonly revision: number;
   /** Where to. */
   readonly shard: number;

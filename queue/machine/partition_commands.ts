@@ -16,7 +16,7 @@ import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { entriesOf } from "../messages/remembered_texts.ts";
 import type { Partition } from "../partition/partition.ts";
-import { plansOf } from "../catalog/plans.ts";
+import { extrasOf } from "../catalog/extras.ts";
 import type { RememberedBatch } from "../sessions/producer_window.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import {
@@ -196,7 +196,7 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
       revision,
       settings,
       paused,
-      ...plansOf(command),
+      ...extrasOf(command),
     });
   }
   const problem = queueSettingsProblem(settings);
@@ -213,7 +213,7 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
     settings: sharedSettings(settings),
     paused,
     revision,
-    ...plansOf(command),
+    ...extrasOf(command),
   });
   return OK;
 }
@@ -229,7 +229,7 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
   if (revision <= partition.identity.revision) return OK;
   const settings = sharedSettings(command.settings);
   const hasGrown = settings.partitions > partition.identity.settings.partitions;
-  partition.update({ settings, paused, revision, ...plansOf(command) }, tables.nowMs);
+  partition.update({ settings, paused, revision, ...extrasOf(command) }, tables.nowMs);
   tables.watchChanges(partition);
   tables.touch(partition);
   if (!hasGrown) return OK;

@@ -1,8 +1,8 @@
 /**
- * When the messages of a partition expire: a small record for each range of neighbours that expire
+ * When the messages of a partition expire: a small row for each range of neighbours that expire
  * at the same time (`range_index.ts`).
  *
- * A heap knows which range is next to expire. A range that has expired keeps its record as long as
+ * A heap knows which range is next to expire. A range that has expired keeps its row as long as
  * one of its messages is alive: a message that a consumer gives back late still finds its time. The
  * heap only goes forward, so the time and the offset of the last expired range tell which ranges
  * are still to come.
@@ -34,7 +34,7 @@ export class ExpiryIndex {
   #passedMs = 0;
   #passedOffset = 0;
 
-  /** How many ranges are recorded. */
+  /** How many ranges are noted. */
   get size(): number {
     return this.#ranges.size;
   }
@@ -44,7 +44,7 @@ export class ExpiryIndex {
     return { expiresAtMs: this.#passedMs, offset: this.#passedOffset };
   }
 
-  /** Records when the messages from an offset on expire, behind all others; 0 for never. */
+  /** Notes when the messages from an offset on expire, behind all others; 0 for never. */
   append(firstOffset: number, expiresAtMs: number): void {
     const ranges = this.#ranges;
     const isLikeNewest = (ranges.newest ?? 0) === expiresAtMs;
@@ -63,7 +63,7 @@ export class ExpiryIndex {
   /** When the next range expires, `undefined` for never. */
   firstDueMs(): number | undefined {
     const heap = this.#heap;
-    // Ranges below the lowest live message have no record any more.
+    // Ranges below the lowest live message have no row any more.
     while (heap.size > 0 && heap.firstId < this.#ranges.firstOffset) heap.pop();
     return heap.size === 0 ? undefined : heap.firstRank;
   }
@@ -77,7 +77,7 @@ export class ExpiryIndex {
     this.#passedMs = dueMs;
     this.#passedOffset = start;
     const range = this.#ranges.rangeOf(start, end);
-    invariant(range.start === start, "A range in the heap has a record");
+    invariant(range.start === start, "A range in the heap has a row");
     return range;
   }
 

@@ -29,7 +29,7 @@ export class HeldBytes {
   #isCounting = false;
   #bytes = 0;
 
-  /** How many ranges of messages of the same size are recorded. */
+  /** How many ranges of messages of the same size are noted. */
   get size(): number {
     return this.#sizes.size;
   }

@@ -1,6 +1,6 @@
 /**
  * What is known of all messages of a partition that are needed, wherever they are: which entries of the log hold them,
- * when they expire, and how large they are. Neighbours share a record, so that a million messages take little memory.
+ * when they expire, and how large they are. Neighbours share a row, so that a million messages take little memory.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { HeldBytes } from "./held_bytes.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { RangeCapture } from "../structures/range_index.ts";
 
-/** There may always be this many records about messages that have ended. */
+/** There may always be this many rows about messages that have ended. */
 const GAPS_MIN = 1_024;
 
 /** The parts of a snapshot that are about ranges of messages. */
@@ -52,13 +52,13 @@ export class MessageRanges {
 
   /**
    * Whether to forget what is known of messages that have ended behind one that stays. In a busy
-   * queue there would soon be more of these records than of anything else. It is done when there are
-   * several records for each message that is left: so most of them go, and each is looked at a few
+   * queue there would soon be more of these rows than of anything else. It is done when there are
+   * several rows for each message that is left: so most of them go, and each is looked at a few
    * times at most.
    */
   hasGaps(liveCount: number): boolean {
-    const records = Math.max(this.batches.size, this.expiries.size, this.held.size);
-    return records > GAPS_MIN + 4 * liveCount;
+    const rows = Math.max(this.batches.size, this.expiries.size, this.held.size);
+    return rows > GAPS_MIN + 4 * liveCount;
   }
 
   /** Forgets it. */

@@ -10,7 +10,7 @@
  *
  * A message takes as little memory as it can:
  *
- * - fresh (published, never delivered, asks for nothing): none, only the record of its batch. Fresh messages are
+ * - fresh (published, never delivered, asks for nothing): none, only the row of its batch. Fresh messages are
  *   delivered in the order of their offsets, from `freshOffset` on;
  * - passed (at or above `freshOffset`, but not fresh): one bit;
  * - ready, delayed or leased: a row in the table, and a place in one list: ready ones in the line of their

@@ -146,7 +146,7 @@ export class UniqueMessages {
     const earlier = this.alive.find(text);
     if (earlier === undefined || !this.#counts(earlier, nowMs)) {
       const message = { offset, term, ...(uniqueUntil && { endsAtDelivery: true as const }) };
-      // When the new message expires is not on record yet.
+      // When the new message expires is not noted yet.
       this.alive.add(text, message, (one) => one === message || this.#counts(one, nowMs));
       return undefined;
     }

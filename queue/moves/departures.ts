@@ -36,7 +36,7 @@ export interface Departure extends DeparturePart {
 /** Where a partition has moved. */
 interface Moved {
   readonly shard: number;
-  /** The revision of its queue's record that it knew when it left. */
+  /** The revision of its queue's info that it knew when it left. */
   readonly revision: number;
 }
 

@@ -16,7 +16,7 @@ import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 export interface RestoredPlace {
   /** Its id in the backup. */
   readonly oldId: number;
-  /** The record of its queue in this cluster. */
+  /** The info of its queue in this cluster. */
   readonly queue: Pick<QueueInfo, "id" | "name" | "settings" | "paused">;
   readonly partition: Pick<PartitionInfo, "id" | "number">;
   /** Whether its schedules wait, also those that did not. */

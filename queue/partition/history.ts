@@ -3,7 +3,7 @@
  * messages can be brought back.
  *
  * A queue whose `historyMs` is 0 has no history, and pays nothing. With a history, every happening is noted.
- * An acked message takes one bit: its entry stays in the log, and its batch on record, until the ack falls
+ * An acked message takes one bit: its entry stays in the log, and its batch in the index, until the ack falls
  * out of the window. The window is shorter where the memory for the histories of the shard is short.
  *
  * ```text

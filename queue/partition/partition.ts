@@ -37,7 +37,7 @@ import { PartitionLimits } from "./partition_limits.ts";
 import { PartitionRestorer, type RestoredSessions } from "./partition_restorer.ts";
 import { type PartitionStats, statsOf } from "./partition_stats.ts";
 import { PartitionView } from "./partition_view.ts";
-import { plansOf } from "../catalog/plans.ts";
+import { extrasOf } from "../catalog/extras.ts";
 import { isDeadLetterQueue } from "../format/queue_name.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { Repeat } from "../format/replies.ts";
@@ -503,7 +503,7 @@ export class Partition {
     const { id, queueId, queueName, number, paused = false, revision = 0 } = part;
     const settings = sharedSettings(part.settings);
     const identity = { id, queueId, queueName, number, settings, paused, revision };
-    const partition = new Partition({ ...identity, ...plansOf(part) }, shard);
+    const partition = new Partition({ ...identity, ...extrasOf(part) }, shard);
     partition.#growth?.restore(part);
     partition.#messages.restore(part);
     partition.dispatcher.restore(part);

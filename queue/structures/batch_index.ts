@@ -1,9 +1,9 @@
 /**
- * Where in the log the messages of a partition are: one small record for each publish command, and none for each
+ * Where in the log the messages of a partition are: one small row for each publish command, and none for each
  * message.
  *
- * The record of a batch says: from this offset on, messages are in the entry with this index. Both numbers rise, so a
- * record takes 4 bytes as a rule, and next to nothing where messages were published one by one and nothing else came
+ * The row of a batch says: from this offset on, messages are in the entry with this index. Both numbers rise, so a
+ * row takes 4 bytes as a rule, and next to nothing where messages were published one by one and nothing else came
  * between them.
  *
  * @module
@@ -26,13 +26,13 @@ export class BatchIndex extends RangeIndex {
     return this.value;
   }
 
-  /** Records a batch behind all others. */
+  /** Notes a batch behind all others. */
   override append(firstOffset: number, entryIndex: number): void {
-    invariant(entryIndex > (this.newest ?? -1), "Batches are recorded in the order of the log");
+    invariant(entryIndex > (this.newest ?? -1), "Batches are noted in the order of the log");
     super.append(firstOffset, entryIndex);
   }
 
-  /** Records the batches of a snapshot behind all others. */
+  /** Notes the batches of a snapshot behind all others. */
   restoreRun(run: BatchRun): void {
     for (const { firstOffset, entryIndex } of batchesIn(run)) this.append(firstOffset, entryIndex);
   }

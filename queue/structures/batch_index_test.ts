@@ -22,8 +22,8 @@ function restored(runs: Iterable<BatchRun>): BatchIndex {
   return index;
 }
 
-/** Every record, as plain data. */
-function recordsOf(capture: RangeCapture): Batch[] {
+/** Every row, as plain data. */
+function rowsOf(capture: RangeCapture): Batch[] {
   return [...capture.runs(1)].map(({ firstOffset, entryIndex }) => ({ firstOffset, entryIndex }));
 }
 
@@ -95,7 +95,7 @@ Deno.test("BatchIndex.locate() is not misled by what it found before its chunk w
   assertEquals(locate(index, 12), { entryIndex: 200, position: 2 });
 });
 
-Deno.test("BatchIndex keeps one record a batch, over many chunks", () => {
+Deno.test("BatchIndex keeps one row a batch, over many chunks", () => {
   const index = new BatchIndex();
   const batches = Array.from({ length: 5_000 }, (_, at) => ({
     firstOffset: at * 7,
@@ -123,7 +123,7 @@ Deno.test("BatchIndex keeps steps that do not fit into 32 bits", () => {
   }
 });
 
-Deno.test("RangeCapture.runs() are the same however the records got there", () => {
+Deno.test("RangeCapture.runs() are the same however the rows got there", () => {
   const long = new BatchIndex();
   for (let at = 0; at < 100; at++) long.append(at * 3, 1 + at);
   long.dropBelow(90 * 3, 300);
@@ -132,7 +132,7 @@ Deno.test("RangeCapture.runs() are the same however the records got there", () =
   assertEquals([...long.capture().runs(4)], [...short.capture().runs(4)]);
 });
 
-Deno.test("BatchIndex.capture() holds the records of its moment, however the index goes on", () => {
+Deno.test("BatchIndex.capture() holds the rows of its moment, however the index goes on", () => {
   const step = fc.record({
     count: fc.integer({ min: 1, max: 3_000 }),
     even: fc.boolean(),
@@ -160,11 +160,11 @@ Deno.test("BatchIndex.capture() holds the records of its moment, however the ind
         batches = [...batches];
       }
       for (const { capture, expected } of captures) {
-        assertEquals(recordsOf(capture).length, expected.length);
+        assertEquals(rowsOf(capture).length, expected.length);
         assert(
-          recordsOf(capture).every((record, at) =>
-            record.firstOffset === expected[at]!.firstOffset &&
-            record.entryIndex === expected[at]!.entryIndex
+          rowsOf(capture).every((row, at) =>
+            row.firstOffset === expected[at]!.firstOffset &&
+            row.entryIndex === expected[at]!.entryIndex
           ),
         );
       }
@@ -173,7 +173,7 @@ Deno.test("BatchIndex.capture() holds the records of its moment, however the ind
   );
 });
 
-Deno.test("BatchIndex stops the process on records out of order, also where all others are gone", () => {
+Deno.test("BatchIndex stops the process on rows out of order, also where all others are gone", () => {
   const index = new BatchIndex();
   index.append(0, 1);
   index.append(4, 2);

@@ -1,12 +1,12 @@
 /**
  * A number for each message of a partition, where neighbours share it, such as the time when they expire or the entry
- * of the log that holds them: one small record for each range of neighbours, and none for each message.
+ * of the log that holds them: one small row for each range of neighbours, and none for each message.
  *
- * A record says: from this offset on, it is this number. A range ends where the next one begins. Records are in
+ * A row says: from this offset on, it is this number. A range ends where the next one begins. Rows are in
  * chunks, and a full chunk is packed (`rising_numbers.ts`). The first chunks are small, so that ten thousand quiet
- * partitions stay cheap; later ones have up to `CHUNK_RECORDS_MAX` records.
+ * partitions stay cheap; later ones have up to `CHUNK_ROWS_MAX` rows.
  *
- * Records never change: new ones are added behind them, and old ones are only passed over. So a capture shares the
+ * Rows never change: new ones are added behind them, and old ones are only passed over. So a capture shares the
  * chunks, at the cost of one reference each.
  *
  * @module
@@ -17,8 +17,8 @@ import { type BatchRun, PART_BATCHES_MAX } from "../format/machine_snapshot.ts";
 import { RisingNumbers } from "./rising_numbers.ts";
 import { StepWriter } from "./step_codec.ts";
 
-const CHUNK_RECORDS_MIN = 16;
-const CHUNK_RECORDS_MAX = 1_024;
+const CHUNK_ROWS_MIN = 16;
+const CHUNK_ROWS_MAX = 1_024;
 
 /** The numbers of a chunk: `RisingNumbers` where they rise from range to range, else `AnyNumbers`. */
 type Numbers = Pick<RisingNumbers, "reaches" | "set" | "at"> & { packed(count: number): Numbers };
@@ -53,7 +53,7 @@ class AnyNumbers implements Numbers {
 
 const anyNumbers: MakeNumbers = (_, capacity) => new AnyNumbers(capacity);
 
-/** Records `start <= i < length` are alive. In all chunks but the first, `start` is 0. */
+/** Rows `start <= i < length` are alive. In all chunks but the first, `start` is 0. */
 interface Chunk {
   readonly offsets: RisingNumbers;
   readonly values: Numbers;
@@ -84,9 +84,9 @@ export class RangeIndex {
   readonly #makeNumbers: MakeNumbers;
   readonly #chunks: Chunk[] = [];
   #size = 0;
-  /** The record that was found last. The next search mostly ends there or one further. */
+  /** The row that was found last. The next search mostly ends there or one further. */
   #hintChunk = 0;
-  #hintRecord = 0;
+  #hintRow = 0;
 
   constructor(makeNumbers = anyNumbers) {
     this.#makeNumbers = makeNumbers;
@@ -142,25 +142,25 @@ export class RangeIndex {
     invariant(this.#size > 0, "A message that is looked for is in a range");
     let at = this.#hintChunk;
     let chunk = this.#chunks[at];
-    let record = this.#hintRecord;
+    let row = this.#hintRow;
     if (chunk === undefined || !this.#chunkHolds(at, offset)) {
       at = findChunk(this.#chunks, offset);
       chunk = this.#chunks[at]!;
-      record = findRecord(chunk, offset);
+      row = findRow(chunk, offset);
     } else if (
-      record < chunk.start || record >= chunk.length || offset < chunk.offsets.at(record)
+      row < chunk.start || row >= chunk.length || offset < chunk.offsets.at(row)
     ) {
-      record = findRecord(chunk, offset);
-    } else if (record + 1 < chunk.length && offset >= chunk.offsets.at(record + 1)) {
-      record++;
-      if (record + 1 < chunk.length && offset >= chunk.offsets.at(record + 1)) {
-        record = findRecord(chunk, offset);
+      row = findRow(chunk, offset);
+    } else if (row + 1 < chunk.length && offset >= chunk.offsets.at(row + 1)) {
+      row++;
+      if (row + 1 < chunk.length && offset >= chunk.offsets.at(row + 1)) {
+        row = findRow(chunk, offset);
       }
     }
     this.#hintChunk = at;
-    this.#hintRecord = record;
-    this.value = chunk.values.at(record);
-    this.position = offset - chunk.offsets.at(record);
+    this.#hintRow = row;
+    this.value = chunk.values.at(row);
+    this.position = offset - chunk.offsets.at(row);
   }
 
   /** The number of a message, `undefined` where it is in no range. */
@@ -173,7 +173,7 @@ export class RangeIndex {
   /** Finds the range of a message, which must be in one. The newest range ends at `end`. */
   rangeOf(offset: number, end: number): NumberRange {
     this.locate(offset);
-    const next = nextOffset(this.#chunks, this.#hintChunk, this.#hintRecord);
+    const next = nextOffset(this.#chunks, this.#hintChunk, this.#hintRow);
     return { start: offset - this.position, end: next ?? end };
   }
 
@@ -188,23 +188,23 @@ export class RangeIndex {
       if (chunk.start === chunk.length && this.#chunks.length > 1) {
         this.#chunks.shift();
         if (this.#hintChunk > 0) this.#hintChunk--;
-        else this.#hintRecord = 0;
+        else this.#hintRow = 0;
       }
     }
   }
 
   /**
    * Forgets the ranges without a message that is needed, or makes one range of such neighbours, with the number `gap`.
-   * Writes all records anew, as captures may share those that there are.
+   * Writes all rows anew, as captures may share those that there are.
    */
   dropGaps(isNeeded: (start: number, end: number) => boolean, end: number, gap?: number): void {
     const chunks = this.#chunks.splice(0);
     this.#size = 0;
     for (const [at, { offsets, values, start, length }] of chunks.entries()) {
-      for (let record = start; record < length; record++) {
-        const offset = offsets.at(record);
-        if (isNeeded(offset, nextOffset(chunks, at, record) ?? end)) {
-          this.append(offset, values.at(record));
+      for (let row = start; row < length; row++) {
+        const offset = offsets.at(row);
+        if (isNeeded(offset, nextOffset(chunks, at, row) ?? end)) {
+          this.append(offset, values.at(row));
         } else if (gap !== undefined && this.newest !== gap) this.append(offset, gap);
       }
     }
@@ -229,7 +229,7 @@ export class RangeIndex {
   }
 
   /**
-   * Checks the order of the records, and their number. A packed chunk was checked when it was filled, and never changes:
+   * Checks the order of the rows, and their number. A packed chunk was checked when it was filled, and never changes:
    * there, only the ends are looked at.
    */
   checkInvariants(): void {
@@ -237,11 +237,11 @@ export class RangeIndex {
     let lastOffset = -1;
     for (const [at, { offsets, start, length }] of this.#chunks.entries()) {
       invariant(start < length || this.#chunks.length === 1, "Only a lone chunk may be empty");
-      invariant(at === 0 || start === 0, "Only from the first chunk records are dropped");
+      invariant(at === 0 || start === 0, "Only from the first chunk rows are dropped");
       const isPacked = at < this.#chunks.length - 1;
       const step = isPacked ? Math.max(1, length - 1 - start) : 1;
-      for (let record = start; record < length; record += step) {
-        const offset = offsets.at(record);
+      for (let row = start; row < length; row += step) {
+        const offset = offsets.at(row);
         invariant(offset > lastOffset, "Offsets rise from range to range");
         lastOffset = offset;
       }
@@ -259,13 +259,13 @@ export class RangeIndex {
 
   /** Begins a chunk, and packs the one before. */
   #addChunk(newest: Chunk | undefined, firstOffset: number, value: number): Chunk {
-    let capacity = CHUNK_RECORDS_MIN;
+    let capacity = CHUNK_ROWS_MIN;
     if (newest !== undefined) {
       this.#chunks.pop();
       if (this.#size === 0) {
         capacity = newest.capacity;
       } else {
-        capacity = Math.min(CHUNK_RECORDS_MAX, newest.capacity * 4);
+        capacity = Math.min(CHUNK_ROWS_MAX, newest.capacity * 4);
         this.#chunks.push(packed(newest));
       }
     }
@@ -290,9 +290,9 @@ export class RangeIndex {
 /** The ranges of a partition at one moment. Their parts of a snapshot do not depend on the chunks that they are in. */
 export class RangeCapture {
   readonly #chunks: readonly Chunk[];
-  /** Where the first chunk begins. The index goes on to drop records from it. */
+  /** Where the first chunk begins. The index goes on to drop rows from it. */
   readonly #start: number;
-  /** Where the last chunk ends. The index goes on to add records to it. */
+  /** Where the last chunk ends. The index goes on to add rows to it. */
   readonly #length: number;
 
   constructor(chunks: readonly Chunk[], start: number, length: number) {
@@ -306,9 +306,9 @@ export class RangeCapture {
     let firstOffset: number[] = [];
     let value: number[] = [];
     for (const [{ offsets, values }, start, end] of this.#filled()) {
-      for (let record = start; record < end; record++) {
-        firstOffset.push(offsets.at(record));
-        value.push(values.at(record));
+      for (let row = start; row < end; row++) {
+        firstOffset.push(offsets.at(row));
+        value.push(values.at(row));
         if (firstOffset.length < PART_BATCHES_MAX) continue;
         yield rangesOf(firstOffset, value);
         [firstOffset, value] = [[], []];
@@ -318,21 +318,21 @@ export class RangeCapture {
   }
 
   /** Makes parts of a snapshot for batches, whose numbers rise: these take little room. */
-  *runs(recordsMax: number): Generator<BatchRun> {
+  *runs(rowsMax: number): Generator<BatchRun> {
     const writer = new StepWriter();
     let first: { firstOffset: number; entryIndex: number } | undefined;
     let count = 0;
     let lastOffset = 0;
     let lastIndex = 0;
     for (const [{ offsets, values }, start, end] of this.#filled()) {
-      for (let record = start; record < end; record++) {
-        const offset = offsets.at(record);
-        const index = values.at(record);
+      for (let row = start; row < end; row++) {
+        const offset = offsets.at(row);
+        const index = values.at(row);
         if (first === undefined) first = { firstOffset: offset, entryIndex: index };
         else writer.add(offset - lastOffset, index - lastIndex);
         lastOffset = offset;
         lastIndex = index;
-        if (++count < recordsMax) continue;
+        if (++count < rowsMax) continue;
         yield { ...first, steps: writer.finish() };
         first = undefined;
         count = 0;
@@ -341,7 +341,7 @@ export class RangeCapture {
     if (first !== undefined) yield { ...first, steps: writer.finish() };
   }
 
-  /** Goes over the chunks, each with the records that belong to the capture. */
+  /** Goes over the chunks, each with the rows that belong to the capture. */
   *#filled(): Generator<readonly [chunk: Chunk, start: number, end: number]> {
     for (const [at, chunk] of this.#chunks.entries()) {
       const end = at === this.#chunks.length - 1 ? this.#length : chunk.length;
@@ -367,14 +367,14 @@ function packed({ offsets, values, start, length }: Chunk): Chunk {
   };
 }
 
-/** Where the range behind a record begins, `undefined` where there is none. */
-function nextOffset(chunks: readonly Chunk[], at: number, record: number): number | undefined {
+/** Where the range behind a row begins, `undefined` where there is none. */
+function nextOffset(chunks: readonly Chunk[], at: number, row: number): number | undefined {
   const { offsets, length } = chunks[at]!;
-  return record + 1 < length ? offsets.at(record + 1) : chunks[at + 1]?.offsets.first;
+  return row + 1 < length ? offsets.at(row + 1) : chunks[at + 1]?.offsets.first;
 }
 
-/** Finds the last live record of a chunk that begins at or below an offset. */
-function findRecord({ offsets, start, length }: Chunk, offset: number): number {
+/** Finds the last live row of a chunk that begins at or below an offset. */
+function findRow({ offsets, start, length }: Chunk, offset: number): number {
   invariant(
     start < length && offset >= offsets.at(start),
     "A message that is looked for is in a range",

@@ -35,7 +35,7 @@ export class RedriveTable {
     return this.#redrives.get(partitionId) ?? [];
   }
 
-  /** Adds a redrive, or replaces its record. */
+  /** Adds a redrive, or replaces it. */
   put(redrive: Redrive): void {
     const { partitionId, id, state } = redrive;
     const all = [...this.list(partitionId)];

@@ -67,7 +67,7 @@ export class ScheduleTable {
     }
   }
 
-  /** Adds a schedule, or replaces its record. */
+  /** Adds a schedule, or replaces it. */
   put(schedule: Schedule): void {
     const { partitionId, id, number } = schedule;
     let numbers = this.#numbers.get(partitionId);

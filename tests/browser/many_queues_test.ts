@@ -2,7 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
-import type { QueueNumbers, WatchEvent } from "../../dashboard/api/records.ts";
+import type { QueueNumbers, WatchEvent } from "../../dashboard/api/json_forms.ts";
 import { TestBrowser } from "./browser.ts";
 import { startWithPages } from "./cluster_with_pages.ts";
 

@@ -67,7 +67,7 @@ function formatName(key: number): string {
 type Fate = "pending" | "confirmed" | "unknown" | "refused";
 
 /** One message, as far as it is known. */
-interface MessageRecord {
+interface MessageJson {
   fate: Fate;
   /** From the receipt, or from the first delivery. */
   place: number | undefined;
@@ -77,7 +77,7 @@ interface MessageRecord {
 
 /** The history of a run. */
 export class History {
-  readonly #messages: MessageRecord[][] = [];
+  readonly #messages: MessageJson[][] = [];
   /** Messages by place. */
   readonly #owners = new Map<number, number>();
   /** Bytes of every body. */
@@ -182,7 +182,7 @@ export class History {
   /** A publisher hands a message to its client. @returns The message's number. */
   publish(publisher: number): number {
     this.#published++;
-    const message: MessageRecord = {
+    const message: MessageJson = {
       fate: "pending",
       place: undefined,
       deliveries: 0,
@@ -225,7 +225,7 @@ export class History {
     number: number,
     place: Place,
     deliveryCount: number,
-  ): MessageRecord | undefined {
+  ): MessageJson | undefined {
     const message = this.#messages[publisher]?.[number];
     if (message === undefined) {
       this.violation(`a message came from ${formatPlace(placeKey(place))} that nobody published`);
@@ -241,7 +241,7 @@ export class History {
   }
 
   /** A consumer's ack was confirmed. */
-  ack(message: MessageRecord): void {
+  ack(message: MessageJson): void {
     if (message.isAcked) return;
     message.isAcked = true;
     this.#acked++;
@@ -253,7 +253,7 @@ export class History {
     this.firstError ??= error;
   }
 
-  #locate(message: MessageRecord, name: number, key: number): void {
+  #locate(message: MessageJson, name: number, key: number): void {
     if (message.place === undefined) {
       message.place = key;
       const owner = this.#owners.get(key);
@@ -316,7 +316,7 @@ export class ConsumerLog {
   }
 
   /** A message came. @returns To be given to `ack()`. */
-  deliver(delivery: SeenDelivery): MessageRecord | undefined {
+  deliver(delivery: SeenDelivery): MessageJson | undefined {
     const { partition, offset, deliveryCount, body } = delivery;
     if (deliveryCount === 1) {
       const before = this.#last.get(partition) ?? -1;
@@ -337,7 +337,7 @@ export class ConsumerLog {
   }
 
   /** The ack of a message was confirmed. */
-  ack(message: MessageRecord | undefined): void {
+  ack(message: MessageJson | undefined): void {
     if (message !== undefined) this.#history.ack(message);
   }
 

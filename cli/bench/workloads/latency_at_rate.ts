@@ -28,7 +28,7 @@ async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
     (_, publisher) => publishers.call(queue!, publisher),
   );
   const { signal } = arena;
-  const plan = { ratePerSecond: load.rate, messages: scheduledMessages(load), signal };
+  const pace = { ratePerSecond: load.rate, messages: scheduledMessages(load), signal };
   const lateness = new Histogram();
 
   const { value: messages, seconds } = await arena.time(async () => {
@@ -42,7 +42,7 @@ async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
       underWay++;
       calls[number % calls.length]!(dueAt, done, confirmed.reject);
     };
-    const sending = sendOnSchedule(plan, send);
+    const sending = sendOnSchedule(pace, send);
     sending.then(done, confirmed.reject);
     await confirmed.promise;
     signal.throwIfAborted();

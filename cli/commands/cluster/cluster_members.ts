@@ -47,7 +47,7 @@ export const clusterAdd = clusterCommand({
   async answer({ flags, positionals: [host] }, ask, terminal) {
     const address = readPeerAddress(host!);
     const node = await ask((client) => add(client, address, flags, terminal));
-    return { json: recordOf(node), text: `node ${node.nodeId} at ${address} is a member` };
+    return { json: jsonOf(node), text: `node ${node.nodeId} at ${address} is a member` };
   },
 });
 
@@ -117,7 +117,7 @@ export const clusterReplace = clusterCommand({
       return added;
     });
     return {
-      json: { ...recordOf(node), replaced: nodeId },
+      json: { ...jsonOf(node), replaced: nodeId },
       text: `node ${node.nodeId} at ${address} is a member, and node ${nodeId} has left`,
     };
   },
@@ -230,7 +230,7 @@ function isLocal(address: string): boolean {
   return /^(localhost|127\.[\d.]+|\[::1\]):/.test(address);
 }
 
-function recordOf({ nodeId, peerAddress }: ClusterNode): object {
+function jsonOf({ nodeId, peerAddress }: ClusterNode): object {
   return { node: nodeId, peerAddress, member: true };
 }
 

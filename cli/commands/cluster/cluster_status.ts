@@ -59,7 +59,7 @@ function commitIndexes({ nodes }: ClusterHealth): Map<number, number> {
   return highest;
 }
 
-function recordsOf(
+function jsonOf(
   clusterId: string,
   health: ClusterHealth,
   members: readonly ClusterNode[],
@@ -74,7 +74,7 @@ function recordsOf(
     reachable: isReachable,
     state,
     obstacle,
-    ...memberRecord(members.find(({ nodeId }) => nodeId === id), hasVote),
+    ...memberJson(members.find(({ nodeId }) => nodeId === id), hasVote),
     clusterFeatureLevel: level,
     delaysUpgrade: delays.find(({ node }) => node === id)?.why,
     ...(status === undefined ? {} : {
@@ -131,7 +131,7 @@ function rowsOf(
   });
 }
 
-function memberRecord(member: ClusterNode | undefined, hasVote: boolean): object {
+function memberJson(member: ClusterNode | undefined, hasVote: boolean): object {
   if (member === undefined) return {};
   const { state: membership, shardsLeft, isDrained } = member;
   return { membership, shardsLeft, isDrained, hasVote };
@@ -385,7 +385,7 @@ export const clusterStatus = clusterCommand({
       ...ends,
     ];
     return {
-      json: recordsOf(clusterId, health, members, versions),
+      json: jsonOf(clusterId, health, members, versions),
       text: [
         summary(clusterId, health, paint),
         ...(versions.nodesOf.size > 0 ? [describeVersions(versions)] : []),

@@ -13,7 +13,7 @@ import { CommandError } from "../../terminal/failures.ts";
 import { switchFlag } from "../../flags/flags.ts";
 import { formatBytes, formatCount, formatMs, formatTable } from "../../terminal/format.ts";
 import { formatState } from "../../messages/message_report.ts";
-import { messageRecord } from "../../../http/common/records.ts";
+import { messageJson } from "../../../http/common/json_forms.ts";
 
 const lineEnd = Uint8Array.of(10);
 
@@ -48,7 +48,7 @@ export const msgGet = clusterCommand({
     const { message, nowMs } = report;
     if (message === undefined) throw new CommandError(absence(report), ExitCode.notFound);
     if (json) {
-      stdout.line(JSON.stringify(messageRecord(message)));
+      stdout.line(JSON.stringify(messageJson(message)));
     } else if (raw) {
       await stdout.write(message.body);
     } else {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { happeningRecord } from "../../../http/common/records.ts";
+import { happeningJson } from "../../../http/common/json_forms.ts";
 import type { MessageHappening, MessageHistoryReport } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";
@@ -84,7 +84,7 @@ export const msgHistory = clusterCommand({
       stdout.paint.dim,
     );
     return {
-      json: happenings.map((happening) => happeningRecord(id, happening)),
+      json: happenings.map((happening) => happeningJson(id, happening)),
       text: [...table, "", `${id} is ${state} now`],
     };
   },

@@ -20,7 +20,7 @@ import {
   deadLetterPlaceBy,
 } from "../../../client/manage/dead_letter_place.ts";
 import { isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
-import { deadLetterRecord, deathRecord, withMoments } from "../../../http/common/records.ts";
+import { deadLetterJson, deathJson, withMoments } from "../../../http/common/json_forms.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
 import { type Ask, clusterCommand } from "../../messages/cluster_command.ts";
 import type { Answer } from "../../terminal/answer.ts";
@@ -69,9 +69,9 @@ export const queueDlqLs = clusterCommand({
     const isEmpty = letters.length + incoming.count === 0;
     return {
       json: [
-        ...letters.map((letter) => deadLetterRecord(letter, { offset: letter.offset })),
+        ...letters.map((letter) => deadLetterJson(letter, { offset: letter.offset })),
         ...incoming.messages.map((letter) =>
-          deadLetterRecord(letter, { arrived: false, obstacle: incoming.obstacle })
+          deadLetterJson(letter, { arrived: false, obstacle: incoming.obstacle })
         ),
       ],
       text: isEmpty ? [] : tableOf([...letters, ...incoming.messages], stdout.paint),
@@ -191,7 +191,7 @@ export const queueDlqPurge = clusterCommand({
 });
 
 /** A redrive as `--json` has it. */
-export function redriveRecord(queue: string, redrive: RedriveInfo): object {
+export function redriveJson(queue: string, redrive: RedriveInfo): object {
   return withMoments({ queue, ...redrive }) as object;
 }
 
@@ -212,7 +212,7 @@ async function startRedrive(name: string, options: StartRedriveOptions, ask: Ask
     return { json: { name, total: 0 }, text: `no message of queue ${name} has died` };
   }
   return {
-    json: redriveRecord(name, redrive),
+    json: redriveJson(name, redrive),
     text: `the cluster brings ${formatMany(redrive.total, "message")} of queue ${name} back: ` +
       `flowmq queue dlq redrives ${name} tells how far it is`,
   };
@@ -269,8 +269,9 @@ function tableOf(letters: readonly (DeadLetter | IncomingMessage)[], paint: Pain
   return formatTable(
     [...right("offset"), "message", "reason", ...right("deliveries"), "died", "detail", "body"],
     letters.map((letter) => {
-      const { message = "-", reason = "-", deliveries = "-", died = "-", detail = "-" } =
-        deathRecord(letter);
+      const { message = "-", reason = "-", deliveries = "-", died = "-", detail = "-" } = deathJson(
+        letter,
+      );
       return [
         "offset" in letter ? String(letter.offset) : "-",
         oneLine(message, 48),

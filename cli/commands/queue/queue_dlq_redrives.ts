@@ -9,7 +9,7 @@ import { deadLetterPlaceBy } from "../../../client/manage/dead_letter_place.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { formatMoment } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
-import { checkOrigin, redriveRecord } from "./queue_dlq.ts";
+import { checkOrigin, redriveJson } from "./queue_dlq.ts";
 
 const queueArgument = { name: "QUEUE", help: "The queue that the messages died in." } as const;
 
@@ -44,7 +44,7 @@ export const queueDlqRedrives = clusterCommand({
     );
     const none = `queue ${name} has no redrives: flowmq queue dlq redrive --background begins one`;
     return {
-      json: redrives.map((one) => redriveRecord(name!, one)),
+      json: redrives.map((one) => redriveJson(name!, one)),
       text: redrives.length === 0 ? [] : table,
       textNotes: [redrives.length === 0 ? none : undefined],
     };
@@ -75,7 +75,7 @@ export const queueDlqCancel = clusterCommand({
     });
     if (!redrive) return { json: { queue: name }, text: `no redrive of queue ${name} goes on` };
     return {
-      json: redriveRecord(name!, redrive),
+      json: redriveJson(name!, redrive),
       text: `redrive ${redrive.id} of queue ${name} is ${redrive.state}: ` +
         `${formatMany(redrive.moved, "message")} went back`,
     };

@@ -22,7 +22,7 @@ import {
   incomingLine,
   keyLine,
   moveLine,
-  queueRecord,
+  queueJson,
   trafficLine,
 } from "../../messages/queue_report.ts";
 import { describeSettings } from "../../messages/queue_settings.ts";
@@ -72,7 +72,7 @@ export const queueInfo = clusterCommand({
       count === 0 ? undefined : { count, obstacle };
     return {
       json: {
-        ...queueRecord(report),
+        ...queueJson(report),
         incoming: onTheWay(incoming),
         dying: onTheWay(dying),
         activity,

@@ -14,7 +14,7 @@ import {
   oneLine,
   right,
 } from "../../terminal/format.ts";
-import { consumersOf, queueRecord } from "../../messages/queue_report.ts";
+import { consumersOf, queueJson } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 import { tagsFlag } from "../../flags/flags.ts";
 
@@ -43,7 +43,7 @@ export const queueLs = clusterCommand({
       ? "no queue has these tags"
       : "no queues yet: flowmq queue add makes one, and so does flowmq pub";
     return {
-      json: reports.map(queueRecord),
+      json: reports.map(queueJson),
       text: reports.length === 0 ? [] : tableOf(reports, stdout.paint),
       textNotes: [reports.length === 0 ? none : undefined],
     };

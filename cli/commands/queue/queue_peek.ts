@@ -18,7 +18,7 @@ import {
 } from "../../flags/flags.ts";
 import { formatCount, formatMs } from "../../terminal/format.ts";
 import { bodyStart, formatState } from "../../messages/message_report.ts";
-import { messageRecord } from "../../../http/common/records.ts";
+import { messageJson } from "../../../http/common/json_forms.ts";
 
 const lineEnd = Uint8Array.of(10);
 const pageSizeMax = 1_000;
@@ -78,7 +78,7 @@ export const queuePeek = clusterCommand({
     tellMidnight(given.get("from"), terminal);
     tellMidnight(given.get("to"), terminal);
     const show = async (message: PeekedMessage): Promise<void> => {
-      if (flags.json) return stdout.line(JSON.stringify(messageRecord(message)));
+      if (flags.json) return stdout.line(JSON.stringify(messageJson(message)));
       if (flags.long) return stdout.line(longLine(message, nowMs));
       await stdout.write(message.body);
       await stdout.write(lineEnd);

@@ -5,7 +5,7 @@
  */
 
 import { ScheduleTimes } from "../../../broker/time/schedule_times.ts";
-import { scheduleRecord } from "../../../http/common/records.ts";
+import { scheduleJson } from "../../../http/common/json_forms.ts";
 import type { ScheduleInfo } from "../../../mod.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../wire/format/limits.ts";
 import type { Answer } from "../../terminal/answer.ts";
@@ -128,7 +128,7 @@ export const queueScheduleAdd = clusterCommand({
       `flowmq queue schedule rm ${name} ${sameAs} removes it, and with --id a second run makes no ` +
       "second one";
     return {
-      json: { ...scheduleRecord(name!, schedule), created, sameAs },
+      json: { ...scheduleJson(name!, schedule), created, sameAs },
       text:
         `schedule ${schedule.id} of queue ${name} ${
           created ? "is made" : replace ? "is as you say" : "was there"
@@ -178,7 +178,7 @@ export const queueScheduleLs = clusterCommand({
       stdout.paint.dim,
     );
     return {
-      json: schedules.map((one) => scheduleRecord(name!, one)),
+      json: schedules.map((one) => scheduleJson(name!, one)),
       text: schedules.length === 0 ? [] : table,
       textNotes: schedules.length === 0 ? [none] : schedules.map(oldFormNote),
     };
@@ -237,7 +237,7 @@ export const queueScheduleRm = clusterCommand({
 /** Tells when a schedule is due next. */
 function nextOf(name: string, schedule: ScheduleInfo): Answer {
   return {
-    json: scheduleRecord(name, schedule),
+    json: scheduleJson(name, schedule),
     text: `schedule ${schedule.id} of queue ${name}: next ${formatNext(schedule, Date.now())}`,
   };
 }

@@ -5,7 +5,7 @@
  */
 
 import type { ReceivedMessage } from "../../../client/consume/received_message.ts";
-import { bodyOf } from "../../../http/common/records.ts";
+import { bodyOf } from "../../../http/common/json_forms.ts";
 import { jsonLine } from "../../terminal/answer.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { headersOf, priorityFlag } from "../../flags/common_arguments.ts";

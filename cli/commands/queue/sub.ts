@@ -4,7 +4,7 @@
  * @module
  */
 
-import { deliveryRecord } from "../../../http/common/records.ts";
+import { deliveryJson } from "../../../http/common/json_forms.ts";
 import type { Client, Delivery, Queue } from "../../../mod.ts";
 import { LeaseExpiredError } from "../../../client/common/errors.ts";
 import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
@@ -230,7 +230,7 @@ function deliveryPrinter(
 ): DeliveryPrinter<Delivery> {
   return new DeliveryPrinter<Delivery>({
     format(delivery) {
-      if (json) return [jsonLine(deliveryRecord(delivery))];
+      if (json) return [jsonLine(deliveryJson(delivery))];
       return raw ? [delivery.body] : [delivery.body, lineEnd];
     },
     write: (bytes) => stdout.write(bytes),

@@ -34,9 +34,9 @@ export function readJsonInput(action: ActionName, body: Uint8Array): Record<stri
   return readMembers(value, shapeOf(action).input, "");
 }
 
-/** Reads what is known of a record. The rest is left alone, as new SDKs may send more. */
+/** Reads what is known of an object. The rest is left alone, as new SDKs may send more. */
 function readMembers(value: unknown, members: Members, place: string): Record<string, unknown> {
-  if (!isRecord(value)) throw wrong(place, "a record");
+  if (!isObject(value)) throw wrong(place, "a record");
   for (const [name, member] of Object.entries(value)) {
     if (!Object.hasOwn(members, name)) continue;
     if (member === null) delete value[name];
@@ -65,14 +65,14 @@ function readValue(value: unknown, shape: Shape, place: string): unknown {
     return value.map((item, at) => readValue(item, shape.list, `${place}.${at + 1}`));
   }
   if ("members" in shape) return readMembers(value, shape.members, place);
-  if (!isRecord(value)) throw wrong(place, "names with values");
+  if (!isObject(value)) throw wrong(place, "names with values");
   for (const [name, one] of Object.entries(value)) {
     value[name] = readValue(one, shape.map, `${place}.${name}`);
   }
   return value;
 }
 
-function isRecord(value: unknown): value is Record<string, unknown> {
+function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 

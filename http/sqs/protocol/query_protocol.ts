@@ -54,13 +54,13 @@ function readMembers(
   form: Form,
   prefix: string,
 ): Record<string, unknown> | undefined {
-  let record: Record<string, unknown> | undefined;
+  let object: Record<string, unknown> | undefined;
   for (const [name, shape] of Object.entries(members)) {
     const as = typeof shape === "object" && "as" in shape ? shape.as : name;
     const value = readValue(shape, form, `${prefix}${as}`);
-    if (value !== undefined) (record ??= {})[name] = value;
+    if (value !== undefined) (object ??= {})[name] = value;
   }
-  return record;
+  return object;
 }
 
 function readValue(shape: Shape, form: Form, name: string): unknown {
@@ -140,10 +140,10 @@ function xml(text: string, status: number, requestId: string): Response {
   return new Response(`<?xml version="1.0"?>${text}`, { status, headers });
 }
 
-function writeMembers(members: Members, record: object): string {
+function writeMembers(members: Members, object: object): string {
   let text = "";
   for (const [name, shape] of Object.entries(members)) {
-    const value: unknown = (record as Record<string, unknown>)[name];
+    const value: unknown = (object as Record<string, unknown>)[name];
     if (value !== undefined) text += writeValue(shape, value, name);
   }
   return text;

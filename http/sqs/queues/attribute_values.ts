@@ -29,18 +29,18 @@ export function checkWord(...words: readonly string[]) {
   };
 }
 
-/** A record in JSON, or nothing. It stays as it was written. */
-export function checkRecord(text: string, name: string): string {
-  if (text === "" || readRecord(text) !== undefined) return text;
+/** An object in JSON, or nothing. It stays as it was written. */
+export function checkObject(text: string, name: string): string {
+  if (text === "" || readObject(text) !== undefined) return text;
   throw badAttribute(name);
 }
 
-/** Reads a record from JSON; `undefined` if it is none. */
-export function readRecord(text: string): Record<string, unknown> | undefined {
+/** Reads an object from JSON; `undefined` if it is none. */
+export function readObject(text: string): Record<string, unknown> | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    const isRecord = typeof value === "object" && value !== null && !Array.isArray(value);
-    return isRecord ? value as Record<string, unknown> : undefined;
+    const isObject = typeof value === "object" && value !== null && !Array.isArray(value);
+    return isObject ? value as Record<string, unknown> : undefined;
   } catch {
     return undefined;
   }

@@ -6,7 +6,7 @@
 
 import type { QueueInfo, QueueReport, QueueSettings } from "../../../client/mod.ts";
 import { SqsError } from "../protocol/errors.ts";
-import { badAttribute, checkNumber, checkRecord, checkWord } from "./attribute_values.ts";
+import { badAttribute, checkNumber, checkObject, checkWord } from "./attribute_values.ts";
 import { isFifo } from "./fifo.ts";
 import { readRedrivePolicy, redriveSettingsOf, writeRedrivePolicy } from "./redrive_policy.ts";
 
@@ -122,10 +122,10 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
     },
   },
   MessageRetentionPeriod: inSeconds("ttlMs", 60, 1_209_600),
-  Policy: keeping(checkRecord),
+  Policy: keeping(checkObject),
   QueueArn: { show: ({ name, arnOf }) => arnOf(name) },
   ReceiveMessageWaitTimeSeconds: inSeconds("receiveWaitMs", 0, 20),
-  RedriveAllowPolicy: keeping(checkRecord),
+  RedriveAllowPolicy: keeping(checkObject),
   RedrivePolicy: {
     show(queue) {
       const settings = redriveSettingsOf(queue);

@@ -13,16 +13,16 @@ import type { Client, QueueInfo, WaitOptions } from "../../../client/mod.ts";
 import { QueueNotFoundError } from "../../../client/mod.ts";
 import { inTime } from "../../../runtime/waiting.ts";
 
-/** How old a record may be before the cluster is asked again, in milliseconds. */
+/** How old a queue's info may be before the cluster is asked again, in milliseconds. */
 const FRESH_MS = 1_000;
 
 /** How old it may be for requests that do not wait for the answer. */
 const USABLE_MS = 1_500;
 
-/** How long the answer may take before the old record has to do. */
+/** How long the answer may take before the old info has to do. */
 const ANSWER_MS = 500;
 
-/** How old a record can be that does. */
+/** How old a queue's info can be that does. */
 const KNOWN_MS = 60_000;
 
 /** How many queues are remembered for a client. */
@@ -50,7 +50,7 @@ export function isFifoName(name: string): boolean {
 }
 
 /**
- * Finds the record of a queue. It can be out of date: whoever publishes there says `create: false`, so that a queue that
+ * Finds the info of a queue. It can be out of date: whoever publishes there says `create: false`, so that a queue that
  * was deleted a moment ago does not come back.
  *
  * @throws {QueueNotFoundError} If there is no such queue.

@@ -8,7 +8,7 @@
 import type { QueueInfo } from "../../../client/mod.ts";
 import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, missing, type SqsError } from "../protocol/errors.ts";
-import { readRecord } from "./attribute_values.ts";
+import { readObject } from "./attribute_values.ts";
 import { changeOf, tagOf } from "./attributes.ts";
 import { changeQueue, queueOf } from "./change_queue.ts";
 
@@ -50,7 +50,7 @@ export const permissionActions = {
 } satisfies Partial<Operations>;
 
 function policyOf({ settings: { tags } }: QueueInfo): Policy | undefined {
-  return readRecord(tags[tagOf("Policy")] ?? "");
+  return readObject(tags[tagOf("Policy")] ?? "");
 }
 
 /** The only statement need not be in a list. */

@@ -8,7 +8,7 @@ import type { QueueInfo, QueueSettings } from "../../../client/mod.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
 import { badValue, type SqsError } from "../protocol/errors.ts";
 import { queueNameOfArn } from "../protocol/queue_url.ts";
-import { badAttribute, readRecord } from "./attribute_values.ts";
+import { badAttribute, readObject } from "./attribute_values.ts";
 
 /** The settings that a policy stands for. */
 export type RedriveSettings = Pick<QueueSettings, "deadLetterQueue" | "maxDeliveries">;
@@ -21,7 +21,7 @@ const RECEIVES_MAX = 1_000;
  * @throws {SqsError} If it is none.
  */
 export function readRedrivePolicy(text: string): RedriveSettings {
-  const policy = readRecord(text);
+  const policy = readObject(text);
   if (policy === undefined) {
     throw badAttribute("RedrivePolicy", "Redrive policy is not a valid JSON map.");
   }

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { LiveQueue } from "./live.ts";
-import { deadLettersOf, standingOf, standsStill } from "./standing.ts";
+import { conditionOf, deadLettersOf, standsStill } from "./condition.ts";
 
 const NOW_MS = 100_000;
 
@@ -22,7 +22,7 @@ function queue(more: Partial<LiveQueue>): LiveQueue {
 }
 
 Deno.test("the numbers of a queue say how it stands", () => {
-  const standings = [
+  const conditions = [
     [{}, "empty"],
     [{ paused: true }, "paused"],
     [{ ready: 1, consumers: 0 }, "noConsumer"],
@@ -32,8 +32,8 @@ Deno.test("the numbers of a queue say how it stands", () => {
     [{ ready: 1, rates: { published: 1, acked: 1 } }, "moving"],
     [{ delayed: 3 }, "delayed"],
   ] as const;
-  for (const [numbers, standing] of standings) {
-    assertEquals(standingOf(queue(numbers), NOW_MS), standing);
+  for (const [numbers, condition] of conditions) {
+    assertEquals(conditionOf(queue(numbers), NOW_MS), condition);
   }
   assertEquals(standsStill(queue({ paused: true }), NOW_MS), false, "nothing waits");
   assertEquals(standsStill(queue({ paused: true, ready: 1 }), NOW_MS), true);

@@ -5,18 +5,18 @@
  */
 
 import { path } from "../api/ask.ts";
-import type { Explanation } from "../api/records.ts";
+import type { Explanation } from "../api/json_forms.ts";
 import { useAnswer } from "../state/answers.ts";
 import type { LiveQueue } from "../state/live.ts";
 import { resume } from "../state/orders.ts";
 import { may } from "../state/session.ts";
-import { type Standing as Standings, standingOf } from "../state/standing.ts";
+import { type Condition as QueueCondition, conditionOf } from "../state/condition.ts";
 import { Action } from "./buttons.tsx";
 import { Badge, type Mood } from "./marks.tsx";
 import { Sentence } from "./sentence.tsx";
 import { HowToConsume } from "./why.tsx";
 
-const WORDS: { readonly [S in Standings]: readonly [mood: Mood, word: string] } = {
+const WORDS: { readonly [S in QueueCondition]: readonly [mood: Mood, word: string] } = {
   paused: ["warn", "paused"],
   noConsumer: ["bad", "nobody consumes"],
   stuck: ["warn", "stands still"],
@@ -30,26 +30,26 @@ const WORDS: { readonly [S in Standings]: readonly [mood: Mood, word: string] } 
 /** Why a queue stands still gets old by itself, in milliseconds. */
 const OLD_MS = 15_000;
 
-interface StandingProps {
+interface ConditionProps {
   readonly queue: LiveQueue;
   readonly nowMs: number;
 }
 
 /** In a word. */
-export function StandingBadge({ queue, nowMs }: StandingProps) {
-  const [mood, word] = WORDS[standingOf(queue, nowMs)];
+export function ConditionBadge({ queue, nowMs }: ConditionProps) {
+  const [mood, word] = WORDS[conditionOf(queue, nowMs)];
   return <Badge mood={mood}>{word}</Badge>;
 }
 
 /** In a line, with the button that helps. */
-export function Standing({ queue, nowMs }: StandingProps) {
-  const standing = standingOf(queue, nowMs);
+export function Condition({ queue, nowMs }: ConditionProps) {
+  const condition = conditionOf(queue, nowMs);
   return (
-    <span class="standing">
-      <StandingBadge queue={queue} nowMs={nowMs} />
-      {standing === "stuck" && <Reason queue={queue.name} />}
-      {standing === "noConsumer" && <HowToConsume queue={queue.name} />}
-      {standing === "paused" && may("manage", queue.name) && (
+    <span class="condition">
+      <ConditionBadge queue={queue} nowMs={nowMs} />
+      {condition === "stuck" && <Reason queue={queue.name} />}
+      {condition === "noConsumer" && <HowToConsume queue={queue.name} />}
+      {condition === "paused" && may("manage", queue.name) && (
         <Action
           kind="small"
           run={() => resume(queue.name)}

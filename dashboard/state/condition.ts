@@ -17,7 +17,7 @@ import type { LiveQueue } from "./live.ts";
  * - `kept`: dead letters wait for somebody to decide;
  * - `empty`: nothing is in it.
  */
-export type Standing =
+export type Condition =
   | "paused"
   | "noConsumer"
   | "stuck"
@@ -30,7 +30,7 @@ export type Standing =
 /** Without an ack for so long, a queue with ready messages stands still. */
 const STILL_MS = 5_000;
 
-export function standingOf(queue: LiveQueue, nowMs: number): Standing {
+export function conditionOf(queue: LiveQueue, nowMs: number): Condition {
   const { paused, ready, leased, delayed, consumers, rates } = queue;
   if (paused) return "paused";
   if (ready > 0 && consumers === 0) return isForDeadLetters(queue) ? "kept" : "noConsumer";
@@ -42,9 +42,9 @@ export function standingOf(queue: LiveQueue, nowMs: number): Standing {
 
 /** Whether somebody should look: messages wait that nobody gets. */
 export function standsStill(queue: LiveQueue, nowMs: number): boolean {
-  const standing = standingOf(queue, nowMs);
-  return standing === "noConsumer" || standing === "stuck" ||
-    standing === "paused" && queue.ready > 0;
+  const condition = conditionOf(queue, nowMs);
+  return condition === "noConsumer" || condition === "stuck" ||
+    condition === "paused" && queue.ready > 0;
 }
 
 export function isForDeadLetters({ name, forDeadLetters = false }: LiveQueue): boolean {

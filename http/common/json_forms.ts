@@ -21,7 +21,7 @@ import {
 } from "../../client/mod.ts";
 
 /** What `flowmq sub --json` prints of a message. */
-export interface DeliveryRecord {
+export interface DeliveryJson {
   readonly queue: string;
   readonly partition: number;
   readonly offset: number;
@@ -45,10 +45,10 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  *
  * @param bodyBytesMax With more than this, only the beginning of the body is told.
  */
-export function deliveryRecord(
+export function deliveryJson(
   delivery: Delivery | LeasedMessage | PeekedMessage,
   bodyBytesMax?: number,
-): DeliveryRecord {
+): DeliveryJson {
   const { queue, partition, offset, key, headers, options, deliveryCount, publishedAt } = delivery;
   return {
     queue,
@@ -80,7 +80,7 @@ export function deliveryRecord(
 export function bodyOf(
   body: Uint8Array,
   bytesMax = Infinity,
-): Pick<DeliveryRecord, "body" | "bodyBase64" | "bodyBytes"> {
+): Pick<DeliveryJson, "body" | "bodyBase64" | "bodyBytes"> {
   if (body.length > bytesMax) {
     let end = bytesMax;
     // A character has four bytes at most, and all but the first begin with the bits 10.
@@ -95,12 +95,12 @@ export function bodyOf(
 }
 
 /** A message that is stored. */
-export function receiptRecord(queue: string, receipt: Receipt): Record<string, unknown> {
+export function receiptJson(queue: string, receipt: Receipt): Record<string, unknown> {
   return { id: formatMessageId({ queue, ...receipt }), ...receipt };
 }
 
 /** What is told of a message in its queue. */
-export interface MessageRecord extends DeliveryRecord {
+export interface MessageJson extends DeliveryJson {
   readonly id: string;
   readonly state: PeekedMessage["state"];
   readonly term: number;
@@ -124,13 +124,13 @@ export interface MessageRecord extends DeliveryRecord {
   } | undefined;
 }
 
-/** Describes a message for programs, as {@linkcode deliveryRecord} does. */
-export function messageRecord(message: PeekedMessage, bodyBytesMax?: number): MessageRecord {
+/** Describes a message for programs, as {@linkcode deliveryJson} does. */
+export function messageJson(message: PeekedMessage, bodyBytesMax?: number): MessageJson {
   const { id, state, term, index, lease, dueAtMs, block } = message;
   return {
     id,
     state,
-    ...deliveryRecord(message, bodyBytesMax),
+    ...deliveryJson(message, bodyBytesMax),
     term,
     index,
     lease: lease && {
@@ -140,14 +140,14 @@ export function messageRecord(message: PeekedMessage, bodyBytesMax?: number): Me
       endsAt: isoOf(lease.endsAtMs),
     },
     dueAt: dueAtMs === undefined ? undefined : isoOf(dueAtMs),
-    block: block && blockRecord(message, block),
+    block: block && blockJson(message, block),
   };
 }
 
-function blockRecord(
+function blockJson(
   { queue, partition }: PeekedMessage,
   block: KeyBlockReport,
-): NonNullable<MessageRecord["block"]> {
+): NonNullable<MessageJson["block"]> {
   return {
     by: block.by === "rate" && block.ofQueue ? "queueRate" : block.by,
     ...("offset" in block
@@ -158,13 +158,13 @@ function blockRecord(
 }
 
 /** Something that happened to a message. */
-export function happeningRecord(id: string, happening: MessageHappening): Record<string, unknown> {
+export function happeningJson(id: string, happening: MessageHappening): Record<string, unknown> {
   const { what, atMs, index, sessionId, clientName, ...rest } = happening;
   return { id, what, at: isoOf(atMs), index, client: clientName, sessionId, ...rest };
 }
 
 /** How a message died. */
-export interface DeathRecord {
+export interface DeathJson {
   readonly message?: string;
   readonly reason?: string;
   readonly deliveries?: number;
@@ -174,16 +174,16 @@ export interface DeathRecord {
 }
 
 /** A dead letter. `place` says where it is, or what keeps it from arriving. */
-export function deadLetterRecord(
+export function deadLetterJson(
   letter: IncomingMessage,
   place: object,
   bodyBytesMax?: number,
 ): Record<string, unknown> {
   const { key, headers, body } = letter;
-  return { ...place, ...deathRecord(letter), key, headers, ...bodyOf(body, bodyBytesMax) };
+  return { ...place, ...deathJson(letter), key, headers, ...bodyOf(body, bodyBytesMax) };
 }
 
-export function deathRecord({ death }: Pick<IncomingMessage, "death">): DeathRecord {
+export function deathJson({ death }: Pick<IncomingMessage, "death">): DeathJson {
   if (death === undefined) return {};
   return {
     message: formatMessageId(death),
@@ -197,19 +197,19 @@ export function deathRecord({ death }: Pick<IncomingMessage, "death">): DeathRec
 }
 
 /** A schedule of a queue. */
-export function scheduleRecord(queue: string, schedule: ScheduleInfo): Record<string, unknown> {
+export function scheduleJson(queue: string, schedule: ScheduleInfo): Record<string, unknown> {
   const { nextMs, lastMs, timing, ...rest } = schedule;
   const isoOrNull = (ms: number) => ms === 0 ? null : isoOf(ms);
   return { queue, ...rest, ...timing, nextAt: isoOrNull(nextMs), lastAt: isoOrNull(lastMs) };
 }
 
 /** A user, with what there is to know of the tokens. */
-export function userRecord({ name, allow, tokens }: UserRecord) {
-  return { name, allow, tokens: tokens.map(tokenRecord) };
+export function userJson({ name, allow, tokens }: UserRecord) {
+  return { name, allow, tokens: tokens.map(tokenJson) };
 }
 
 /** What there is to know of a token. */
-export function tokenRecord(token: TokenRecord) {
+export function tokenJson(token: TokenRecord) {
   const { label = null, createdAtMs, endsAtMs, accessKeyId } = token;
   return {
     id: tokenId(token),
