@@ -16,6 +16,7 @@ import { nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import { type Application, ask } from "./workload.ts";
 import { SHARED_DEAD_QUEUE } from "./workload_settings.ts";
+import { nameInBody } from "../model/message_name.ts";
 
 /** Consumes from one queue after the other. */
 export async function consume(application: Application, client: Client): Promise<void> {
@@ -203,7 +204,9 @@ async function forward(
   const publish = Array.from({ length: random.integer(1, 3) }, (_, i) => {
     const target = random.pick(settings.queues).name;
     // Another application may forward the same message, before or after this one.
-    const id = queueChecker.newId(`${seen.id}>${i}/${target}/${name}/${seen.deliveryCount}`);
+    const id = queueChecker.newId(
+      `${nameInBody(seen.id)}>${i}/${target}/${name}/${seen.deliveryCount}`,
+    );
     return { queue: target, body: `${id} `, create: false, id, ...ask(application) };
   });
   try {

@@ -43,6 +43,11 @@ export function nameOfAlive(name: string): string {
   return name.split("†")[0]!;
 }
 
+/** A name for use in the body of a new message. Only headers may bring the signs of a death and of a replay. */
+export function nameInBody(name: string): string {
+  return name.replaceAll("†", "‡").replaceAll("~", "^");
+}
+
 /** Where a message was when it died. */
 export function originOfDeath({ queue, partition, offset }: KnownDeath): string {
   return `${queue}/${partition}/${offset}`;

@@ -1,0 +1,16 @@
+import { assertEquals } from "@std/assert";
+import { nameInBody, nameOfAlive, nameOfDead, nameOfReplay } from "./message_name.ts";
+
+const death = {
+  queue: "q",
+  partition: 0,
+  offset: 7,
+  deliveryCount: 1,
+  reason: "rejected",
+} as const;
+
+Deno.test("a message that is named after a dead letter keeps its name through its own death and replay", () => {
+  const name = `${nameInBody(nameOfDead(nameOfReplay("first", "q/0/1"), death))}>0`;
+  assertEquals(nameOfAlive(nameOfDead(name, death)), name);
+  assertEquals(nameOfReplay(name, "q/0/9"), `${name}~q/0/9`);
+});
