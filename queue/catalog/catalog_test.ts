@@ -285,9 +285,9 @@ Deno.test("Catalog.drained() ends the growth when every old partition is drained
   // One that has not heard of the growth yet, and one that is not asked.
   catalog.drained(1, 0);
   catalog.drained(3, 1);
-  catalog.drained(1, 1);
-  assertEquals(catalog.find("a")?.growingFrom, 2);
   catalog.drained(2, 1);
+  assertEquals(catalog.find("a")?.growingFrom, 2);
+  catalog.drained(1, 1);
   assertEquals(catalog.find("a")?.growingFrom, undefined);
   assertEquals(
     catalog.tasks().map(({ partitionId, action, growingFrom }) => {

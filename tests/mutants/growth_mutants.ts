@@ -77,7 +77,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
       find: "if (queue?.growth === undefined || revision < queue.growth.revision) return;",
       replace: "if (queue?.growth === undefined) return;",
     }],
-    foundBy: "model",
+    foundBy: "catalog",
     why: "a report would have to be under way from one growth to the next",
   },
   {

@@ -30,6 +30,7 @@ export interface Edit {
  *   (`storage/log/reused_segment_test.ts`);
  * - `damage`: every bit of a log flipped (`storage/log/segmented_log_test.ts`);
  * - `model`: the queue machine against its naive model (`queue/machine/model_test.ts`);
+ * - `catalog`: stories of the catalog (`queue/catalog/catalog_test.ts`);
  * - `client`: the client's publisher and a server of its own (`client/publish/publisher_test.ts`);
  * - `peers`: a node's connections to its peers, scripted (`broker/peers/peer_network_test.ts`);
  * - `stories`: named scenarios on the simulated cluster (`tests/simulation/stories/`).
@@ -43,6 +44,7 @@ export type SimulatorName =
   | "reuse"
   | "damage"
   | "model"
+  | "catalog"
   | "client"
   | "peers"
   | "stories";

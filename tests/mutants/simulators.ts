@@ -80,6 +80,11 @@ export const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
     run: (root) =>
       test(root, "queue/machine/model_test.ts", { runs: 2_000, failed: /failed after (\d+) test/ }),
   },
+  catalog: {
+    seeds: 1,
+    unit: "runs",
+    run: (root) => test(root, "queue/catalog/catalog_test.ts", {}),
+  },
   client: {
     seeds: 1,
     unit: "runs",
