@@ -197,7 +197,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
       find: "if (!core.termCommitted) {",
       replace: "if (core.log.commitIndex < 0) {",
     }],
-    foundBy: "cluster",
+    foundBy: "core",
+    why: "a client would have to ask a new leader in the moment before its first commit",
   },
   {
     name: "forgets-the-members-of-a-snapshot",
