@@ -39,8 +39,8 @@ export class FreshMessages {
 
   /** Notes that a message is not fresh any more. */
   pass(offset: number): void {
-    if (offset !== this.firstOffset) this.passed.add(offset);
-    else this.firstOffset = this.passed.size === 0 ? offset + 1 : this.passed.deleteRun(offset + 1);
+    if (offset === this.firstOffset) this.firstOffset = this.passed.deleteRun(offset + 1);
+    else this.passed.add(offset);
   }
 
   clear(): void {
