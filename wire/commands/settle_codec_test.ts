@@ -54,6 +54,7 @@ Deno.test("checkSettleCommand() refuses wrong lengths, operations and counts", (
     ]
   ) {
     assertThrows(() => checkSettleCommand(changed(at!, value!)), MalformedFrameError);
+    assertThrows(() => decodeSettle(changed(at!, value!)), MalformedFrameError);
   }
 });
 
