@@ -27,7 +27,7 @@ export type MessageState = (typeof MessageState)[keyof typeof MessageState];
 
 const PAGE_LENGTH = 4_096;
 const ROWS_MIN = 8;
-/** No integer: V8 would take the field for one, and compile all its readers anew when a large offset comes. */
+/** Not -1: V8 would store the field as an integer, and compile its readers anew once a floating-point offset comes. */
 const NO_OFFSET = NaN;
 
 /**

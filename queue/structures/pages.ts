@@ -9,7 +9,7 @@
 
 import { NO_MAP } from "./nothing.ts";
 
-/** No integer, for the same reason as `NO_OFFSET` in `message_table.ts`. */
+/** Not -1, for the same reason as `NO_OFFSET` in `message_table.ts`. */
 const NO_PAGE = NaN;
 
 /** What every page has. */

@@ -57,7 +57,7 @@ export class DeliverBuilder {
   readonly #target: DeliverTarget;
   readonly #countLikely: number;
   #frame: Uint8Array;
-  /** Of the frame. It writes four bytes at once, which counts with 40 for each message. */
+  /** A view of the frame: it writes the head of a delivery faster than single bytes do. */
   #view: DataView;
   #length = frameHeaderBytes + deliverHeadBytes;
   #count = 0;
