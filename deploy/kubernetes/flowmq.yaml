@@ -124,7 +124,7 @@ spec:
       containers:
         - name: flowmq
           # The image of a release: docs/INSTALL.md, "A container".
-          image: ghcr.io/OWNER/NAME:0.3.0
+          image: ghcr.io/OWNER/NAME:0.4.0
           command: [sh, /scripts/start.sh]
           env:
             - name: POD_NAME

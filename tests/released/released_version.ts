@@ -29,6 +29,7 @@ export interface Release {
 export const releases: readonly Release[] = await Promise.all([
   release("0.1.0", "459fe32f8839"),
   release("0.2.0", "1a30228"),
+  release("0.3.0", "6a51e9bc"),
 ]);
 
 /** The version that differs most from today's. */
