@@ -63,7 +63,8 @@ interface Import {
 function sources(folder: string): string[] {
   return [...Deno.readDirSync(`${root}${folder}`)].flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
-    if (entry.isDirectory) return sources(path);
+    // Frozen builds of released clients are not sources.
+    if (entry.isDirectory) return path === "http/module/released" ? [] : sources(path);
     return /\.tsx?$/.test(path) && !/_(test|bench|testing)\.ts$/.test(path) ? [path] : [];
   });
 }

@@ -17,10 +17,14 @@ import type { KnownMembers } from "./members.ts";
 /** What a node tells of its level. */
 export type ToldLevel = Pick<PeerStanding, "level" | "understands">;
 
-/** What a node tells that holds an upgrade off, or does not, and that has shards of these levels. */
-export function toldLevel(holds: boolean, levels: Iterable<number>): ToldLevel {
+/** The level that a node advertises, given whether it defers the upgrade and the levels of its shards. */
+export function toldLevel(
+  holds: boolean,
+  levels: Iterable<number>,
+  heldLevel: number = FEATURE_LEVEL - 1,
+): ToldLevel {
   if (!holds || Math.max(0, ...levels) >= FEATURE_LEVEL) return { level: FEATURE_LEVEL };
-  return { level: FEATURE_LEVEL - 1, understands: FEATURE_LEVEL };
+  return { level: heldLevel, understands: FEATURE_LEVEL };
 }
 
 /** The feature levels of all nodes. */

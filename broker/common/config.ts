@@ -115,6 +115,8 @@ export interface NodeConfig {
    * What the log has already stays on.
    */
   readonly holdsUpgrade?: boolean;
+  /** The level that `holdsUpgrade` keeps; tests use it to imitate older releases. @default {that of the previous release} */
+  readonly heldLevel?: number;
   readonly raft?: Partial<RaftTimings>;
   readonly limits?: Partial<ShardLimits>;
   readonly log?: Logger;

@@ -304,7 +304,11 @@ class Node implements RunningNode {
     });
     this.#ownShards = ownShards;
     const shardCount = () => ownShards.workingCount;
-    const level = new OwnLevel(config.holdsUpgrade === true, () => this.#levels());
+    const level = new OwnLevel(
+      config.holdsUpgrade === true,
+      () => this.#levels(),
+      config.heldLevel,
+    );
     this.#level = level;
     const thread = new NodeThread(config, runtime, {
       thread: 0,

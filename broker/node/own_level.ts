@@ -12,16 +12,19 @@ import { type ToldLevel, toldLevel, understoodBy } from "../cluster/feature_leve
 export class OwnLevel {
   readonly #holds: boolean;
   readonly #levels: () => Iterable<number>;
+  readonly #heldLevel: number | undefined;
   #told: ToldLevel;
 
   /**
    * @param holds Whether this node holds an upgrade off.
    * @param levels Those of its shards, as far as it has applied their logs.
+   * @param heldLevel The level that it holds, if not that of the previous release.
    */
-  constructor(holds: boolean, levels: () => Iterable<number>) {
+  constructor(holds: boolean, levels: () => Iterable<number>, heldLevel?: number) {
     this.#holds = holds;
+    this.#heldLevel = heldLevel;
     this.#levels = levels;
-    this.#told = toldLevel(holds, []);
+    this.#told = toldLevel(holds, [], heldLevel);
   }
 
   /** What others are told. */
@@ -32,7 +35,7 @@ export class OwnLevel {
   /** Looks whether a log has by now what this node holds off. Returns whether there is something else to tell. */
   check(): boolean {
     if (this.#told.level === FEATURE_LEVEL) return false;
-    this.#told = toldLevel(this.#holds, this.#levels());
+    this.#told = toldLevel(this.#holds, this.#levels(), this.#heldLevel);
     return this.#told.level === FEATURE_LEVEL;
   }
 

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
 import { OwnLevel } from "./own_level.ts";
 
 Deno.test("a node holds the newest level off until one of its logs has it", () => {
@@ -21,7 +21,7 @@ Deno.test("a node is too old if it does not understand what the logs have", () =
   );
   assertMatch(
     own.whyTooOld(2, { level: FEATURE_LEVEL - 1 })!,
-    /^Node 2 .* start it with FlowMQ 0\.3\.0 or later$/,
+    new RegExp(`^Node 2 .* start it with FlowMQ ${LEVEL_VERSIONS[FEATURE_LEVEL]} or later$`),
   );
   assertEquals(new OwnLevel(false, () => []).whyTooOld(2, { level: 0 }), undefined);
 });

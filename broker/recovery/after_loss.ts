@@ -13,8 +13,11 @@
  * @module
  */
 
-import { FEATURE_LEVEL, ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
+import { ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
+
+/** The feature level that introduced the member list. Raising further would end a held upgrade. */
+const MEMBERS_LEVEL = 2;
 
 /** More transfers than a survivor can lack. */
 const TRANSFERS_AHEAD = 2 ** 32;
@@ -27,7 +30,7 @@ const NUMBERS_AHEAD = 1_000_000;
  *
  * @param machine That after the last entry of the log. It must have applied one.
  * @param term The term of that entry.
- * @param members For shard 0: the nodes of the cluster from now on. They need the newest feature level.
+ * @param members For shard 0: the nodes of the cluster from now on.
  */
 export function machineAfterLoss(
   machine: ShardMachine,
@@ -35,7 +38,7 @@ export function machineAfterLoss(
   members?: MemberList,
 ): ShardMachine {
   const { appliedIndex: index, timestampMs } = machine;
-  const isRaised = members !== undefined && machine.level < FEATURE_LEVEL;
+  const isRaised = members !== undefined && machine.level < MEMBERS_LEVEL;
   const restorer = ShardMachine.restorer({ shard: machine.shard });
   let count = 0;
   const take = (part: SnapshotPart) => {
@@ -78,7 +81,7 @@ export function machineAfterLoss(
   }
   const next = restorer.finish();
   if (isRaised) {
-    next.apply({ index, term, timestampMs }, { kind: "raiseLevel", level: FEATURE_LEVEL });
+    next.apply({ index, term, timestampMs }, { kind: "raiseLevel", level: MEMBERS_LEVEL });
   }
   return next;
 }

@@ -111,12 +111,12 @@ Deno.test("what leaves the outbox after a loss is taken for no repeat", () => {
   assertEquals(source.machine.outbox.size, 1);
 });
 
-Deno.test("a cluster of an older version gets the newest feature level with its list", () => {
-  for (const level of [0, 1]) {
+Deno.test("recovery raises the feature level only as far as the member list needs, so a held upgrade stays held", () => {
+  for (const level of [0, 1, 2]) {
     const old = new Rig(0, level);
     old.apply({ kind: "openSession", timeoutMs: 10_000, clientName: "c" });
     old.recover(old.machine, members);
-    assertEquals([old.machine.level, old.machine.members], [FEATURE_LEVEL, members]);
+    assertEquals([old.machine.level, old.machine.members], [2, members]);
     assertEquals(old.apply({ kind: "drainNode", node: 1, isDrained: true }).kind, "ok");
     const other = new Rig(1, level);
     other.recover(other.machine);

@@ -89,8 +89,8 @@ Deno.test("whatever stands in the way of an upgrade is named", () => {
   assertEquals(obstacles(old, { version: "0.0.9" }, old), [
     "node 2 with version 0.0.9 cannot go to 0.3.0 directly: upgrade to 0.1.0 first",
   ]);
-  assertEquals(obstacles({ version: "0.4.0", featureLevelMax: 3, level: 3 }, old, old), [
-    "node 1 with version 0.4.0 would go back: this flowmq is 0.3.0, so check with a newer one",
-    "version 0.3.0 is too old for what the cluster has stored (feature level 3)",
+  assertEquals(obstacles({ version: "9.0.0", featureLevelMax: 90, level: 90 }, old, old), [
+    "node 1 with version 9.0.0 would go back: this flowmq is 0.3.0, so check with a newer one",
+    "version 0.3.0 is too old for what the cluster has stored (feature level 90)",
   ]);
 });

@@ -212,7 +212,7 @@ Deno.test("redrives are begun, listed and cancelled over HTTP", async () => {
 });
 
 Deno.test("nothing of a redrive is written before all nodes know what that is", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true });
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
   await using client = await cluster.connect();
   await client.createQueue("mail");
   await bury(client, "mail", 1);

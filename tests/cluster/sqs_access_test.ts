@@ -123,7 +123,7 @@ Deno.test("a key for SQS comes back from a backup, and counts on every node", ()
   }));
 
 Deno.test("there are keys for SQS when all nodes know of them, and no secret before", async () => {
-  await using cluster = await TestCluster.start(1, { holdsUpgrade: true });
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
   await using first = await cluster.connect();
   const { token } = await first.users.add("ann", ["admin"]);
   await using admin = await connect(cluster.server(), { token });

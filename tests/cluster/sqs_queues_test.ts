@@ -623,7 +623,7 @@ Deno.test("a queue works on every node as soon as it is made", async () => {
 });
 
 Deno.test("what has to wait for the upgrade of other nodes is no fault of the sender", async () => {
-  await using node = await HttpNode.start({ holdsUpgrade: true });
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 1 });
   await node.ask("PUT /v1/queues/orders", { body: {} });
   const QueueUrl = `${node.url}/000000000000/orders`;
   const { status, body } = await askJson(node.url, "PurgeQueue", { QueueUrl });

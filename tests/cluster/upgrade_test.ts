@@ -1,9 +1,11 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { membersOf } from "../../broker/cluster/_testing.ts";
 import { silentLogger } from "../../broker/common/logger.ts";
+import { version } from "../../broker/common/version.ts";
 import { PeerNetwork } from "../../broker/peers/peer_network.ts";
 import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
+import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { encodePeerStanding } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
@@ -12,7 +14,7 @@ import { TestCluster } from "./test_cluster.ts";
 Deno.test("one node holds an upgrade off, and the commands say so, until any admin finishes it", async () => {
   let started = 0;
   await using cluster = await TestCluster.start(3, { shards: 3, threads: 2 }, () => {
-    return Promise.resolve({ holdsUpgrade: ++started === 2 });
+    return Promise.resolve({ holdsUpgrade: ++started === 2, heldLevel: 1 });
   });
   await cluster.leader();
   const call = (words: string, node = 1) => {
@@ -22,10 +24,15 @@ Deno.test("one node holds an upgrade off, and the commands say so, until any adm
     "all nodes take part",
     async () => (await call("cluster status")).code === ExitCode.ok,
   );
-  await until("the shards have the level before", async () => {
-    return (await call("cluster status")).stdout.includes("\nversion 0.3.0, feature level 1\n");
+  await until("the shards have the held level", async () => {
+    return (await call("cluster status")).stdout.includes(
+      `\nversion ${version}, feature level 1\n`,
+    );
   });
-  const held = /^Feature level 2 is held off by node 2 \(--hold-upgrade\)/m;
+  const held = new RegExp(
+    `^Feature level ${FEATURE_LEVEL} is held off by node 2 \\(--hold-upgrade\\)`,
+    "m",
+  );
   assertMatch((await call("cluster status")).stdout, held);
   const check = await call("cluster upgrade check");
   assertEquals(check.code, ExitCode.ok, check.stdout);
@@ -57,7 +64,8 @@ Deno.test("one node holds an upgrade off, and the commands say so, until any adm
   assertEquals([finished.code, finished.stderr], [ExitCode.ok, []]);
   const isFinished = async () => {
     const { code, stdout } = await call("cluster status");
-    return code === ExitCode.ok && stdout.includes(", feature level 2\n") && !held.test(stdout);
+    return code === ExitCode.ok && stdout.includes(`, feature level ${FEATURE_LEVEL}\n`) &&
+      !held.test(stdout);
   };
   await until("all shards have the new level", isFinished);
   await cluster.stopNode(2);
@@ -72,7 +80,7 @@ Deno.test("a node that is too old for what is stored is turned away, and its log
   const [first, third] = [cluster.nodes.get(1)!, cluster.nodes.get(3)!];
   const has = (level: number) =>
     first.status().shards.every((shard) => shard.featureLevel === level);
-  await until("the new level is there", () => has(2));
+  await until("the new level is there", () => has(FEATURE_LEVEL));
   await cluster.stopNode(3);
 
   const reasons: unknown[] = [];
@@ -102,8 +110,8 @@ Deno.test("a node that is too old for what is stored is turned away, and its log
     { ...silentLogger, warn: (_, fields) => reasons.push(fields?.reason) },
   );
   old.start(runtime.listen(peerAddress), membersOf(3, 1), () => [first.peerAddress]);
-  const why =
-    "Node 3 has a version that is too old for what the cluster has stored: start it with FlowMQ 0.3.0 or later";
+  const why = "Node 3 has a version that is too old for what the cluster has stored: " +
+    `start it with FlowMQ ${LEVEL_VERSIONS[FEATURE_LEVEL]} or later`;
   await until("it is told why", () => reasons.includes(why));
   await old.close();
   assertEquals(first.status().peers!.find(({ nodeId }) => nodeId === 3)!.obstacle, why);
