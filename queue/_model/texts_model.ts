@@ -52,7 +52,7 @@ export class TextsModel {
     const { unique: text, uniqueForMs, uniqueDigest: digest } = asked;
     if (text === undefined || uniqueForMs === undefined) return undefined;
     const { nowMs } = this.#shard;
-    const first = this.#texts.find((one) => one.text === text && one.endsMs > nowMs);
+    const first = this.#find(text);
     if (first === undefined) {
       const partition = this.#partition;
       this.#texts.push({ text, digest, endsMs: nowMs + uniqueForMs, partition, ...place });
@@ -73,13 +73,21 @@ export class TextsModel {
     for (const [at, text] of texts.texts.entries()) {
       const endsMs = texts.endsMs[at]! - atMs + nowMs;
       if (endsMs <= nowMs) continue;
-      if (this.#texts.some((one) => one.text === text && one.endsMs > nowMs)) continue;
       const [partition, offset] = [texts.partition[at]!, texts.offset[at]!];
+      const known = this.#find(text);
+      if (known !== undefined) {
+        const isResent = known.partition === partition && known.offset === offset;
+        if (this.#shard.level < 3 || isResent || known.endsMs >= endsMs) continue;
+      }
       const [index, term] = [texts.index[at]!, texts.term[at]!];
       const digest = texts.digests[at] || undefined;
       this.#texts.push({ text, digest, endsMs, partition, offset, index, term });
     }
     if (isLast) this.inheritedFrom.push(from);
+  }
+
+  #find(text: string): ModelText | undefined {
+    return this.#texts.findLast((one) => one.text === text && one.endsMs > this.#shard.nowMs);
   }
 }
 

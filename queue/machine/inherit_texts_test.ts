@@ -75,6 +75,7 @@ Deno.test("a new partition takes messages that are unique for a time when it kno
 
 Deno.test("a text that comes once more, or late, prolongs nothing", () => {
   const shard = new Newcomer();
+  shard.apply({ kind: "raiseLevel", level: 3 });
   shard.inherit(0, "a", 200, false);
   shard.pass(50);
   // A new leader begins from the start.
@@ -88,4 +89,28 @@ Deno.test("a text that comes once more, or late, prolongs nothing", () => {
   shard.endGrowth();
   shard.inherit(0, "x", 200);
   assertEquals(shard.publish("x", 10), "stored");
+});
+
+for (const [first, second] of [[200, 5_000], [5_000, 200]] as const) {
+  Deno.test(`the longest deduplication window survives a growth: ${first} ms, then ${second} ms`, () => {
+    const shard = new Newcomer();
+    shard.apply({ kind: "raiseLevel", level: 3 });
+    shard.inherit(0, "a", first);
+    shard.inherit(1, "a", second);
+    shard.restart();
+    shard.pass(1_000);
+    const partition = first > second ? 0 : 1;
+    assertEquals(shard.publish("a", 10), { position: 0, offset: 7, index: 8, term: 9, partition });
+    shard.pass(4_000);
+    assertEquals(shard.publish("a", 10), "stored");
+  });
+}
+
+Deno.test("below feature level 3 the first deduplication window applies, as on replicas of 0.3.0", () => {
+  const shard = new Newcomer();
+  shard.apply({ kind: "raiseLevel", level: 2 });
+  shard.inherit(0, "a", 200);
+  shard.inherit(1, "a", 5_000);
+  shard.pass(1_000);
+  assertEquals(shard.publish("a", 10), "stored");
 });

@@ -115,11 +115,15 @@ export class UniqueMessages {
     return count;
   }
 
-  /** Takes over texts of another partition that count for a time. */
-  inherit(texts: Iterable<RememberedText>, nowMs: number): void {
+  /**
+   * Merges the deduplication windows of another partition. Two partitions can have the same text under different
+   * keys: from feature level 3 on, the window that ends last applies, and before that the one that arrived first.
+   */
+  inherit(texts: Iterable<RememberedText>, nowMs: number, level: number): void {
     for (const one of texts) {
-      const isKnown = this.#remembered?.find(one.text, nowMs) !== undefined;
-      if (!isKnown && one.endsMs > nowMs) this.remembered.add(one);
+      if (one.endsMs <= nowMs) continue;
+      const known = this.#remembered?.find(one.text, nowMs);
+      if (known === undefined || (level >= 3 && outlasts(one, known))) this.remembered.add(one);
     }
   }
 
@@ -184,6 +188,12 @@ export class UniqueMessages {
     const where = first.partition === partition ? {} : { partition: first.partition };
     return { position, offset: first.offset, index: first.index, term: first.term, ...where };
   }
+}
+
+/** A resent entry seems to end later by its time in transit, so only another message can extend a window. */
+function outlasts(one: RememberedText, known: RememberedText): boolean {
+  const isResent = one.partition === known.partition && one.offset === known.offset;
+  return !isResent && one.endsMs > known.endsMs;
 }
 
 function refusedAt(position: number, refusal: NonNullable<Repeat["refusal"]>): Repeat {

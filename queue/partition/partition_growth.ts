@@ -30,7 +30,7 @@ export class PartitionGrowth {
   readonly #partition: Owner;
   readonly #messages: Messages;
   readonly #uniques: UniqueMessages;
-  readonly #shard: Pick<PartitionShard, "nowMs">;
+  readonly #shard: Pick<PartitionShard, "nowMs" | "level">;
   /** In an old partition: messages with lower offsets have to end. */
   #drainTo: number | undefined;
   /** In a new partition: the old ones that have passed all their texts on. */
@@ -41,7 +41,7 @@ export class PartitionGrowth {
     partition: Owner,
     messages: Messages,
     uniques: UniqueMessages,
-    shard: Pick<PartitionShard, "nowMs">,
+    shard: Pick<PartitionShard, "nowMs" | "level">,
   ) {
     this.#partition = partition;
     this.#messages = messages;
@@ -96,7 +96,7 @@ export class PartitionGrowth {
    */
   inherit(from: number, texts: Iterable<RememberedText>, isLast: boolean): void {
     if (!this.isNew || this.#inheritedFrom.has(from)) return;
-    this.#uniques.inherit(texts, this.#shard.nowMs);
+    this.#uniques.inherit(texts, this.#shard.nowMs, this.#shard.level);
     if (isLast) this.#inheritedFrom.add(from);
   }
 

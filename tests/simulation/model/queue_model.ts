@@ -336,7 +336,7 @@ export class ShardModel implements PartitionHost, ShardHost {
           const [number, offset] = [texts.partition[at]!, texts.offset[at]!];
           const [index, term] = [texts.index[at]!, texts.term[at]!];
           const first = { endsMs, partition: number, offset, index, term };
-          known.inherit(text, first, this.nowMs);
+          known.inherit(text, first, this.nowMs, this.level);
         }
         return;
       }

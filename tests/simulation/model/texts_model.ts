@@ -60,8 +60,13 @@ export class TextsModel {
   }
 
   /** Another partition of its queue has passed a text on. */
-  inherit(text: string, first: RememberedText, nowMs: number): void {
-    if (this.#remembers(text, nowMs) === undefined) this.#remembered.set(text, first);
+  inherit(text: string, first: RememberedText, nowMs: number, level: number): void {
+    const known = this.#remembers(text, nowMs);
+    if (known !== undefined) {
+      const isResent = known.partition === first.partition && known.offset === first.offset;
+      if (level < 3 || isResent || known.endsMs >= first.endsMs) return;
+    }
+    this.#remembered.set(text, first);
   }
 
   /** The time of the log is later in the shard that it has come to. */
