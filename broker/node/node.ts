@@ -27,6 +27,7 @@ import { advertisedAddress } from "../connections/advertise.ts";
 import type { Logins } from "../connections/logins.ts";
 import type { Relays } from "../connections/relay.ts";
 import { findMembers } from "./join.ts";
+import { BALANCE_CHECK_MS, LeaderBalancer } from "./leader_balancer.ts";
 import { lockPatience } from "./lock_patience.ts";
 import type { NodeReport } from "./node_report.ts";
 import { NodeRequests } from "./node_requests.ts";
@@ -421,6 +422,8 @@ class Node implements RunningNode {
       if (this.#shards.every((shard) => shard.isResting)) this.#runtime.giveBackMemory?.();
     });
     rounds.every(LIST_CHECK_MS, () => this.#membership.check());
+    const balancer = this.#newBalancer();
+    rounds.every(BALANCE_CHECK_MS, () => balancer.check());
     rounds.every(CLOCK_NEWS_MS, () => standing.announce());
     if (this.#config.holdsUpgrade === true) rounds.every(LEVEL_CHECK_MS, () => this.#checkLevel());
     this.#thread.start();
@@ -457,6 +460,23 @@ class Node implements RunningNode {
   /** All shards, in whichever thread. */
   get #shards(): (Shard | DistantShard)[] {
     return [...this.#thread.runner.list(), ...this.#threads?.list() ?? []];
+  }
+
+  #newBalancer(): LeaderBalancer {
+    const { runner, known } = this.#thread;
+    return new LeaderBalancer({
+      nodeId: this.nodeId,
+      members: this.#members,
+      clock: this.#runtime.clock,
+      log: this.#log,
+      leaders: () => this.#shards.sort((a, b) => a.id - b.id).map(({ leader }) => leader),
+      followersOf: (shard) => this.#report.shardStatus(shard).followers ?? [],
+      hasRoom: (node) => known.room.hasRoom(node),
+      transfer: (shard, to) => {
+        runner.get(shard)?.handOver((node) => node === to);
+        this.#threads?.transferLeader(shard, to);
+      },
+    });
   }
 
   /** The feature levels of all shards. */

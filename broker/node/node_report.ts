@@ -90,7 +90,7 @@ export class NodeReport {
     const { nodeId } = config;
     const waitsFor = this.#context.waitsFor();
     const endsAtMs = certificateEndsAtMs(config);
-    const shards = Array.from({ length: shardCount() }, (_, id) => this.#statusOf(id));
+    const shards = Array.from({ length: shardCount() }, (_, id) => this.shardStatus(id));
     return {
       nodeId,
       version,
@@ -158,7 +158,7 @@ export class NodeReport {
     return thread.runner.get(id) ?? threads?.get(id);
   }
 
-  #statusOf(id: number): ShardStatus {
+  shardStatus(id: number): ShardStatus {
     const shard = this.#shardAt(id);
     if (shard === undefined) return { id, ...UNOPENED };
     return shard instanceof DistantShard ? shard.status() : statusOf(shard);

@@ -229,6 +229,8 @@ class ShardThread {
         this.#hasListened = true;
         clients.stop();
         return runner.handOver();
+      case "transferLeader":
+        return void runner.get(message.shard)?.handOver((node) => node === message.to);
       case "close":
         return void this.#close();
     }

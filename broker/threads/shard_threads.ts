@@ -465,6 +465,11 @@ export class ShardThreads {
     this.#sayToAll({ kind: "handOver" });
   }
 
+  /** Moves the leadership of a shard to another node, if one of the threads leads it. */
+  transferLeader(shard: number, to: NodeId): void {
+    this.#sayToAll({ kind: "transferLeader", shard, to });
+  }
+
   async close(): Promise<void> {
     for (const forget of this.#forget) forget?.();
     await Promise.all(Array.from(this.#threads.values(), (thread) => thread.close()));

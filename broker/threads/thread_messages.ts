@@ -99,6 +99,7 @@ export type MessageToShards =
   /** A change of the data directory's own file is durable. */
   | { readonly kind: "noted" }
   | { readonly kind: "handOver" }
+  | { readonly kind: "transferLeader"; readonly shard: number; readonly to: NodeId }
   | { readonly kind: "close" };
 
 /** From another thread to thread 0. */
