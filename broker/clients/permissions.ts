@@ -125,6 +125,12 @@ export const PERMISSIONS: {
   restoreQueue: ["cluster", "admin"],
   restorePartition: ["cluster", "admin"],
   endRestoration: ["cluster", "admin"],
+  stageQueue: ["cluster", "admin"],
+  commitRestoration: ["cluster", "admin"],
+  abortRestoration: ["cluster", "admin"],
+  renewRestoration: ["cluster", "admin"],
+  listRestorations: ["cluster", "admin"],
+  recordBackup: ["cluster", "admin"],
   restoreUsers: ["cluster", "admin"],
 
   setUser: ["cluster", "admin"],

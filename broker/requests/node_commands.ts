@@ -33,8 +33,11 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     return refuse(link, frame, "invalidArgument", "Nodes do not send each other this command");
   }
   if (shard.backups.putOff(() => proposeForNode(link, frame, shard))) return;
+  const activates = command.kind === "createPartition" &&
+    shard.machine.arrived(command.partitionId).length > 0;
   shard.propose(frame.payload, (outcome) => {
     if (outcome.kind !== "applied") return refuseOutcome(link, frame, outcome);
+    if (activates) shard.flow.arrived(shard.machine, command.partitionId);
     if (outcome.reply.kind === "arriving" && outcome.reply.isThere) {
       shard.flow.arrived(shard.machine, commandPartitionId(frame.payload));
     }

@@ -16,11 +16,39 @@ import {
   decodeCommand,
   type RequestOf,
 } from "../../wire/mod.ts";
+import { RESTORE_NAMES_MAX } from "../../wire/messages/restore_messages.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { refuseFull, refuseOutcome } from "../clients/answers.ts";
 import { neededFor, type ShardCall } from "./shard_call.ts";
 
-export function restoreQueue(call: ShardCall, request: RequestOf<"restoreQueue">): void {
+const RESTORES_LISTED_MAX = 100;
+
+export function renewRestoration(
+  call: ShardCall,
+  { restoration }: RequestOf<"renewRestoration">,
+): void {
+  const { keepers, machine, term } = call.shard;
+  keepers.restores?.renew(restoration);
+  call.answer({ kind: "done", term, index: machine.appliedIndex });
+}
+
+export function listRestorations(call: ShardCall): void {
+  call.read(() => {
+    const { machine: { catalog, level }, keepers } = call.shard;
+    const open = [...catalog?.restorations ?? []].slice(0, RESTORES_LISTED_MAX);
+    const restorations = open.map(([restoration, { queues, isLeased }]) => ({
+      restoration,
+      queues: queues.values().take(RESTORE_NAMES_MAX).map(({ info }) => info.name).toArray(),
+      ...(isLeased && { idleMs: keepers.restores!.idleMs(restoration) }),
+    }));
+    call.answer({ kind: "restorationList", level, restorations });
+  });
+}
+
+export function restoreQueue(
+  call: ShardCall,
+  request: RequestOf<"restoreQueue" | "stageQueue">,
+): void {
   const shardCount = call.host.shardCount();
   call.propose({ ...request, shardCount }, ({ reply }) => {
     if (reply.kind !== "queue") return call.refuseReply(reply);

@@ -65,7 +65,12 @@ import { answerAsItIs, isForQueue } from "./queue_as_it_is.ts";
 import { queuePage } from "./queue_page.ts";
 import { answerQueueStats } from "./queue_stats.ts";
 import { cancelRedrive, listRedrives, startRedrive } from "./redrive_requests.ts";
-import { restorePartition, restoreQueue } from "./restore_requests.ts";
+import {
+  listRestorations,
+  renewRestoration,
+  restorePartition,
+  restoreQueue,
+} from "./restore_requests.ts";
 import { attachConsumer, attachSession, closeSession, openSession } from "./session_requests.ts";
 import { awaitMessages, endWait, receive } from "./receive_requests.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -262,6 +267,8 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
     if (!ends) call.answer({ kind: "done", term, index: machine.appliedIndex });
   },
 
+  recordBackup: (call, request) => call.propose(request),
+
   // The cluster as a whole.
 
   editCluster(call, { shards }) {
@@ -300,6 +307,12 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
   restorePartition,
   endRestoration: (call, request) =>
     call.propose({ ...request, shardCount: call.host.shardCount() }),
+  stageQueue: restoreQueue,
+  commitRestoration: (call, request) =>
+    call.propose({ ...request, shardCount: call.host.shardCount() }),
+  abortRestoration: (call, request) => call.propose(request),
+  renewRestoration,
+  listRestorations,
   restoreUsers: (call, request) =>
     call.propose(request, (done) => whenCopied(call, () => call.answerDone(done))),
 

@@ -12,6 +12,7 @@ import { MemberKeeper } from "../keepers/member_keeper.ts";
 import { MoveKeeper } from "../keepers/move_keeper.ts";
 import { OutboxKeeper } from "../keepers/outbox_keeper.ts";
 import { RedriveKeeper } from "../keepers/redrive_keeper.ts";
+import { RestoreKeeper } from "../keepers/restore_keeper.ts";
 import { ScheduleKeeper } from "../keepers/schedule_keeper.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -31,6 +32,8 @@ export class ShardKeepers {
   readonly userCopies: AccessKeeper | undefined;
   /** Gives the cluster more shards, which only shard 0 does. */
   readonly moreShards: ShardsKeeper | undefined;
+  /** Aborts abandoned restores, which only shard 0 does. */
+  readonly restores: RestoreKeeper | undefined;
 
   constructor(shard: Shard, host: ShardHost) {
     this.outbox = new OutboxKeeper(shard, host);
@@ -40,6 +43,7 @@ export class ShardKeepers {
     this.catalog = unused && new CatalogKeeper(shard, host, unused);
     this.userCopies = shard.id === 0 ? new AccessKeeper(shard, host) : undefined;
     this.moreShards = this.userCopies && new ShardsKeeper(shard, host, this.userCopies);
+    this.restores = shard.id === 0 ? new RestoreKeeper(shard, host) : undefined;
     this.all = [
       new ScheduleKeeper(shard, host),
       new RedriveKeeper(shard, host),
@@ -47,7 +51,7 @@ export class ShardKeepers {
       new GrowthKeeper(shard, host),
       this.moves,
       this.members,
-      ...[this.catalog, this.userCopies, this.moreShards, unused]
+      ...[this.catalog, this.userCopies, this.moreShards, this.restores, unused]
         .filter((keeper) => keeper !== undefined),
     ];
   }

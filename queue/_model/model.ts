@@ -304,6 +304,10 @@ export class Model implements ModelShard {
       case "followMembers":
       case "restoreQueue":
       case "endRestoration":
+      case "stageQueue":
+      case "commitRestoration":
+      case "abortRestoration":
+      case "recordBackup":
       case "restoreUsers":
         // `shard_numbers_test.ts`, `member_commands_test.ts` and `restored_queues_test.ts` have all of it.
         throw new Error(`The model does not know ${command.kind}`);

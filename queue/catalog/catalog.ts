@@ -16,7 +16,7 @@
  * stays. Partitions that exist learn of it by an update, others by their creation. A partition has no task
  * once it knows the newest revision.
  *
- * `growing_queues.ts` tells how a queue gets more partitions.
+ * `growing_queues.ts` tells how a queue gets more partitions, and `restorations.ts` how queues are restored.
  *
  * @module
  */
@@ -40,9 +40,10 @@ import { NO_MAP } from "../structures/nothing.ts";
 import { PartitionCounts } from "./partition_counts.ts";
 import type { PartitionTask } from "./partition_task.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
-import { QueueLinks, SHARED_DEAD_SETTINGS } from "./queue_links.ts";
+import { QueueLinks, replacementProblem, SHARED_DEAD_SETTINGS } from "./queue_links.ts";
 import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
+import { isStaged, type OpenRestoration, Restorations } from "./restorations.ts";
 import {
   editProblem,
   otherQueueProblem,
@@ -57,8 +58,9 @@ const NONE: readonly never[] = [];
 /** All queues of the cluster. */
 export class Catalog {
   readonly #limits: MachineLimits;
-  /** In the order of their ids. */
+  /** By name. */
   readonly #queues = new Map<string, CatalogQueue>();
+  readonly #restorations = new Restorations();
   /** The queue of each partition that a shard has to do something about. */
   readonly #tasks = new Map<number, CatalogQueue>();
   readonly #growing = new GrowingQueues({
@@ -89,6 +91,11 @@ export class Catalog {
     return this.#sorted;
   }
 
+  /** The restores that are neither committed nor aborted, by id. */
+  get restorations(): ReadonlyMap<string, OpenRestoration> {
+    return this.#restorations.open;
+  }
+
   /** Lists what the shards have to do, in the order of the partitions' ids. */
   tasks(countMax = Infinity): PartitionTask[] {
     const tasks: PartitionTask[] = [];
@@ -96,6 +103,8 @@ export class Catalog {
       if (tasks.length >= countMax) break;
       const { id: queueId, name: queueName, paused, revision } = queue.info;
       const { action, partition } = queue.tasks.get(partitionId)!;
+      // Otherwise a restored partition could send messages to a replaced one, where they would be lost.
+      if (action === "create" && this.#restorations.isReplacing(queue.info.restoration)) continue;
       const { shard: home, number: partitionNumber, movingTo } = partition;
       tasks.push({
         action,
@@ -135,12 +144,14 @@ export class Catalog {
     if (!isIntegerIn(shardCount, 1, COMMAND_BOUNDS.shardCountMax)) {
       return refused("invalidArgument", `A cluster cannot have ${shardCount} shards`);
     }
-    const isForDead = this.#links.takesDeadLetters(name);
-    const wanted = sharedSettings(isForDead ? { ...settings, forDeadLetters: true } : settings);
+    const wanted = sharedSettings(this.#links.asTarget(name, settings));
     const problem = this.#links.problem(name, wanted);
     if (problem !== undefined) return refused("settingsInvalid", problem);
-    const reply = this.#make(name, wanted, shardCount);
-    if (reply.kind === "queue") this.#prepareForDead(wanted.deadLetterQueue, shardCount);
+    const queue = this.#make(name, wanted, shardCount);
+    if ("kind" in queue) return queue;
+    for (const partition of queue.info.partitions) this.#await(queue, partition, "create");
+    const reply = created(queue.info);
+    this.#prepareForDead(wanted.deadLetterQueue, shardCount);
     return reply;
   }
 
@@ -183,20 +194,32 @@ export class Catalog {
     return found(queue.info);
   }
 
-  /** Makes a queue that comes back from a backup. It is fine to say so again. */
-  beginRestoration(command: CommandOf<"restoreQueue">): Reply {
+  /** Adds a queue to a restore. Idempotent. */
+  stage(command: CommandOf<"restoreQueue" | "stageQueue">): Reply {
     const { name, settings, paused, growingFrom, restoration, shardCount } = command;
     const existing = this.#queues.get(name)?.info;
-    if (existing?.restoration === restoration) return found(existing);
-    if (existing?.state === "deleting") {
+    const shadow = this.#restorations.shadows.get(name)?.info;
+    const isLeased = command.kind === "stageQueue";
+    const restoring = [existing, shadow].find((queue) =>
+      queue?.restoration !== undefined && queue.state === "creating"
+    );
+    if (restoring?.restoration === restoration) return found(restoring);
+    if (restoring !== undefined) {
+      return refused("queueExists", `Queue "${name}" is being restored by another client`);
+    }
+    const isShadow = existing !== undefined && isLeased && command.replace;
+    if ((isShadow ? shadow : existing)?.state === "deleting") {
       return refused("queueDeleting", `Queue "${name}" is being deleted`);
     }
-    if (existing !== undefined) return refused("queueExists", `There is a queue "${name}" already`);
+    if (existing !== undefined && !isShadow) {
+      return refused("queueExists", `There is a queue "${name}" already`);
+    }
     const nameProblem = queueNameProblem(name);
     if (nameProblem !== undefined) return refused("queueNameInvalid", nameProblem);
-    const isForDead = this.#links.takesDeadLetters(name);
-    const wanted = sharedSettings(isForDead ? { ...settings, forDeadLetters: true } : settings);
-    const problem = queueSettingsProblem(settings) ?? this.#links.problem(name, wanted);
+    // The links of a shadow take effect, and are checked, at the commit.
+    const wanted = sharedSettings(isShadow ? settings : this.#links.asTarget(name, settings));
+    const problem = queueSettingsProblem(settings) ??
+      (isShadow ? undefined : this.#links.problem(name, wanted));
     if (problem !== undefined) return refused("settingsInvalid", problem);
     if (
       !isIntegerIn(shardCount, 1, COMMAND_BOUNDS.shardCountMax) ||
@@ -206,18 +229,71 @@ export class Catalog {
     }
     const from = growingFrom === undefined ? {} : { growingFrom };
     // In this order, as in snapshots.
-    return this.#make(name, wanted, shardCount, { paused, ...from, restoration });
+    const queue = this.#make(name, wanted, shardCount, { paused, ...from, restoration });
+    if ("kind" in queue) return queue;
+    this.#restorations.addStaged(queue, isLeased);
+    if (growingFrom !== undefined) this.#growing.goOn(queue, growingFrom);
+    return created(queue.info);
   }
 
-  /** Lets the queues of a restoration be used: all that belongs to them is there. */
+  /** Commits a restore below feature level 3, where its partitions are active already and it replaces nothing. */
   endRestoration({ restoration, shardCount }: CommandOf<"endRestoration">): void {
-    const queues = this.#queues.values().filter(({ info }) => info.restoration === restoration);
-    for (const queue of [...queues]) {
+    for (const queue of this.#stagedBy(restoration)) {
+      this.#restorations.removeStaged(queue);
       const { restoration: _, ...info } = queue.info;
       queue.info = info;
       this.#revise(queue, { state: "ready" });
       this.#prepareForDead(info.settings.deadLetterQueue, shardCount);
     }
+  }
+
+  /** Puts all staged queues of a restore in place, or none. Their partitions are activated by `create` tasks. */
+  commit(command: CommandOf<"commitRestoration" | "endRestoration">): Reply {
+    const staged = this.#stagedBy(command.restoration);
+    if (staged.length === 0) return OK;
+    if (
+      command.kind === "commitRestoration" &&
+      (staged.length !== command.queues || staged.at(-1)!.info.id !== command.lastQueueId)
+    ) {
+      return refused("invalidArgument", "A queue was deleted while it was being restored");
+    }
+    const shadows = staged.filter((queue) => this.#restorations.isShadow(queue));
+    const problem = replacementProblem(this.list(), shadows.map(({ info }) => info));
+    if (problem !== undefined) return refused("settingsInvalid", problem);
+    for (const queue of shadows) this.#swapIn(queue);
+    for (const queue of staged) {
+      const { name, settings, partitions } = queue.info;
+      this.#restorations.removeStaged(queue);
+      for (const partition of partitions) this.#await(queue, partition, "create");
+      this.#revise(queue, { settings: sharedSettings(this.#links.asTarget(name, settings)) });
+      this.#prepareForDead(settings.deadLetterQueue, command.shardCount);
+    }
+    return OK;
+  }
+
+  /** Deletes the staged queues of a restore. */
+  abort(restoration: string): void {
+    for (const queue of this.#stagedBy(restoration)) this.#delete(queue);
+  }
+
+  #stagedBy(restoration: string): CatalogQueue[] {
+    return [...this.restorations.get(restoration)?.queues ?? NONE];
+  }
+
+  /** Gives a shadow its name, and deletes the queue that has the name now. */
+  #swapIn(queue: CatalogQueue): void {
+    const { name, settings, restoration } = queue.info;
+    const replaced = this.#queues.get(name);
+    this.#restorations.removeShadow(queue);
+    if (replaced !== undefined) {
+      this.#delete(replaced);
+      replaced.info = { ...replaced.info, restoration: restoration! };
+      this.#restorations.addShadow(replaced);
+    }
+    this.#queues.set(name, queue);
+    this.#links.follow(name, replaced?.info.settings, settings);
+    this.#relist(name);
+    this.#tellFeeding(name);
   }
 
   /** Has the partitions of a queue move to other shards. It is fine if they live there, or are on their way. */
@@ -293,22 +369,28 @@ export class Catalog {
     const queue = this.#queues.get(name);
     if (queue === undefined) return refused("queueNotFound", `There is no queue "${name}"`);
     if (queue.info.state === "deleting") return OK;
-    const { growingFrom: _, restoration: __, ...info } = queue.info;
-    const { queueId = info.id, revision = info.revision } = only;
-    if (queueId !== info.id || revision !== info.revision) {
+    const { queueId = queue.info.id, revision = queue.info.revision } = only;
+    if (queueId !== queue.info.id || revision !== queue.info.revision) {
       return refused("invalidArgument", `Queue "${name}" is not what it was`);
     }
+    this.#delete(queue);
+    return OK;
+  }
+
+  #delete(queue: CatalogQueue): void {
+    if (queue.info.state === "deleting") return;
+    this.#restorations.removeStaged(queue);
+    const { growingFrom: _, restoration: __, ...info } = queue.info;
     // Whether a partition comes or stays, it has to go from both shards.
     const known = info.partitions.map(({ isCancelled: _, ...partition }) => partition);
     const partitions = [...known, ...queue.growth?.added ?? NONE];
     const settings = { ...info.settings, partitions: partitions.length };
     queue.info = { ...info, settings, partitions, state: "deleting" };
-    this.#tellFeeding(name);
+    if (!this.#restorations.isShadow(queue)) this.#tellFeeding(info.name);
     this.#growing.forget(queue);
     this.#relist(queue.info.name);
     // Also partitions that do not exist yet: their deletion forbids a creation that is under way.
     for (const partition of partitions) this.#await(queue, partition, "delete");
-    return OK;
   }
 
   /** Notes what a shard has done. It may be old news, of something that nobody waits for any more. */
@@ -335,12 +417,19 @@ export class Catalog {
       if (queue.tasks.size === 0) queue.tasks = NO_MAP;
     }
     if (action === "create" && isCreated(queue)) {
-      if (queue.growth === undefined) this.#change(queue, { state: "ready" });
-      else this.#growing.makeKnown(queue, queue.growth);
+      const { restoration, ...info } = queue.info;
+      queue.info = info;
+      // A restored queue may be growing already.
+      if (queue.growth === undefined || restoration !== undefined) {
+        this.#change(queue, { state: "ready" });
+      } else this.#growing.makeKnown(queue, queue.growth);
     } else if (action === "delete" && queue.tasks.size === 0) {
-      this.#queues.delete(queue.info.name);
-      this.#links.follow(queue.info.name, queue.info.settings, undefined);
-      this.#relist(queue.info.name);
+      if (this.#restorations.isShadow(queue)) this.#restorations.removeShadow(queue);
+      else {
+        this.#queues.delete(queue.info.name);
+        this.#links.follow(queue.info.name, queue.info.settings, undefined);
+        this.#relist(queue.info.name);
+      }
       for (const partition of queue.info.partitions) this.#counts.remove(partition);
     }
   }
@@ -360,18 +449,27 @@ export class Catalog {
    * only its info, as there may be very many: see `snapshotOfQueue`.
    */
   capture(): (QueueInfo | QueueSnapshot)[] {
-    return Array.from(
-      this.#queues.values(),
-      ({ info, tasks, growth }) =>
-        tasks.size === 0 && growth === undefined ? info : {
-          ...info,
-          unsettled: idsOf(tasks, (action) => action === "create" || action === "delete"),
-          updating: idsOf(tasks, (action) => action === "update"),
-          ...(growth === undefined ? {} : {
-            growth: { ...growth, draining: [...growth.draining].sort((a, b) => a - b) },
-          }),
-        },
-    );
+    return this.#all().map((queue) => {
+      const { info, tasks, growth } = queue;
+      const isShadow = this.#restorations.isShadow(queue);
+      const isLeased = isStaged(queue) && this.restorations.get(info.restoration!)!.isLeased;
+      return tasks.size === 0 && growth === undefined && !isShadow && !isLeased ? info : {
+        ...info,
+        unsettled: idsOf(tasks, (action) => action === "create" || action === "delete"),
+        updating: idsOf(tasks, (action) => action === "update"),
+        ...(growth === undefined ? {} : {
+          growth: { ...growth, draining: [...growth.draining].sort((a, b) => a - b) },
+        }),
+        ...(isShadow && { isShadow }),
+        ...(isLeased && { isLeased }),
+      };
+    });
+  }
+
+  /** All queues and shadows, in the order of their ids. They are nearly sorted already. */
+  #all(): CatalogQueue[] {
+    return [...this.#queues.values(), ...this.#restorations.shadows.values()]
+      .sort((a, b) => a.info.id - b.info.id);
   }
 
   /** Takes over from a snapshot which ids come next. */
@@ -392,8 +490,11 @@ export class Catalog {
       ...(restoration === undefined ? {} : { restoration }),
     };
     const queue: CatalogQueue = { info, tasks: NO_MAP, growth: undefined };
-    this.#queues.set(info.name, queue);
-    this.#links.follow(name, undefined, settings);
+    if (saved.isShadow) this.#restorations.addShadow(queue);
+    else {
+      this.#queues.set(info.name, queue);
+      this.#links.follow(name, undefined, settings);
+    }
     if (growth !== undefined) this.#growing.restore(queue, growth);
     const partitions = [...info.partitions, ...growth?.added ?? NONE];
     const action = info.state === "deleting" ? "delete" : "create";
@@ -404,20 +505,31 @@ export class Catalog {
     }
     for (const partition of isIn(updating)) this.#await(queue, partition, "update");
     for (const partition of partitions) this.#counts.add(partition);
+    if (isStaged(queue)) this.#restorations.addStaged(queue, saved.isLeased ?? false);
   }
 
   /** Checks the queues against the list of tasks. */
   checkInvariants(): void {
     let tasks = 0;
     let lastId = 0;
-    for (const [name, queue] of this.#queues) {
+    const all = this.#all();
+    for (const queue of all) {
       const { info, growth } = queue;
-      invariant(info.name === name, "A queue is found by its name");
+      invariant(
+        this.#restorations.isShadow(queue)
+          ? isStaged(queue) || info.state === "deleting"
+          : this.#queues.get(info.name) === queue,
+        "A queue is found by its name, unless it is staged or being deleted",
+      );
+      invariant(
+        isStaged(queue) === (this.restorations.get(info.restoration!)?.queues.has(queue) ?? false),
+        "A staged queue belongs to an open restore",
+      );
       invariant(info.id > lastId && info.id < this.#nextQueueId, "Queue ids count up");
       lastId = info.id;
       const left = new Set(queue.tasks.values().map(({ action }) => action));
       invariant(
-        (info.state === "creating" && info.restoration === undefined ||
+        (info.state === "creating" && !isStaged(queue) ||
           growth !== undefined && growth.added.length > 0) === left.has("create"),
         "A queue is ready, and its new partitions are known, when every partition is there",
       );
@@ -438,7 +550,7 @@ export class Catalog {
       tasks += queue.tasks.size;
     }
     invariant(tasks === this.#tasks.size, "The list has only what a queue waits for");
-    this.#growing.checkInvariants(this.#queues.values());
+    this.#growing.checkInvariants(all);
   }
 
   /** Finds a queue that is to change, or refuses. */
@@ -449,14 +561,15 @@ export class Catalog {
     return refused("queueDeleting", `Queue "${name}" is being deleted`);
   }
 
-  /** `restored` says more of a queue whose partitions are not created, but come from a backup. */
+  /** Adds a queue without tasks, as a shadow if its name is taken. `restored` is given for a staged queue. */
   #make(
     name: string,
     settings: QueueSettings,
     shardCount: number,
     restored?: Pick<QueueInfo, "paused" | "growingFrom" | "restoration">,
-  ): Reply {
-    if (this.#queues.size >= this.#limits.queues) {
+  ): CatalogQueue | Reply {
+    const isShadow = this.#queues.has(name);
+    if (!isShadow && this.#queues.size >= this.#limits.queues) {
       return refused("limitReached", `There are ${this.#limits.queues} queues, the most allowed`);
     }
     const partitions = this.#place(0, settings.partitions, shardCount);
@@ -472,14 +585,15 @@ export class Catalog {
       ...restored,
     };
     const queue: CatalogQueue = { info, tasks: NO_MAP, growth: undefined };
+    if (isShadow) {
+      this.#restorations.addShadow(queue);
+      return queue;
+    }
     this.#queues.set(name, queue);
     this.#links.follow(name, undefined, settings);
-    if (restored === undefined) {
-      for (const partition of partitions) this.#await(queue, partition, "create");
-    } else if (restored.growingFrom !== undefined) this.#growing.goOn(queue, restored.growingFrom);
     this.#relist(name);
     this.#tellFeeding(name);
-    return { kind: "queue", queue: info, created: true };
+    return queue;
   }
 
   /** Takes ids and room for partitions, or refuses. */
@@ -510,7 +624,7 @@ export class Catalog {
   #revise(queue: CatalogQueue, change: Partial<QueueInfo>): void {
     this.#change(queue, { ...change, revision: queue.info.revision + 1 });
     // Its partitions may not be there yet, and are told at the end.
-    if (queue.info.restoration !== undefined) return;
+    if (isStaged(queue)) return;
     for (const partition of queue.info.partitions) {
       if (!queue.tasks.has(partition.id)) this.#await(queue, partition, "update");
     }
@@ -527,6 +641,7 @@ export class Catalog {
   #change(queue: CatalogQueue, change: Partial<QueueInfo>): void {
     const { name, settings } = queue.info;
     queue.info = { ...queue.info, ...change };
+    if (this.#restorations.isShadow(queue)) return;
     this.#links.follow(name, settings, queue.info.settings);
     if (settings.partitions !== queue.info.settings.partitions) this.#tellFeeding(name);
     this.#relist(queue.info.name);
@@ -570,6 +685,10 @@ function idsOf(
 ): readonly number[] {
   const ids = [...tasks].filter(([, { action }]) => isWanted(action)).map(([id]) => id);
   return ids.length === 0 ? NONE : ids.sort((a, b) => a - b);
+}
+
+function created(queue: QueueInfo): Reply {
+  return { kind: "queue", queue, created: true };
 }
 
 function found(queue: QueueInfo): Reply {

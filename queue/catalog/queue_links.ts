@@ -56,6 +56,11 @@ export class QueueLinks {
     return this.#dying.to(queue).size > 0;
   }
 
+  /** Marks the settings of a queue as `forDeadLetters` if another queue sends its dead letters there. */
+  asTarget(queue: string, settings: QueueSettings): QueueSettings {
+    return this.takesDeadLetters(queue) ? { ...settings, forDeadLetters: true } : settings;
+  }
+
   /** The queues that feed this one, by name. */
   feeding(queue: string): readonly string[] {
     const { size } = this.#feeding.to(queue);
@@ -113,6 +118,24 @@ export class QueueLinks {
     }
     return false;
   }
+}
+
+/**
+ * Checks the links of restored queues as they will be once these have replaced the current queues of the same names.
+ * Checked one at a time, they would conflict with the queues that they replace.
+ */
+export function replacementProblem(
+  current: readonly QueueInfo[],
+  restored: readonly QueueInfo[],
+): string | undefined {
+  const queues = new Map([...current, ...restored].map((queue) => [queue.name, queue]));
+  const links = new QueueLinks((name) => queues.get(name));
+  for (const { name, settings } of queues.values()) links.follow(name, undefined, settings);
+  for (const { name, settings } of restored) {
+    const problem = links.problem(name, links.asTarget(name, settings));
+    if (problem !== undefined) return problem;
+  }
+  return undefined;
 }
 
 const NONE: readonly never[] = [];

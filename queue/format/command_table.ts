@@ -414,6 +414,44 @@ export const COMMANDS = {
     level: 2,
     fields: { restoration: "text", shardCount: "uint" },
   },
+  /** Like `restoreQueue`, for a restore that holds a lease and may replace queues. Idempotent. */
+  stageQueue: {
+    code: 111,
+    from: ["client"],
+    level: 3,
+    fields: {
+      name: "text",
+      settings: "settings",
+      paused: "boolean",
+      growingFrom: "uint?",
+      restoration: "text",
+      /** Whether the commit replaces a queue of this name. Until then, that queue stays in use. */
+      replace: "boolean",
+      shardCount: "uint",
+    },
+  },
+  /** Put all staged queues of a restore in place, or none. Does nothing if the restore is committed or aborted already. */
+  commitRestoration: {
+    code: 112,
+    from: ["client"],
+    level: 3,
+    fields: {
+      restoration: "text",
+      /** The number of queues that the client has filled, and their highest id. The staged queues must be these. */
+      queues: "uint",
+      lastQueueId: "uint",
+      shardCount: "uint",
+    },
+  },
+  /** Delete the staged queues of a restore. Does nothing if it is committed. */
+  abortRestoration: {
+    code: 113,
+    from: ["client", "leader"],
+    level: 3,
+    fields: { restoration: "text" },
+  },
+  /** A backup is complete and synced. Shard 0 stores the date of this command. */
+  recordBackup: { code: 110, from: ["client"], level: 3, fields: { isPartial: "boolean" } },
   /** Have the partitions of a queue move to other shards, while it is in use. */
   moveQueue: {
     code: 55,

@@ -142,6 +142,16 @@ export interface ShardPart {
   readonly shards?: ShardNumbersSnapshot;
   /** In shard 0 only, and not before feature level 2. */
   readonly members?: MemberList;
+  /** In shard 0 only, and not before feature level 3; absent until the first backup. */
+  readonly lastBackups?: LastBackups;
+}
+
+/** When the last backups were completed, in milliseconds since the epoch by the calendar of the cluster. */
+export interface LastBackups {
+  /** A backup of all queues and users. */
+  readonly fullAtMs?: number;
+  /** A backup of selected queues. */
+  readonly partialAtMs?: number;
 }
 
 /** A node that may found new shards, or has replicas of them. */
@@ -189,6 +199,10 @@ export interface QueueSnapshot extends QueueInfo {
   readonly updating?: readonly number[];
   /** While it is getting more partitions. */
   readonly growth?: GrowthSnapshot;
+  /** No lookup finds it: see `restorations.ts`. Not before feature level 3. */
+  readonly isShadow?: boolean;
+  /** It is staged by a restore that holds a lease. Not before feature level 3. */
+  readonly isLeased?: boolean;
 }
 
 /** How far a queue has come that is getting more partitions. */
@@ -258,6 +272,8 @@ export interface ArrivalPart {
   readonly revision: number;
   readonly copiedTo: number;
   readonly shiftMs: number;
+  /** See `Arrival.sealed`. Not before feature level 3. */
+  readonly sealed?: { readonly calendarAheadMs: number };
   /** In turns: an offset, and the term of the entries that have the messages from there on. */
   readonly terms: Float64Array;
   /** Where its messages are. */

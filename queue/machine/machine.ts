@@ -30,7 +30,7 @@ import {
 import type { MemberList } from "../format/member_list.ts";
 import type { MachineCapture } from "./machine_capture.ts";
 import { TablesRestorer } from "./machine_restorer.ts";
-import type { SnapshotPart } from "../format/machine_snapshot.ts";
+import type { LastBackups, SnapshotPart } from "../format/machine_snapshot.ts";
 import { type Alive, aliveIn } from "../partition/alive.ts";
 import type { PartitionFlow } from "../partition/message_view.ts";
 import type { Outbox } from "../tables/outbox.ts";
@@ -77,7 +77,7 @@ import {
 } from "./session_commands.ts";
 import type { SessionInfo } from "../sessions/session_table.ts";
 import { changeMembers } from "./member_commands.ts";
-import { restoreQueues } from "./restore_commands.ts";
+import { applyBackupCommand } from "./restore_commands.ts";
 import { changeShards, type ShardNumbers } from "./shard_numbers.ts";
 import { ShardTables } from "./shard_tables.ts";
 import { type Tally, UNREAD } from "../partition/tally.ts";
@@ -318,8 +318,15 @@ export class ShardMachine {
   }
 
   /** The queues of the cluster, in shard 0. */
-  get catalog(): Pick<Catalog, "find" | "list" | "isUpToDate" | "tasks"> | undefined {
+  get catalog():
+    | Pick<Catalog, "find" | "list" | "isUpToDate" | "tasks" | "restorations">
+    | undefined {
     return this.#tables.catalog;
+  }
+
+  /** When the last full and partial backups were completed, in shard 0. */
+  get lastBackups(): LastBackups {
+    return this.#tables.lastBackups ?? {};
   }
 
   /** How many shards the cluster has, in shard 0. */
@@ -547,7 +554,11 @@ export class ShardMachine {
           notCatalog(this.shard);
       case "restoreQueue":
       case "endRestoration":
-        return restoreQueues(tables, command);
+      case "stageQueue":
+      case "commitRestoration":
+      case "abortRestoration":
+      case "recordBackup":
+        return applyBackupCommand(tables, command);
       case "moveQueue":
         if (tables.level < 1) return refused("overloaded", NOT_UPGRADED);
         return tables.catalog?.move(tables.shardNumbers!.widen(command)) ??

@@ -17,6 +17,7 @@ import type {
 } from "../format/commands.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
+import { BACKUP_HOME } from "../tables/foreign_ids.ts";
 import type { Partition } from "../partition/partition.ts";
 import { OK, partitionNotFound, refused, type Reply } from "../format/replies.ts";
 import { forget } from "./session_commands.ts";
@@ -143,8 +144,16 @@ export function arriveState(
   if (!arrival.isKnown) {
     return refused("invalidArgument", `Partition ${command.partitionId} comes without its state`);
   }
-  settleIn(tables, arrival, command.calendarAheadMs - tables.calendarAheadMs - shiftMs);
+  const { calendarAheadMs } = command;
+  if (command.from === BACKUP_HOME && tables.level >= 3) arrival.sealed = { calendarAheadMs };
+  else settleIn(tables, arrival, calendarAheadMs);
   return THERE;
+}
+
+/** Activates a restored partition, if it is sealed. The catalog sends no command about it before the commit. */
+export function activateRestored(tables: ShardTables, partitionId: number): void {
+  const arrival = tables.arrivals.get(partitionId);
+  if (arrival?.sealed !== undefined) settleIn(tables, arrival, arrival.sealed.calendarAheadMs);
 }
 
 const THERE: Reply = { kind: "arriving", copiedTo: 0, parts: 0, isThere: true };
@@ -171,6 +180,7 @@ function arrivalOf(
     return THERE;
   }
   let arrival = arrivals.get(partitionId);
+  if (arrival?.sealed !== undefined) return THERE;
   if (arrival === undefined && after === 0) {
     arrival = new Arrival(partitionId, revision, tables);
     arrivals.set(partitionId, arrival);
@@ -180,8 +190,9 @@ function arrivalOf(
   return { kind: "arriving", copiedTo: 0, parts: 0, isThere: false };
 }
 
-/** Lets a partition live here, all of which has arrived. */
-function settleIn(tables: ShardTables, arrival: Arrival, datesLaterMs: number): void {
+/** Lets a partition live here, all of which has arrived. `calendarAheadMs` is that of its old shard. */
+function settleIn(tables: ShardTables, arrival: Arrival, calendarAheadMs: number): void {
+  const datesLaterMs = calendarAheadMs - tables.calendarAheadMs - arrival.shiftMs;
   for (const part of arrival.otherParts) unpack(tables, part);
   const partition = arrival.unpack();
   partition.arrive(tables.nowMs, datesLaterMs);

@@ -28,6 +28,7 @@ import {
   sessionNotFound,
 } from "../format/replies.ts";
 import { queueSettingsProblem, sharedSettings } from "../format/settings.ts";
+import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
 /** Publishes a batch, once: a repeat gets the first answer. */
@@ -188,6 +189,7 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
   if (!isIntegerIn(partitionId, 1, COMMAND_BOUNDS.u32Max)) return badPartitionId(partitionId);
   if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
   if (tables.departures.knows(partitionId)) return tables.absent(partitionId);
+  activateRestored(tables, partitionId);
   // It may have been created with an older revision.
   if (tables.partitions.has(partitionId)) {
     return updatePartition(tables, {
@@ -205,6 +207,11 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
   if (tables.partitions.size >= partitionsPerShard) {
     return limitReached("partitions of a shard", partitionsPerShard);
   }
+  if (tables.level >= 3) {
+    // A client has committed a restore without sending all of this partition.
+    tables.arrivals.get(partitionId)?.abandon();
+    tables.arrivals.delete(partitionId);
+  }
   tables.partitions.create({
     id: partitionId,
     queueId,
@@ -221,6 +228,8 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
 /** Has a partition follow a change of its queue. */
 export function updatePartition(tables: ShardTables, command: CommandOf<"updatePartition">): Reply {
   const { partitionId, revision, paused } = command;
+  // Shard 0 commits a restore with updates as long as its own feature level is 2.
+  activateRestored(tables, partitionId);
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);
   const problem = queueSettingsProblem(command.settings);

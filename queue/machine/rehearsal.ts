@@ -9,6 +9,7 @@
 
 import type { ArriveStateCommand } from "../format/commands.ts";
 import { SNAPSHOT_VERSION, type SnapshotPart } from "../format/machine_snapshot.ts";
+import { queueSettings } from "../format/settings.ts";
 import { restoredId } from "../tables/foreign_ids.ts";
 import { ShardMachine } from "./machine.ts";
 
@@ -52,6 +53,17 @@ export class Rehearsal {
   /** Checks what has come as a whole: it may touch nothing else in the shard. */
   #checkAll(stage: ShardMachine): RehearsalResult {
     const id = this.#partitionId;
+    // Activates the partition as the commit will. Revision 0 changes nothing else.
+    stage.apply(
+      { index: stage.appliedIndex + 1, term: 1, timestampMs: stage.timestampMs },
+      {
+        kind: "updatePartition",
+        partitionId: id,
+        revision: 0,
+        settings: queueSettings(),
+        paused: false,
+      },
+    );
     stage.checkInvariants();
     const isOwn = (one: number) => one >= restoredId(id, 0) && one < restoredId(id + 1, 0);
     const fits = stage.partitions().every(({ identity }) => identity.id === id) &&

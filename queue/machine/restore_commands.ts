@@ -1,31 +1,53 @@
 /**
- * Commands by which queues come back from a backup (`docs/design/backups.md`). Their partitions arrive as those do that
- * move from shard to shard: see `move_commands.ts`.
+ * The commands of backups and restores in shard 0 (`docs/design/backups.md`). Restored partitions arrive like partitions
+ * that move between shards: see `move_commands.ts`.
  *
  * @module
  */
 
+import { declarationOf } from "../format/command_table.ts";
 import type { CommandOf } from "../format/commands.ts";
+import { LEVEL_VERSIONS } from "../format/feature_level.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
-/** Makes a queue that comes back, or lets all those of a restoration be used. */
-export function restoreQueues(
-  { shard, catalog, shardNumbers, level }: ShardTables,
-  command: CommandOf<"restoreQueue" | "endRestoration">,
-): Reply {
+type BackupCommand = CommandOf<
+  | "restoreQueue"
+  | "endRestoration"
+  | "stageQueue"
+  | "commitRestoration"
+  | "abortRestoration"
+  | "recordBackup"
+>;
+
+/** Stages, commits or aborts a restore, or records a backup. */
+export function applyBackupCommand(tables: ShardTables, command: BackupCommand): Reply {
+  const { shard, catalog, shardNumbers, level } = tables;
   if (catalog === undefined) {
     return refused("invalidArgument", `Shard 0 keeps the catalog of queues, and not ${shard}`);
   }
-  if (level < 2) {
-    return refused(
-      "overloaded",
-      "Queues can be restored when all nodes of the cluster are there and have FlowMQ 0.3.0 or later",
-    );
+  const needed = declarationOf(command.kind).level!;
+  if (level < needed) {
+    const version = LEVEL_VERSIONS[needed];
+    return refused("overloaded", `This requires FlowMQ ${version} or later on all nodes`);
   }
-  if (command.kind === "restoreQueue") {
-    return catalog.beginRestoration(shardNumbers!.widen(command));
+  switch (command.kind) {
+    case "restoreQueue":
+    case "stageQueue":
+      return catalog.stage(shardNumbers!.widen(command));
+    case "endRestoration":
+      if (level >= 3) return catalog.commit(shardNumbers!.widen(command));
+      catalog.endRestoration(shardNumbers!.widen(command));
+      return OK;
+    case "commitRestoration":
+      return catalog.commit(shardNumbers!.widen(command));
+    case "abortRestoration":
+      catalog.abort(command.restoration);
+      return OK;
+    case "recordBackup": {
+      const field = command.isPartial ? "partialAtMs" : "fullAtMs";
+      tables.lastBackups = { ...tables.lastBackups, [field]: Math.max(0, tables.calendarMs) };
+      return OK;
+    }
   }
-  catalog.endRestoration(shardNumbers!.widen(command));
-  return OK;
 }

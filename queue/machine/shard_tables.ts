@@ -19,6 +19,7 @@ import { invariant } from "../structures/invariant.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import { MachineCapture } from "./machine_capture.ts";
 import {
+  type LastBackups,
   type PartitionPart,
   type ShardPart,
   SNAPSHOT_VERSION,
@@ -91,6 +92,8 @@ export class ShardTables {
   level = 0;
   /** How far the calendar is ahead of the time of the log: see `calendar.ts`. */
   calendarAheadMs = 0;
+  /** Only in shard 0. */
+  lastBackups: LastBackups | undefined;
 
   readonly #watch = new DeadlineWatch<Partition>();
   #touched: Partition[] = [];
@@ -255,6 +258,7 @@ export class ShardTables {
       ...(access === undefined ? {} : { access }),
       ...(shards === undefined ? {} : { shards }),
       ...(members === undefined ? {} : { members }),
+      ...(this.lastBackups === undefined ? {} : { lastBackups: this.lastBackups }),
     };
     return new MachineCapture([
       [head],
@@ -278,6 +282,7 @@ export class ShardTables {
     this.nowMs = part.timestampMs;
     this.level = part.level ?? 0;
     this.calendarAheadMs = part.calendarAheadMs ?? 0;
+    this.lastBackups = part.lastBackups;
     for (const id of part.tombstones) this.tombstones.add(id);
     if (part.catalog !== undefined) this.catalog?.restoreNumbers(part.catalog);
     if (part.access !== undefined) this.access.restoreNumbers(part.access);

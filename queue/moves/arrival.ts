@@ -34,6 +34,11 @@ export class Arrival {
   copiedTo = 0;
   /** How much later the time of the log is here than in the old shard; known from the first part on. */
   shiftMs = 0;
+  /**
+   * Set when all of a restored partition has arrived, to the calendar offset of its old shard. The partition stays
+   * inactive until its restore is committed, so that it fires no schedule and sends nothing to other queues.
+   */
+  sealed: ArrivalPart["sealed"];
   readonly #shard: ArrivalShard;
   readonly #batches = new BatchIndex();
   /** In turns: an offset, and the term of the entries that have the messages from there on. */
@@ -113,12 +118,13 @@ export class Arrival {
 
   /** Takes hold of it as it is now, and gives the parts of a snapshot. */
   capture(): SnapshotPart[] {
-    const { partitionId, revision, copiedTo, shiftMs } = this;
+    const { partitionId, revision, copiedTo, shiftMs, sealed } = this;
     const head: ArrivalPart = {
       partitionId,
       revision,
       copiedTo,
       shiftMs,
+      ...(sealed === undefined ? {} : { sealed }),
       terms: Float64Array.from(this.#terms),
       batches: [...this.#batches.capture().runs(PART_BATCHES_MAX)],
     };
@@ -131,6 +137,7 @@ export class Arrival {
     const arrival = new Arrival(saved.partitionId, saved.revision, shard);
     arrival.copiedTo = saved.copiedTo;
     arrival.shiftMs = saved.shiftMs;
+    arrival.sealed = saved.sealed;
     arrival.#terms.push(...saved.terms);
     for (const run of saved.batches) arrival.#batches.restoreRun(run);
     return arrival;

@@ -197,6 +197,18 @@ const commands: EncodableCommand[] = [
     shardCount: 3,
   },
   { kind: "endRestoration", restoration: "r1", shardCount: 3 },
+  {
+    kind: "stageQueue",
+    name: "orders",
+    settings: queueSettings(),
+    paused: false,
+    restoration: "r1",
+    replace: true,
+    shardCount: 3,
+  },
+  { kind: "commitRestoration", restoration: "r1", queues: 2, lastQueueId: 9, shardCount: 3 },
+  { kind: "abortRestoration", restoration: "r1" },
+  { kind: "recordBackup", isPartial: true },
   { kind: "restoreUsers", users: [{ name: "ann", allow: ["admin"], tokens: [] }] },
   { kind: "setUser", name: "ann", create: false, addToken: { ...token, secret: "fmq_s" } },
   {

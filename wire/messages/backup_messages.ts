@@ -23,6 +23,8 @@ export const backupRequests = {
   }, "stateCaptured"],
   /** Reads on in a state that the same node has kept. */
   readCapture: [94, { mark: uint, what: pieceKind }, "capturePiece"],
+  /** Reports that a backup is complete and synced. `isPartial`: it has only selected queues. */
+  recordBackup: [120, { isPartial: boolean }, "done"],
 } as const;
 
 export const backupReplies = {
@@ -35,7 +37,9 @@ export const backupReplies = {
     "shards?": uint,
     /** Of shard 0: how many queues were chosen. */
     "queues?": uint,
-    /** A queue that is just changing over to another shard: the state lacks something of it. */
+    /** Of shard 0: the names and patterns that match no queue. Nodes before 0.4.0 do not check. */
+    "unmatched?": [text],
+    /** A queue that is changing over to another shard, or whose restore is being committed: the state lacks something of it. */
     "unsettled?": text,
   }],
   capturePiece: [169, {

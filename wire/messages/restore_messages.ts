@@ -8,6 +8,12 @@ import { boolean, bytes, text, uint } from "../format/readers.ts";
 import { storedUser } from "./access_messages.ts";
 import { allSettings } from "./queue_messages.ts";
 
+/** The leader aborts a restore that was begun with `stageQueue` and not renewed for this long, in milliseconds. */
+export const RESTORE_LEASE_MS = 15_000;
+
+/** The most queue names of one restore in a `restorationList`. */
+export const RESTORE_NAMES_MAX = 100;
+
 export const restoreRequests = {
   /** Makes a queue that nobody can use before `endRestoration`. Its partitions are still to arrive. */
   restoreQueue: [95, {
@@ -25,11 +31,39 @@ export const restoreRequests = {
   }, "arrivingReply"],
   /** Lets the queues of a restoration be used. */
   endRestoration: [97, { restoration: text }, "done"],
+  /** Like `restoreQueue`, with a lease. With `replace`, a queue of this name stays in use until the commit. */
+  stageQueue: [121, {
+    name: text,
+    settings: allSettings,
+    paused: boolean,
+    "growingFrom?": uint,
+    restoration: text,
+    replace: boolean,
+  }, "queueReply"],
+  /** See the command. It also succeeds after an abort: the ids in `listQueues` show the outcome. */
+  commitRestoration: [122, { restoration: text, queues: uint, lastQueueId: uint }, "done"],
+  /** Deletes the staged queues of a restore, unless it is committed. */
+  abortRestoration: [123, { restoration: text }, "done"],
+  /** Renews the lease of a restore. */
+  renewRestoration: [124, { restoration: text }, "done"],
+  /** Lists the restores that are neither committed nor aborted. */
+  listRestorations: [125, {}, "restorationList", "reads"],
   /** Adds users that are not there. */
   restoreUsers: [98, { users: [storedUser] }, "done"],
 } as const;
 
 export const restoreReplies = {
+  restorationList: [220, {
+    /** The feature level of shard 0. */
+    level: uint,
+    restorations: [{
+      restoration: text,
+      /** The names of its first queues. */
+      queues: [text],
+      /** The time since its lease was renewed; absent if it has no lease. */
+      "idleMs?": uint,
+    }],
+  }],
   arrivingReply: [172, {
     /** All messages below that are needed are there. */
     copiedTo: uint,

@@ -302,6 +302,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       }
       case "createPartition": {
         const { partitionId: id, queueName: queue, partitionNumber: number, settings } = command;
+        if (this.#restored.has(id)) return;
         let partition = this.partitions.get(id);
         if (partition === undefined) {
           partition = new ModelPartition({ shard: this.shard, id, queue, number }, settings, this);
@@ -395,6 +396,10 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "followMembers":
       case "restoreQueue":
       case "endRestoration":
+      case "stageQueue":
+      case "commitRestoration":
+      case "abortRestoration":
+      case "recordBackup":
       case "restoreUsers":
       case "startRedrive":
       case "cancelRedrive":
