@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Arguments, parseArguments, variableName } from "./flags/arguments.ts";
+import { type Arguments, flagName, parseArguments } from "./flags/arguments.ts";
 import type { Command } from "./flags/command.ts";
 import { commands } from "./commands/mod.ts";
 import { settingsOf } from "./flags/config_file.ts";
@@ -18,6 +18,7 @@ import { commandHelp, exitCodeHelp, generalHelp, groupHelp } from "./flags/help.
 import { misspeltVariables } from "./flags/misspelt_variables.ts";
 import type { Terminal } from "./terminal/terminal.ts";
 import { describeUnknown } from "./flags/unknown_command.ts";
+import { variableName, withdrawnKeys } from "./flags/variables.ts";
 import { version } from "../broker/common/version.ts";
 import { StderrLogger } from "./node/stderr_logger.ts";
 
@@ -102,6 +103,7 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
   } finally {
     if (command.hidden !== true) nameMisspeltVariables(terminal, args?.flags);
   }
+  warnOfWithdrawnVariables(command, args, terminal);
   checkPermission(args);
   const ending = await command.run(args, terminal);
   return typeof ending === "number" ? ending : tell(ending, args.flags["json"] === true, terminal);
@@ -144,6 +146,22 @@ function nameMisspeltVariables(terminal: Terminal, values: Arguments<Flags>["fla
     const hint = `the variable ${name} means nothing: did you mean ${meant}?`;
     if (log === undefined) write(`flowmq: ${hint}`);
     else log.warn(hint);
+  }
+}
+
+/** A script written for 0.3.0 may rely on such a variable, unless it passes the flag as well. */
+function warnOfWithdrawnVariables(
+  { name }: Command,
+  { given }: Arguments<Flags>,
+  terminal: Terminal,
+): void {
+  for (const key of withdrawnKeys(name)) {
+    const variable = variableName(key);
+    if (given.has(key) || !terminal.environment(variable)) continue;
+    terminal.stderr.line(
+      `flowmq: ${variable} is ignored: it no longer applies to flowmq ${name}. ` +
+        `Pass ${flagName(key)} if you meant it for this command.`,
+    );
   }
 }
 

@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { flowmq, withDirectory, withNode } from "../_testing.ts";
-import { flagForm, variableName } from "../flags/arguments.ts";
+import { flagForm } from "../flags/arguments.ts";
+import { variableOf } from "../flags/variables.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { freePort } from "../local_cluster/ports.ts";
@@ -28,10 +29,10 @@ Deno.test("every command's help explains its arguments and flags, and has an exa
       assert(help.length > 0 && words.includes(` ${name} ${help}`), `${command.name}: ${name}`);
     }
     for (const [key, flag] of Object.entries(command.flags)) {
+      const variable = variableOf(command.name, key);
       const explained = new RegExp(
-        `${RegExp.escape(flagForm(key, flag))} ${RegExp.escape(flag.help)} \\[[^\\]]*${
-          variableName(key)
-        }\\]`,
+        RegExp.escape(`${flagForm(key, flag)} ${flag.help}`) +
+          (variable === undefined ? "(?! \\[[^\\]]*FLOWMQ_)" : ` \\[[^\\]]*${variable}\\]`),
       );
       assert(flag.help.length > 0);
       assertMatch(words, explained);

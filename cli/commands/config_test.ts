@@ -1,6 +1,8 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { flowmq, withDirectory } from "../_testing.ts";
-import { flagName, type Given, parseArguments, variableName } from "../flags/arguments.ts";
+import { flagName, type Given, parseArguments } from "../flags/arguments.ts";
+import { variableName, variableOf } from "../flags/variables.ts";
+import { commands } from "./mod.ts";
 import { readConfig, settingsOf } from "../flags/config_file.ts";
 import { settingJson, settingsText } from "../flags/config_text.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -94,11 +96,13 @@ Deno.test("a flag overrides its variable, which overrides the file, which overri
   for (const [key, [inFile, inVariable, asFlag]] of Object.entries(cases)) {
     const name = flagName(key);
     const flag = settings[key as keyof typeof settings];
+    // A released variable applies to its own commands only.
+    const command = commands.find((one) => variableOf(one.name, key) !== undefined)!.name;
     await withFile(`${name.slice(2)} = ${inFile}\n`, (path) => {
       const read = (words: string[], variable = "") => {
         const { flags, given } = parseArguments(
           [...words, "--config", path],
-          table,
+          { ...table, name: command },
           (one) => one === variableName(key) ? variable : undefined,
           settingsOf,
         );

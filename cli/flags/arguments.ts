@@ -1,7 +1,7 @@
 /**
  * From words on the command line to typed values, by a command's table.
  *
- * A value comes from the command line, else from the flag's variable `FLOWMQ_…`, else from the file
+ * A value comes from the command line, else from the flag's variable (`variables.ts`), else from the file
  * that `--config` names, else from the table's default. Whatever is wrong throws a
  * {@linkcode UsageError} with one line for a person. `@std/cli/parse-args` does the splitting; it knows
  * nothing of types, so it is used here only.
@@ -14,6 +14,7 @@ import { closestWord } from "../../text/edit_distance.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { foreignFlagHint } from "./foreign_flags.ts";
 import type { Flag, Flags, FlagValues } from "./flags.ts";
+import { variableOf } from "./variables.ts";
 
 /** An argument without a flag, such as the name of a queue. */
 export interface Positional {
@@ -82,11 +83,6 @@ export function flagForm(key: string, flag: Flag): string {
     case "list":
       return `${flagName(key)} ${flag.valueName}`;
   }
-}
-
-/** Says which variable of the environment stands for a flag. */
-export function variableName(key: string): string {
-  return "FLOWMQ_" + key.replaceAll(/[A-Z]/g, (letter) => "_" + letter).toUpperCase();
 }
 
 /** What `parseArgs` found, given a type. */
@@ -241,7 +237,8 @@ export function parseArguments<F extends Flags>(
       given.set(key, { value: readValue(flag, texts, name), texts, from: "flag", place: name });
       continue;
     }
-    const place = variableName(key);
+    const place = variableOf(table.name, key);
+    if (place === undefined) continue;
     const text = environment(place);
     if (text === undefined || text === "") continue;
     const value = readValue(flag, [text], `the variable ${place}`);

@@ -1,5 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { flagName, parseArguments, usageLine, variableName } from "./arguments.ts";
+import { flagName, parseArguments, usageLine } from "./arguments.ts";
+import { variableName } from "./variables.ts";
 import { UsageError } from "../terminal/failures.ts";
 import {
   addressFlag,
@@ -124,14 +125,20 @@ Deno.test("parseArguments() takes a value that starts with a dash behind an equa
 });
 
 Deno.test("parseArguments() takes a value from the environment unless a flag is given", () => {
-  const variables = { FLOWMQ_MESSAGE_BYTES_MAX: "2KiB", FLOWMQ_WHOLE: "yes", FLOWMQ_KEY: "" };
-  const read = parse(["mail"], variables);
-  assertEquals(read.flags.messageBytesMax, 2_048);
-  assertEquals(read.flags.whole, true);
-  assertEquals(read.flags.key, undefined);
-  assertEquals([...read.given.keys()].sort(), ["messageBytesMax", "whole"]);
+  const variables: Record<string, string> = {
+    FLOWMQ_MESSAGE_BYTES_MAX: "2KiB",
+    FLOWMQ_WHOLE: "yes",
+    FLOWMQ_KEY: "",
+  };
+  const parseAs = (name: string, ...words: string[]) =>
+    parseArguments(["mail", ...words], { ...table, name }, (one) => variables[one]);
+  const [serve, pub] = [parseAs("serve"), parseAs("pub")];
+  assertEquals(serve.flags.messageBytesMax, 2_048);
+  assertEquals(pub.flags.whole, true);
+  assertEquals(pub.flags.key, undefined);
+  assertEquals([[...serve.given.keys()], [...pub.given.keys()]], [["messageBytesMax"], ["whole"]]);
   assertEquals(
-    parse(["mail", "--message-bytes-max=3KiB"], variables).flags.messageBytesMax,
+    parseAs("serve", "--message-bytes-max=3KiB").flags.messageBytesMax,
     3_072,
   );
 });

@@ -1,7 +1,8 @@
 /**
  * The kinds of flags a command can have. A flag is data: its help text, its default, and how to
  * read its value. Its name comes from its key in the command's table: `messageBytesMax` is
- * `--message-bytes-max` on the command line and `FLOWMQ_MESSAGE_BYTES_MAX` in the environment.
+ * `--message-bytes-max` on the command line and `FLOWMQ_MESSAGE_BYTES_MAX` in the environment, if
+ * `variables.ts` gives it a variable.
  *
  * @module
  */

@@ -4,13 +4,14 @@
  * @module
  */
 
-import { flagForm, usageLine, variableName } from "./arguments.ts";
+import { flagForm, usageLine } from "./arguments.ts";
 import type { Command } from "./command.ts";
 import { flagGroups } from "./common_arguments.ts";
 import { exitCodeMeanings } from "../terminal/exit_codes.ts";
 import type { Flag } from "./flags.ts";
 import { visibleLength, wrap } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
+import { variableOf } from "./variables.ts";
 
 /** How wide help may be, and how it is marked up. */
 export interface HelpStyle {
@@ -43,13 +44,13 @@ function flagTerm(key: string, flag: Flag): string {
   return short + flagForm(key, flag);
 }
 
-function flagText(key: string, flag: Flag): string {
+function flagText(flag: Flag, variable: string | undefined): string {
   const notes = [
     ...(flag.defaultText === "" ? [] : [`default ${flag.defaultText}`]),
     ...(flag.kind === "list" ? ["may be repeated"] : []),
-    variableName(key),
+    ...(variable === undefined ? [] : [variable]),
   ];
-  return `${flag.help} [${notes.join("; ")}]`;
+  return notes.length === 0 ? flag.help : `${flag.help} [${notes.join("; ")}]`;
 }
 
 /** Writes the help of one command. */
@@ -74,7 +75,9 @@ export function commandHelp(command: Command, style: HelpStyle): string[] {
     if (flags.length === 0) continue;
     lines.push("", bold(title));
     lines.push(...glossary(
-      flags.map(([key, flag]) => [flagTerm(key, flag), flagText(key, flag)]),
+      flags.map((
+        [key, flag],
+      ) => [flagTerm(key, flag), flagText(flag, variableOf(command.name, key))]),
       width,
     ));
   }
@@ -117,7 +120,7 @@ export function generalHelp(
     "",
     ...wrap(
       "flowmq COMMAND --help tells all about a command, flowmq help exit-codes what a script can " +
-        "rely on. Every flag can also be set by the variable that its help names.",
+        "rely on. A flag can also be set by an environment variable if its help names one.",
       width,
     ),
   ];

@@ -6,9 +6,10 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import type { variableName } from "../../cli/flags/arguments.ts";
 import type { Command } from "../../cli/flags/command.ts";
+import { clusterFlags } from "../../cli/flags/common_arguments.ts";
 import type { Flag } from "../../cli/flags/flags.ts";
+import { variableOf, withdrawnKeys } from "../../cli/flags/variables.ts";
 import { repositoryRoot } from "../paths.ts";
 import { importCli, releases } from "./released_version.ts";
 
@@ -95,24 +96,22 @@ for (const { version, root: releasedRoot } of releases) {
 interface Tables {
   readonly commands: readonly Command[];
   readonly exitCodes: Readonly<Record<string, number>>;
-  readonly variableName: typeof variableName;
 }
 
 async function tablesOf(root: string): Promise<Tables> {
   const { commands } = await import(`file://${root}cli/commands/mod.ts`);
   const { ExitCode: exitCodes } = await importCli(root, "terminal", "exit_codes.ts");
-  const { variableName } = await importCli(root, "flags", "arguments.ts");
-  return { commands, exitCodes, variableName };
+  return { commands, exitCodes };
 }
 
-/** What a script can rely on of a command: its flags with their variables, short forms and words. */
-function namesOf({ flags }: Command, { variableName }: Tables): string[] {
+/** What a script can rely on of a command: its flags with their short forms and words. */
+function namesOf({ flags }: Command): string[] {
   return Object.entries(flags as Record<string, Flag>).flatMap(([key, flag]) => {
     const words = flag.kind === "value" && flag.valueName.includes("|")
       ? flag.valueName.split("|")
       : [];
     return [
-      `${flag.kind === "list" ? "list" : "flag"} ${key}, ${variableName(key)}`,
+      `${flag.kind === "list" ? "list" : "flag"} ${key}`,
       ...(flag.short === undefined ? [] : [`-${flag.short} for ${key}`]),
       ...words.map((word) => `${key}=${word}`),
     ];
@@ -120,18 +119,58 @@ function namesOf({ flags }: Command, { variableName }: Tables): string[] {
 }
 
 for (const { version, root: releasedRoot } of releases) {
-  Deno.test(`every command, flag, variable and exit code of ${version} is there`, async () => {
+  Deno.test(`every command, flag and exit code of ${version} is there`, async () => {
     const released = await tablesOf(releasedRoot);
     const today = await tablesOf(repositoryRoot);
     assertEquals({ ...today.exitCodes, ...released.exitCodes }, today.exitCodes);
     const missing = released.commands.flatMap((command) => {
       const same = today.commands.find(({ name }) => name === command.name);
       if (same === undefined) return [command.name];
-      const names = new Set(namesOf(same, today));
-      const lost = namesOf(command, released).filter((name) => !names.has(name));
+      const names = new Set(namesOf(same));
+      const lost = namesOf(command).filter((name) => !names.has(name));
       if (same.positionals.length < command.positionals.length) lost.push("an argument");
       return lost.map((name) => `${command.name}: ${name}`);
     });
     assertEquals(missing, []);
   });
 }
+
+/** Commands that run beside a node and take one of its settings, with the same meaning. */
+const nodeSettings = new Set(["secure admin: data", "cluster recover: cluster"]);
+
+Deno.test("a variable keeps the commands that it had in its first release, and gains no others", async () => {
+  const knownCommands = new Set<string>();
+  const knownKeys = new Set<string>();
+  const expected = new Set<string>();
+  const versions = [...releases, { version: "today", root: repositoryRoot }];
+  for (const { version, root } of versions) {
+    const { commands } = await tablesOf(root);
+    const pairs = commands.flatMap(({ name, flags }) => {
+      return Object.keys(flags).map((key) => ({ name, key, pair: `${name}: ${key}` }));
+    });
+    for (const { name, key, pair } of pairs) {
+      const isShared = key in clusterFlags && !knownCommands.has(name);
+      // 0.2.0 gave old variables to more commands, such as FLOWMQ_THREADS to serve, and deployments rely on that.
+      const isKept = version === "0.2.0" || nodeSettings.has(pair);
+      if (!knownKeys.has(key) || isShared || isKept) expected.add(pair);
+    }
+    const wrong = pairs.filter(({ name, key, pair }) => {
+      const isWarnedOf = version === "0.3.0" && !expected.has(pair);
+      return (variableOf(name, key) !== undefined) !== expected.has(pair) ||
+        (version === "0.3.0" && withdrawnKeys(name).includes(key) !== isWarnedOf);
+    });
+    assertEquals(
+      wrong.map(({ pair }) => pair),
+      [],
+      `${version} differs from cli/flags/variables.ts`,
+    );
+    if (version === "today") break;
+    for (const { name } of commands) knownCommands.add(name);
+    for (const { key } of pairs) knownKeys.add(key);
+  }
+  // These must be in the table, or the next flag of that name would gain the variable.
+  const unlisted = [...knownKeys].filter((key) => {
+    return !(key in clusterFlags) && variableOf("a future command", key) !== undefined;
+  });
+  assertEquals(unlisted, []);
+});

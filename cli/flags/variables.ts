@@ -1,0 +1,145 @@
+/**
+ * Which commands read which `FLOWMQ_…` variables.
+ *
+ * A variable is inherited by every command of a script, so giving it to another command changes scripts that
+ * already set it. A released variable therefore keeps the commands that it has in `released`, and a new flag of the
+ * same name gets no variable. A flag with a new name gets its variable without an entry here, as do the connection
+ * flags and `--json` of a new command.
+ *
+ * `tests/released/names_test.ts` derives the table from the released sources, and fails until a new release is added.
+ *
+ * @module
+ */
+
+/** How to reach a cluster, and the output format: these mean the same for every command. */
+const cluster = "server timeout secureDir token tokenFile tls tlsCa tlsCert tlsKey json";
+
+const node = `data listen advertise http httpOrigin noHttp peer node cluster join
+  joinTokenFile shards threads messageBytesMax segmentBytes snapshotBytes
+  diskReserveBytes holdUpgrade noAutoCreate secureDir tlsCert tlsKey
+  tlsClientCa peerTlsCert peerTlsKey peerTlsCa peerSecretFile adminTokenFile
+  logFormat logLevel raftTrace stopWithStdin config`;
+
+const queueSettings = `partitions lease maxMessages maxBytes overflow maxDeliveries backoff
+  backoffMax backoffFactor backoffJitter ttl deadLetterExpired starvationLimit
+  order keyConcurrency keyRate fairKeys history deadLetterQueue forDeadLetters
+  feeds feedsOnly removeUnused maxMessageBytes receiveWait tag`;
+
+/** By released command, the keys of the flags that have a variable. */
+const released = keysByCommand({
+  "serve": node,
+  "dev": "nodes data basePort shards secure config json",
+  "config check": "config json",
+  "config print": `${node} json`,
+  "pub": `${cluster} key header delay at ttl priority unique uniqueFor uniqueUntil
+    lines whole fromJson producer sequence partition noCreate`,
+  "sub": `${cluster} exec concurrency count noWait failEmpty raw prefetch partitions
+    noAck reject nack release delay lease`,
+  "request": cluster,
+  "export": cluster,
+  "import": cluster,
+  "queue add": `${cluster} ${queueSettings}`,
+  "queue edit": `${cluster} ${queueSettings} untag`,
+  "queue ls": `${cluster} tag`,
+  "queue info": cluster,
+  "queue move": `${cluster} shards all cancel`,
+  "queue pause": cluster,
+  "queue resume": cluster,
+  "queue purge": `${cluster} leased`,
+  "queue dlq ls": `${cluster} limit`,
+  "queue dlq redrive": `${cluster} limit to background`,
+  "queue dlq redrives": cluster,
+  "queue dlq cancel": cluster,
+  "queue dlq purge": cluster,
+  "queue peek": `${cluster} count state key partition offset from to long`,
+  "queue replay": `${cluster} since`,
+  "queue rm": cluster,
+  "queue schedule add": `${cluster} cron every tz id replace body file key header ttl priority
+    uniqueUntil`,
+  "queue schedule ls": cluster,
+  "queue schedule pause": cluster,
+  "queue schedule resume": cluster,
+  "queue schedule rm": cluster,
+  "msg get": `${cluster} raw`,
+  "msg history": cluster,
+  "msg rm": cluster,
+  "explain": cluster,
+  "top": cluster,
+  "cluster status": cluster,
+  "cluster add": cluster,
+  "cluster remove": cluster,
+  "cluster replace": cluster,
+  "cluster drain": `${cluster} end`,
+  "cluster edit": `${cluster} shards`,
+  "cluster upgrade check": cluster,
+  "cluster upgrade finish": cluster,
+  "cluster recover": "survivor lost cluster json",
+  "restore": `${cluster} as paused replace users`,
+  "ping": cluster,
+  "verify": cluster,
+  "backup": cluster,
+  "backup check": "json",
+  "secure init": "nodes out json",
+  "secure renew": "out json",
+  "secure join-token": `${cluster} uses`,
+  "secure admin": "data timeout json",
+  "user add": `${cluster} allow label ends sqs`,
+  "user edit": `${cluster} allow`,
+  "user ls": cluster,
+  "user rm": cluster,
+  "token add": `${cluster} label ends sqs`,
+  "token ls": cluster,
+  "token rm": cluster,
+  "log inspect": "json",
+  "log verify": "json",
+  "log dump": "queue json",
+  "demo": "file lines nodes rate json",
+  "bench": `${cluster} workload nodes shards threads size clients consumers batch window
+    rate messages duration queues partitions prefetch faults check chaos limit
+    runs`,
+  "simulate": "seed seeds duration threads keepGoing trace raftTrace",
+  "completion": "",
+  "version": "json",
+  "bench-role": "",
+  "kubernetes stop": `${cluster} serviceAccount`,
+});
+
+/** Variables that 0.3.0 read although they were meant for other commands. Setting one causes a warning. */
+const withdrawn = keysByCommand({
+  "request": "key header priority lines whole noCreate raw",
+  "import": "producer noCreate",
+  "queue add": "delay rate",
+  "queue edit": "delay rate",
+  "queue dlq redrive": "rate",
+  "queue schedule add": "delay unique",
+  "backup": "queue",
+  "restore": "queue",
+  "secure join-token": "ends",
+});
+
+const shared = keysOf(cluster);
+const releasedKeys = new Set([...released.values()].flatMap((keys) => [...keys]));
+
+function keysOf(list: string): ReadonlySet<string> {
+  return new Set(list.match(/\w+/g));
+}
+
+function keysByCommand(lists: Record<string, string>): ReadonlyMap<string, ReadonlySet<string>> {
+  return new Map(Object.entries(lists).map(([command, list]) => [command, keysOf(list)]));
+}
+
+/** Spells a flag's key as a variable, whether or not a command reads it. */
+export function variableName(key: string): string {
+  return "FLOWMQ_" + key.replaceAll(/[A-Z]/g, (letter) => "_" + letter).toUpperCase();
+}
+
+/** The variable that sets a flag of a command; `undefined` if the flag has none. */
+export function variableOf(command: string, key: string): string | undefined {
+  const applies = !releasedKeys.has(key) || (released.get(command) ?? shared).has(key);
+  return applies ? variableName(key) : undefined;
+}
+
+/** The keys of the flags whose variable a command read in 0.3.0 and now ignores. */
+export function withdrawnKeys(command: string): readonly string[] {
+  return [...withdrawn.get(command) ?? []];
+}
