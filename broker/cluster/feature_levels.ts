@@ -2,6 +2,7 @@
  * Finds the feature level that all nodes of the cluster take (`queue/format/feature_level.ts`).
  *
  * The level of a node counts as long as it is connected: when it comes back, it may run an older version.
+ * A disconnected node that is joining or leaving is not waited for: if it returns too old, its peers reject it.
  *
  * A node with `--hold-upgrade` understands the newest level, and tells the one before. So the others stay there as well,
  * also those that know nothing of such nodes. Once a log has the newest level, the node tells that: there is no way back.
@@ -60,13 +61,26 @@ export class FeatureLevels {
 
   /** The highest level that all nodes take; 0 while a node is not connected. */
   get common(): number {
-    const { others } = this.#members;
-    return Math.min(this.#own(), ...others.map((node) => this.#heard.get(node)?.level ?? 0));
+    const levels = this.#counted.map((node) => this.#heard.get(node)?.level ?? 0);
+    return Math.min(this.#own(), ...levels);
+  }
+
+  /** The other nodes whose level counts. */
+  get #counted(): readonly NodeId[] {
+    const { others, list } = this.#members;
+    return others.filter((node) =>
+      this.#heard.has(node) || list?.nodes.find(({ id }) => id === node)?.change === undefined
+    );
   }
 
   /** Why not all nodes understand the newest level; `undefined` if they do. */
   get obstacle(): string | undefined {
-    const { others } = this.#members;
+    return this.obstacleWithout([]);
+  }
+
+  /** The same, ignoring the `lost` nodes unless they are connected. */
+  obstacleWithout(lost: readonly NodeId[]): string | undefined {
+    const others = this.#counted.filter((node) => this.#heard.has(node) || !lost.includes(node));
     const away = others.find((node) => !this.#heard.has(node));
     if (away !== undefined) return `Node ${away} is away: it has to be there`;
     const old = others.find((node) => this.of(node)! < FEATURE_LEVEL);

@@ -124,7 +124,12 @@ export class Members implements KnownMembers {
  */
 function ageOf(list: MemberList, known: MemberList | undefined): number {
   if (known === undefined) return 1;
-  return list.revision - known.revision || sumOf(list.followed) - sumOf(known.followed);
+  return list.revision - known.revision || sumOf(list.followed) - sumOf(known.followed) ||
+    missingReplicas(known) - missingReplicas(list);
+}
+
+function missingReplicas({ nodes }: MemberList): number {
+  return sumOf(nodes.map(({ missingFrom = [] }) => missingFrom.length));
 }
 
 function sumOf(revisions: readonly number[]): number {

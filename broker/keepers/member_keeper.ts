@@ -2,25 +2,32 @@
  * Has the replicas of a shard follow the list of nodes that shard 0 keeps (`queue/tables/member_table.ts`).
  *
  * The keeper beside the leader takes one step after the other (`broker/replication/member_plan.ts`), and tells shard 0
- * when the shard is in line with the newest revision. Before that, leaders are evened out: nodes take turns with the
- * shards. That happens once for each revision, so that shards do not wander about in between.
+ * when the shard is in line with the newest revision, and which joining nodes it still lacks.
  *
  * Before votes move from node to node, it asks shard 0 whether the list is still the one that the shard went by last. A
  * leader with an older one could give a vote back to a node that is about to end, and so cost the shard its majority.
  *
- * A drained node hands over whatever it leads, however it came to that. And the leader of shard 0 begins the list.
+ * A drained node hands over whatever it leads, however it came to that. The leader of shard 0 begins the list, and
+ * removes a joining node that stays unreachable.
  *
  * @module
  */
 
 import type { MemberList } from "../../queue/mod.ts";
-import { type Configuration, members, type NodeId, type RaftStatus } from "../../raft/mod.ts";
+import { type Configuration, members, type NodeId } from "../../raft/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
-import { type MemberStep, nextMemberStep } from "../replication/member_plan.ts";
+import {
+  type Group,
+  JOIN_TIMEOUT_MS,
+  type MemberStep,
+  nextMemberStep,
+  unreachableNodes,
+  withVotes,
+} from "../replication/member_plan.ts";
 import { mayLead } from "../replication/successor.ts";
 import { Keeper } from "./keeper.ts";
 
@@ -33,8 +40,11 @@ const AWAITED_MS = 250;
 /** How long a node that is to lead may take for that, in milliseconds. */
 const HAND_OVER_MS = 1_000;
 
-/** How often a leader tries to hand over to the node whose turn it is, before it leads on. */
-const HAND_OVERS_MAX = 3;
+/** A voter that is unreachable for this long lends its vote to a standby. Restarts take less. */
+const ABSENT_MS = 30_000;
+
+/** How often outages are checked while the cluster has a standby or a joining node. */
+const OUTAGE_CHECK_MS = 5_000;
 
 /** The keeper of one shard. It has one task: to look what the next step is, and to take it. */
 export class MemberKeeper extends Keeper<"look"> {
@@ -45,7 +55,10 @@ export class MemberKeeper extends Keeper<"look"> {
   /** For what there is nothing more to do. */
   #doneList: MemberList | undefined;
   #doneConfiguration: Configuration | undefined;
-  #handOvers = 0;
+  /** When the next outage check is due, in monotonic time. */
+  #doneUntilMs = Infinity;
+  /** When each node became unreachable, as seen in this term. */
+  #unreachableSinceMs = new Map<NodeId, number>();
 
   constructor(shard: RunningShard, host: ShardHost) {
     super(shard, host);
@@ -55,7 +68,7 @@ export class MemberKeeper extends Keeper<"look"> {
   override lead(leading: boolean): void {
     this.#asking.clear();
     this.#doneConfiguration = undefined;
-    this.#handOvers = 0;
+    this.#unreachableSinceMs.clear();
     super.lead(leading);
   }
 
@@ -70,7 +83,12 @@ export class MemberKeeper extends Keeper<"look"> {
     const isDone = this.#asking.size === 0 && !this.#lacksList &&
       this.#doneConfiguration === this.shard.configuration &&
       this.#doneList === this.host.members.list;
-    return isDone ? [] : ["look"];
+    if (!isDone) return ["look"];
+    if (this.#doneUntilMs === Infinity) return [];
+    const leftMs = this.#doneUntilMs - this.host.clock.monotonic();
+    if (leftMs <= 0) return ["look"];
+    if (!this.willLook) this.lookIn(leftMs);
+    return [];
   }
 
   protected override async carryOut(_task: "look", term: AbortSignal): Promise<void> {
@@ -104,8 +122,10 @@ export class MemberKeeper extends Keeper<"look"> {
     const known = members(configuration);
     const asking = [...this.#asking.values()].filter((replica) => !known.includes(replica));
     this.#asking.clear();
-    const status = this.shard.status();
-    const step = nextMemberStep({ ...status, list, asking });
+    const group = { ...this.shard.status(), list, asking };
+    this.#trackOutages(group);
+    if (this.shard.id === 0) this.#expireJoins();
+    const step = nextMemberStep({ ...group, absent: this.#unreachableFor(ABSENT_MS) });
     if (step.kind === "wait") return STEP_MS;
     if (step.kind === "handOver") {
       this.#handOverTo(step.heirs.map(nodeOf));
@@ -119,17 +139,59 @@ export class MemberKeeper extends Keeper<"look"> {
       return STEP_MS;
     }
     if (list !== undefined) {
-      if (this.#handOver(list, status)) return HAND_OVER_MS;
-      if ((list.followed[this.shard.id] ?? 0) < list.revision) {
-        await this.#follow(list.revision);
-        this.#handOvers = 0;
-        return STEP_MS;
-      }
+      if (this.#handOver(list, configuration)) return HAND_OVER_MS;
+      if (await this.#report(list, step.kind === "awaitJoin" ? step.missing : [])) return STEP_MS;
     }
+    if (step.kind === "awaitJoin") return STEP_MS;
     if (!step.isFinal) return AWAITED_MS;
+    const { nodes = [] } = list ?? {};
+    const isWatched = withVotes(nodes).length < nodes.length ||
+      nodes.some(({ change }) => change === "joining");
+    this.#doneUntilMs = isWatched ? this.host.clock.monotonic() + OUTAGE_CHECK_MS : Infinity;
     this.#doneList = list;
     this.#doneConfiguration = configuration;
+    // Nothing is observed until the list changes, so an outage seen now says nothing then.
+    if (!isWatched) this.#unreachableSinceMs.clear();
     return 0;
+  }
+
+  #trackOutages(group: Group): void {
+    const nowMs = this.host.clock.monotonic();
+    const before = this.#unreachableSinceMs;
+    this.#unreachableSinceMs = new Map(
+      unreachableNodes(group).map((node) => [node, before.get(node) ?? nowMs]),
+    );
+  }
+
+  #unreachableFor(ms: number): NodeId[] {
+    const limitMs = this.host.clock.monotonic() - ms;
+    return [...this.#unreachableSinceMs].flatMap(([node, sinceMs]) =>
+      sinceMs <= limitMs ? [node] : []
+    );
+  }
+
+  /** Removes joining nodes that have been unreachable for too long. Shard 0 only. */
+  #expireJoins(): void {
+    const expired = this.#unreachableFor(JOIN_TIMEOUT_MS);
+    for (const { id: node, peerAddress, change } of this.shard.machine.members?.nodes ?? []) {
+      if (change !== "joining" || !expired.includes(node)) continue;
+      this.#unreachableSinceMs.delete(node);
+      this.host.log.warn("Join timed out: removing the unreachable node", { node, peerAddress });
+      this.shard.proposeOwn({ kind: "removeNode", node });
+    }
+  }
+
+  /** Reports this shard's progress to shard 0, unless the list already shows it. Returns whether it did. */
+  async #report(list: MemberList, missing: readonly NodeId[]): Promise<boolean> {
+    const { id: shard, machine } = this.shard;
+    // Below level 3, following a revision implies that the shard has every node.
+    if (missing.length > 0 && machine.level < 3) return false;
+    const hasArrival = list.nodes.some(({ id, missingFrom }) =>
+      missingFrom?.includes(shard) === true && !missing.includes(id)
+    );
+    if (!hasArrival && (list.followed[shard] ?? 0) >= list.revision) return false;
+    await this.#follow(list.revision, machine.level < 3 ? undefined : missing);
+    return true;
   }
 
   #change({ steps }: Extract<MemberStep, { kind: "change" }>): void {
@@ -139,30 +201,26 @@ export class MemberKeeper extends Keeper<"look"> {
   }
 
   /** Tells shard 0 which revision this shard follows. It refuses an older one than it knows. */
-  #follow(revision: number): Promise<void> {
+  #follow(revision: number, missing?: readonly NodeId[]): Promise<void> {
     const { id: shard } = this.shard;
-    return this.host.client.submit(0, { kind: "followMembers", shard, revision });
+    return this.host.client.submit(0, {
+      kind: "followMembers",
+      shard,
+      revision,
+      ...(missing && { missing }),
+    });
   }
 
-  /** Hands over if this node is not to lead, or if, after a change, it is the turn of another one. */
-  #handOver(list: MemberList, { configuration, progress }: RaftStatus): boolean {
-    const { id } = this.shard;
+  /** Hands over if this node is not to lead. */
+  #handOver(list: MemberList, configuration: Configuration): boolean {
     const { nodeId, room } = this.host;
     const able = configuration.voters.map(nodeOf).filter((node) => mayLead(list, node));
     if (able.length === 0) return false;
     // A node whose disk is nearly full would hand over at once.
     const roomy = able.filter((node) => room.hasRoom(node));
     const nodes = roomy.length > 0 ? roomy : able;
-    if (!nodes.includes(nodeId)) {
-      this.#handOverTo(nodes);
-      return true;
-    }
-    const next = this.#turnOf(nodes);
-    const isEven = (list.followed[id] ?? 0) >= list.revision || next === nodeId;
-    const isThere = progress.some((one) => one.answers && nodeOf(one.id) === next);
-    if (isEven || !isThere || this.#handOvers >= HAND_OVERS_MAX) return false;
-    this.#handOvers++;
-    this.shard.handOver((node) => node === next);
+    if (nodes.includes(nodeId)) return false;
+    this.#handOverTo(nodes);
     return true;
   }
 

@@ -13,6 +13,7 @@ import type { EncodableCommand } from "../../wire/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { Members } from "../cluster/members.ts";
 import { PublishRoom } from "../cluster/publish_room.ts";
+import { JOIN_TIMEOUT_MS } from "../replication/member_plan.ts";
 import { MemberKeeper } from "./member_keeper.ts";
 
 /** The newest entry in any log. */
@@ -41,6 +42,12 @@ class Rig {
     this.id = id;
     this.machine = id === 0 ? this.first : new ShardMachine({ shard: id });
     this.apply({ kind: "raiseLevel", level });
+    if (id !== 0) {
+      this.machine.apply({ index: ++index, term: 1, timestampMs: 1 }, {
+        kind: "raiseLevel",
+        level,
+      });
+    }
     const submit = async (shard: number, command: EncodableCommand) => {
       await Promise.resolve();
       const reply = this.apply(command as Command);
@@ -137,13 +144,10 @@ Deno.test("MemberKeeper takes in the nodes that join, and tells shard 0", async 
   rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
   assertEquals(await rig.pass(), []);
   rig.keeper.asked(replicaOf(4));
-  // It is the turn of node 2 to lead shard 1.
-  const [added, ...others] = await rig.pass(4_000);
-  assertEquals(added, "addLearner 4");
-  assertEquals(others, [...Array(3).fill("hand over to 2"), "follow 2 in 0"]);
+  assertEquals(await rig.pass(4_000), ["addLearner 4", "follow 2 in 0"]);
   rig.apply({ kind: "addNode", peerAddress: "n:5", incarnation: "e" });
   rig.keeper.asked(replicaOf(5));
-  const steps = (await rig.pass(4_000)).filter((one) => !one.startsWith("hand"));
+  const steps = await rig.pass(4_000);
   assertEquals(steps, ["addLearner 5", "follow 2 in 0", "addVoter 4, addVoter 5", "follow 3 in 0"]);
 });
 
@@ -184,4 +188,60 @@ Deno.test("MemberKeeper does nothing where another node leads", async () => {
   rig.keeper.asked(replicaOf(3));
   rig.apply({ kind: "removeNode", node: 3 });
   assertEquals(await rig.pass(), []);
+});
+
+Deno.test("MemberKeeper hands over for a drain while a join hangs, at every feature level", async () => {
+  for (const level of [2, 3]) {
+    const rig = new Rig(1, level);
+    rig.begin();
+    rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
+    assertEquals(await rig.pass(), level === 2 ? [] : ["follow 2 in 0"]);
+    rig.apply({ kind: "drainNode", node: 1, isDrained: true });
+    assertEquals(await rig.pass(500), ["hand over to 3"]);
+  }
+});
+
+Deno.test("MemberKeeper reports a joining node as missing until its replica arrives", async () => {
+  const rig = new Rig(1, 3);
+  rig.begin();
+  rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
+  await rig.pass();
+  assertEquals(rig.first.members!.nodes.at(-1)!.missingFrom, [1]);
+  rig.keeper.asked(replicaOf(4));
+  assertEquals(await rig.pass(), ["addLearner 4", "follow 2 in 0"]);
+  assertEquals(rig.first.members!.nodes.at(-1)!.missingFrom, undefined);
+});
+
+Deno.test("MemberKeeper removes a joining node only after it has been unreachable for the whole timeout", async () => {
+  const rig = new Rig(0);
+  rig.begin();
+  rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
+  const change = () => rig.first.members!.nodes.at(-1)!.change;
+  await rig.pass(JOIN_TIMEOUT_MS - 10_000);
+  // It responds, while shard 1 still lacks it.
+  rig.keeper.asked(replicaOf(4));
+  await rig.pass(JOIN_TIMEOUT_MS + 10_000);
+  rig.away.add(4);
+  await rig.pass(JOIN_TIMEOUT_MS - 10_000);
+  assertEquals(change(), "joining");
+  await rig.pass(20_000);
+  assertEquals(change(), "leaving");
+});
+
+Deno.test("MemberKeeper lends the vote of a node with a long outage to the standby", async () => {
+  const rig = new Rig();
+  rig.begin();
+  rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
+  rig.apply({ kind: "followMembers", shard: 0, revision: 2 });
+  rig.keeper.asked(replicaOf(4));
+  await rig.pass();
+  const voters = () => rig.configuration.voters.map((id) => id % 4_096).sort();
+  rig.away.add(2);
+  await rig.pass(25_000);
+  assertEquals(voters(), [1, 2, 3]);
+  await rig.pass(15_000);
+  assertEquals(voters(), [1, 3, 4]);
+  rig.away.clear();
+  await rig.pass();
+  assertEquals(voters(), [1, 2, 3]);
 });

@@ -4,7 +4,7 @@
  * - Every node has a replica. A new one comes in as a learner, also where it takes the place of a lost one.
  * - Nodes that leave do not count, and of the others only those do that have a vote, or a replica that keeps up.
  * - All nodes that count vote, but of an even number above two the one with the highest number does not: it would not
- *   let one more node fail.
+ *   let one more node fail. That standby takes over the vote of a node with a long outage, until the node is back.
  * - A node that leaves loses its vote first. Its replica stays until the node is gone, so that it learns of that.
  *
  * The next step follows from the group, the list and the progress of the replicas. So nobody has to remember how far a
@@ -25,6 +25,9 @@ import {
 } from "../../raft/mod.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 
+/** A joining node that is unreachable for this long is removed. */
+export const JOIN_TIMEOUT_MS = 5 * 60_000;
+
 /** The Raft group of a shard, as its leader sees it. */
 export interface Group
   extends Pick<RaftStatus, "id" | "configuration" | "progress" | "commitIndex"> {
@@ -32,6 +35,8 @@ export interface Group
   readonly list: Pick<MemberList, "nodes" | "lastId"> | undefined;
   /** New replicas that ask to be taken in. */
   readonly asking: Iterable<ReplicaId>;
+  /** Nodes that have been unreachable for long enough to lend their vote to a standby. */
+  readonly absent?: readonly NodeId[];
 }
 
 /** What the leader is to do next. */
@@ -46,6 +51,8 @@ export type MemberStep =
   | { readonly kind: "handOver"; readonly heirs: readonly ReplicaId[] }
   /** Nothing yet: replicas have to catch up, or to come back. */
   | { readonly kind: "wait" }
+  /** The shard follows the list, except that these joining nodes have no current replica yet. */
+  | { readonly kind: "awaitJoin"; readonly missing: readonly NodeId[] }
   /** Nothing: the shard follows the list. There may be more to do when nodes come back, unless this `isFinal`. */
   | { readonly kind: "inLine"; readonly isFinal: boolean };
 
@@ -77,7 +84,7 @@ export function nextMemberStep(group: Group): MemberStep {
   const counting = staying.filter(({ voter, pace }) => voter !== 0 || pace === "current");
   const chosen = nodes === undefined
     ? counting.filter(({ voter }) => voter !== 0)
-    : withVotes(counting);
+    : withVotes(counting, ({ node }) => group.absent?.includes(node) === true);
   const voters = chosen.map(({ newest, voter, pace }) => pace === "current" ? newest : voter);
   steps.push(...changesOf(group, seats, voters));
   if (steps.length === 0) return progressOf(group, seats, chosen);
@@ -106,9 +113,26 @@ export function keepsUp({ state, nextIndex }: ProgressStatus, commitIndex: numbe
   return state === "replicate" && nextIndex > commitIndex;
 }
 
-/** Of some nodes, in the order of their numbers, those that are to vote. */
-function withVotes<T>(nodes: readonly T[]): readonly T[] {
-  return nodes.length > 2 && nodes.length % 2 === 0 ? nodes.slice(0, -1) : nodes;
+/** Picks the voters from nodes sorted by number. An even count above two leaves out one: the last absent node, or the last. */
+export function withVotes<T>(
+  nodes: readonly T[],
+  isAbsent: (node: T) => boolean = () => false,
+): readonly T[] {
+  if (nodes.length <= 2 || nodes.length % 2 === 1) return nodes;
+  // An index of -1 removes the last node.
+  return nodes.toSpliced(nodes.findLastIndex(isAbsent), 1);
+}
+
+/** The listed nodes that do not respond to the leader. For a node with a vote, only the voting replica counts. */
+export function unreachableNodes(group: Group): NodeId[] {
+  const { id: self, list, progress, commitIndex } = group;
+  const responding = seatsOf(group).filter(({ newest, voter }) => {
+    const replica = voter || newest;
+    const own = progress.find(({ id }) => id === replica);
+    return replica === self || own !== undefined && paceOf(own, commitIndex) !== "away";
+  });
+  return (list?.nodes ?? []).map(({ id }) => id)
+    .filter((id) => !responding.some(({ node }) => node === id));
 }
 
 function stays(nodes: readonly ListedNode[] | undefined, node: NodeId): boolean {
@@ -176,11 +200,11 @@ function progressOf({ list }: Group, seats: readonly Seat[], chosen: readonly Se
   const isWhole = chosen.every(({ newest, voter }) => newest === voter);
   if (list === undefined) return { kind: "inLine", isFinal: isWhole };
   const { nodes } = list;
-  const isAwaited = nodes.some(({ id, change }) => {
+  const missing = nodes.filter(({ id, change }) => {
     const seat = seats.find(({ node }) => node === id);
     return change === "joining" && !(seat?.voter || seat?.pace === "current");
-  });
-  if (isAwaited) return { kind: "wait" };
+  }).map(({ id }) => id);
+  if (missing.length > 0) return { kind: "awaitJoin", missing };
   const wanted = withVotes(nodes.filter(({ id }) => stays(nodes, id)));
   const isFinal = isWhole && wanted.length === chosen.length &&
     wanted.every(({ id }, i) => chosen[i]!.node === id) &&

@@ -49,6 +49,11 @@ export class Agreements {
     return this.#host.levels.obstacle;
   }
 
+  /** The same, if the operator has given up some unreachable nodes. */
+  upgradeObstacleWithout(lost: readonly number[]): string | undefined {
+    return this.#host.levels.obstacleWithout(lost);
+  }
+
   /** Whether the first admin, whose token the cluster was set up with, is still to be made. */
   get lacksAdmin(): boolean {
     const { id, machine } = this.#shard;

@@ -50,15 +50,26 @@ export async function editCluster(core: ClientCore, options: EditClusterOptions)
 /** Lists the nodes; none while the cluster has no list. */
 export async function clusterNodes(core: ClientCore, options: WaitOptions): Promise<ClusterNode[]> {
   checkOptionNames("list the nodes", options, waitOptionNames);
-  const { members } = await core.shards.ask("list the nodes", { kind: "listMembers" }, options);
+  const members = await memberList(core, options);
   return members?.nodes.map((node) => clusterNode(node, members)) ?? [];
 }
 
-function clusterNode(
-  { id: nodeId, peerAddress, change, since = 0, isDrained = false }: ListedNode,
+/** The list as shard 0 stores it; `undefined` while the cluster has none. */
+export async function memberList(
+  core: ClientCore,
+  options: WaitOptions,
+): Promise<MemberList | undefined> {
+  return (await core.shards.ask("list the nodes", { kind: "listMembers" }, options)).members;
+}
+
+/** A listed node in its public form. */
+export function clusterNode(
+  { id: nodeId, peerAddress, change, since = 0, missingFrom, isDrained = false }: ListedNode,
   { followed }: MemberList,
 ): ClusterNode {
-  const shardsLeft = followed.flatMap((revision, shard) => revision < since ? [shard] : []);
+  const shardsLeft = followed.flatMap((revision, shard) =>
+    revision < since || missingFrom?.includes(shard) ? [shard] : []
+  );
   return { nodeId, peerAddress, state: change ?? "member", shardsLeft, isDrained };
 }
 

@@ -600,7 +600,7 @@ export const COMMANDS = {
     },
   },
   /** Let a node go. */
-  removeNode: { code: 70, from: ["client"], level: 2, fields: { node: "uint" } },
+  removeNode: { code: 70, from: ["client", "leader"], level: 2, fields: { node: "uint" } },
   /** The other nodes reach a node at another address now. */
   moveNode: { code: 71, from: ["node"], level: 2, fields: { node: "uint", peerAddress: "text" } },
   /** Have a node lead no shard, or let it lead again. */
@@ -615,7 +615,12 @@ export const COMMANDS = {
     code: 73,
     from: ["node"],
     level: 2,
-    fields: { shard: "uint", revision: "uint" },
+    fields: {
+      shard: "uint",
+      revision: "uint",
+      /** The joining nodes that the shard still lacks. Feature level 3. */
+      missing: "uints?",
+    },
   },
 
   // Schedules.

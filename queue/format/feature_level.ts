@@ -24,6 +24,7 @@
  * |       |       | keys for the SQS API, with their secrets (`users.ts`)                        |
  * |       |       | redrives that go on by themselves (`redrive_commands.ts`)                    |
  * | 3     | 0.4.0 | a growing queue keeps the longest deduplication window (`unique_messages.ts`) |
+ * |       |       | a failed join blocks no other membership change (`member_table.ts`)          |
  *
  * From level 1 on, leases and sessions that end at the same time do so in portions: see `dueAtOnce` in
  * `limits.ts`.

@@ -16,6 +16,8 @@ export interface ListedNode {
   readonly change?: "joining" | "leaving";
   /** The revision of the list that brought the change. */
   readonly since?: number;
+  /** While it joins: the shards that follow `since` but have no replica on the node yet. Feature level 3. */
+  readonly missingFrom?: readonly number[];
   /** Whether it is to lead no shard. */
   readonly isDrained?: boolean;
 }

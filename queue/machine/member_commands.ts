@@ -22,6 +22,9 @@ export function changeMembers(
       "Nodes can join and leave when all nodes of the cluster are there and have FlowMQ 0.3.0 or later",
     );
   }
+  if (level < 3 && command.kind === "followMembers" && command.missing !== undefined) {
+    return refused("overloaded", "Shard 0 has not reached feature level 3 yet");
+  }
   const { count = 0, coming = 0 } = shardNumbers ?? {};
   // No change is over before new shards have followed it, too.
   const change = () => members.change(command, coming || count);

@@ -154,3 +154,35 @@ Deno.test("a user with the permission to join lets in so many nodes, each as oft
   assertEquals(join("e"), "permissionDenied");
   assertEquals(shard.machine.access.joinsLeft("new"), 0);
 });
+
+Deno.test("a node that is missing from a shard stays joining, while later changes complete", () => {
+  const shard = new FirstShard(3);
+  const report = (id: number, ...missing: number[]) => {
+    const { revision } = shard.machine.members!;
+    shard.apply({ kind: "followMembers", shard: id, revision, missing });
+  };
+  shard.add("c");
+  shard.add("d");
+  shard.remove(2);
+  report(0, 3, 4);
+  report(1, 3);
+  assertEquals(shard.nodes, ["1 member", "3 joining", "4 joining"]);
+  shard.restart();
+  shard.follow(0, 1);
+  assertEquals(shard.nodes, ["1 member", "3 joining", "4 joining"], "No news of the missing nodes");
+  report(1);
+  report(1, 3);
+  report(0, 4);
+  assertEquals(shard.nodes, ["1 member", "3 member", "4 joining"], "A late duplicate is ignored");
+  shard.remove(4);
+  shard.follow(0, 1);
+  assertEquals(shard.nodes, ["1 member", "3 member"]);
+});
+
+Deno.test("missing nodes cannot be reported below feature level 3", () => {
+  const shard = new FirstShard();
+  shard.add("c");
+  const before = shard.machine.members;
+  const report = { kind: "followMembers", shard: 0, revision: 2, missing: [3] } as const;
+  assertEquals([shard.outcome(report), shard.machine.members], ["overloaded", before]);
+});

@@ -6,6 +6,9 @@
  * 3. The leader of each shard brings the replicas of its shard in line with the list, and tells that by
  *    `followMembers`. When all shards have followed, the change is over: the node is a member, or gone.
  *
+ * From feature level 3 on, a shard may follow a revision while joining nodes are still `missing` from it. Only those
+ * nodes stay `joining`, so a failed join does not block later changes.
+ *
  * Every command may come twice.
  *
  * @module
@@ -64,7 +67,11 @@ export class MemberTable {
   checkInvariants(): void {
     const { nodes = [], lastId = 0, revision = 0, followed = [] } = this.#list ?? {};
     let before = 0;
-    for (const { id, change, since = 0 } of nodes) {
+    for (const { id, change, since = 0, missingFrom } of nodes) {
+      invariant(
+        missingFrom === undefined || change === "joining",
+        "Only joining nodes are missing",
+      );
       invariant(id > before && id <= lastId, "Nodes are in the order of their numbers");
       invariant((change === undefined) === (since === 0), "A change has a revision");
       invariant(since <= revision, "A change is one of the list");
@@ -113,7 +120,8 @@ export class MemberTable {
       return refused("invalidArgument", `Node ${node.id} is the last one of the cluster`);
     }
     const revision = list.revision + 1;
-    this.#set({ ...list, revision }, { ...node, change: "leaving", since: revision });
+    const { missingFrom: _, ...rest } = node;
+    this.#set({ ...list, revision }, { ...rest, change: "leaving", since: revision });
     return OK;
   }
 
@@ -123,7 +131,7 @@ export class MemberTable {
    */
   #follow(
     list: MemberList,
-    { shard, revision }: CommandOf<"followMembers">,
+    { shard, revision, missing }: CommandOf<"followMembers">,
     shardCount: number,
   ): Reply {
     const known = list.followed[shard] ?? 0;
@@ -135,8 +143,16 @@ export class MemberTable {
     followed[shard] = Math.min(revision, list.revision);
     const byAll = Math.min(...followed);
     const nodes = list.nodes.flatMap((node): ListedNode[] => {
-      const { change, since = Infinity, ...rest } = node;
-      if (since > byAll) return [node];
+      const { change, since = Infinity, missingFrom: before = [], ...rest } = node;
+      if (change === undefined || since > followed[shard]!) return [node];
+      let missingFrom = before;
+      if (change === "joining" && missing !== undefined) {
+        if (!missing.includes(node.id)) missingFrom = before.filter((one) => one !== shard);
+        // Only a shard's first report counts, so a delayed duplicate cannot undo progress.
+        else if (known < since) missingFrom = [...before, shard].sort((a, b) => a - b);
+      }
+      if (missingFrom.length > 0) return [{ ...rest, change, since, missingFrom }];
+      if (since > byAll) return [{ ...rest, change, since }];
       return change === "leaving" ? [] : [rest];
     });
     this.#list = { ...list, followed, nodes };

@@ -1,6 +1,6 @@
 /**
  * Somebody who changes the nodes of a cluster while everything else happens: adds some, lets some go, replaces dead ones
- * and drains others. Only some seeds have an operator.
+ * and drains others. Some joins fail: the node gets its number and never comes up. Only some seeds have an operator.
  *
  * The operator is careless about time, and careful about what a cluster cannot survive: of the nodes that stay, only a
  * minority may have disks that forget, or clocks that are wrong.
@@ -10,6 +10,8 @@
 
 import type { MemberList } from "../../queue/mod.ts";
 import { nodeOf } from "../../broker/mod.ts";
+import { mayLead } from "../../broker/replication/successor.ts";
+import { formatAddress } from "../../runtime/address.ts";
 import type { Shard } from "../../broker/shard/shard.ts";
 import type { EncodableCommand } from "../../wire/mod.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
@@ -17,6 +19,9 @@ import type { Random } from "./world/random.ts";
 
 /** No cluster has more nodes at a time. */
 const NODES_MAX = 7;
+
+/** Failed joins count toward `NODES_MAX`, and must leave room for real ones. */
+const FAILED_JOINS_MAX = 2;
 
 /** What the operator has to know of the faults. */
 interface Dangers {
@@ -33,6 +38,8 @@ export class Operator {
   readonly #random: Random;
   readonly #pauseMs: number;
   #isActive = true;
+  /** Machines that ask for a number and never start. */
+  readonly #failedJoins: SimulatedNode[] = [];
 
   constructor(cluster: SimulatedCluster, dangers: Dangers, random: Random) {
     this.#cluster = cluster;
@@ -59,6 +66,7 @@ export class Operator {
   insist(): void {
     const list = this.#list;
     if (list === undefined) return;
+    this.#numberFailedJoin(list);
     for (const node of this.#cluster.nodes) {
       const listed = list.nodes.find(({ id }) => id === node.id);
       if (!node.isLeaving || listed?.change === "leaving") continue;
@@ -67,20 +75,49 @@ export class Operator {
     }
   }
 
-  /** Whether the cluster has done all that was asked for, and the right nodes vote. */
+  /** Removes the nodes whose join has failed, without waiting for their timeout. */
+  removeFailedJoins(): void {
+    for (const node of this.#failedJoins) node.isLeaving = true;
+  }
+
+  /** Whether the cluster has done all that was asked for, and the right nodes vote. A failed join must not delay that. */
   get isDone(): boolean {
     const list = this.#list;
     if (list === undefined) return false;
     const { nodes, raftChecker } = this.#cluster;
-    const ids = list.nodes.map(({ id }) => id);
+    if (nodes.length > list.lastId) return false;
+    const listed = list.nodes.filter(({ id, change }) =>
+      change !== "joining" || !this.#failedJoins.some((node) => node.id === id && !node.isLeaving)
+    );
+    const ids = listed.map(({ id }) => id);
     const isRight = nodes.every(({ id, isGone, isDead }) =>
       ids.includes(id) !== (isGone || isDead)
     );
-    if (!isRight || list.nodes.some(({ change }) => change !== undefined)) return false;
+    if (!isRight || listed.some(({ change }) => change !== undefined)) return false;
     const voters = ids.length > 2 && ids.length % 2 === 0 ? ids.slice(0, -1) : ids;
     return Array.from({ length: raftChecker.shardCount }, (_, id) => this.#leaderOf(id)).every(
       (shard) => shard?.configuration.voters.map(nodeOf).sort().join() === voters.sort().join(),
     );
+  }
+
+  /** Whether the voters that are not drained lead the same number of shards, give or take one. */
+  get isBalanced(): boolean {
+    const list = this.#list;
+    const leaders = this.#leaders;
+    if (list === undefined || leaders.includes(0)) return false;
+    const able = this.#leaderOf(0)!.configuration.voters.map(nodeOf).filter((id) =>
+      mayLead(list, id)
+    );
+    if (able.length === 0) return true;
+    const counts = able.map((id) => leaders.filter((leader) => leader === id).length);
+    return leaders.every((id) => able.includes(id)) &&
+      Math.max(...counts) - Math.min(...counts) <= 1;
+  }
+
+  /** The leader of each shard; 0 where there is none. */
+  get #leaders(): number[] {
+    const { shardCount } = this.#cluster.raftChecker;
+    return Array.from({ length: shardCount }, (_, id) => this.#leaderOf(id)?.leader ?? 0);
   }
 
   /** What is not done yet. */
@@ -90,7 +127,7 @@ export class Operator {
       return this.#leaderOf(id)?.configuration;
     });
     const there = this.#cluster.nodes.filter(({ hasLeft }) => !hasLeft).map(({ id }) => id);
-    return JSON.stringify([there, this.#list, groups]);
+    return JSON.stringify([there, this.#list, groups, this.#leaders]);
   }
 
   #leaderOf(id: number): Shard | undefined {
@@ -107,12 +144,14 @@ export class Operator {
   #act(): void {
     const list = this.#list;
     if (list === undefined) return;
+    this.#numberFailedJoin(list);
     const random = this.#random;
-    const staying = this.#cluster.nodes.filter(({ id, isLeaving }) =>
-      !isLeaving && list.nodes.some((one) => one.id === id)
+    const staying = this.#cluster.nodes.filter(({ id, isLeaving, isDead }) =>
+      !isLeaving && !isDead && list.nodes.some((one) => one.id === id)
     );
     const node = random.pick(staying);
-    const kind = random.pick(["join", "join", "remove", "remove", "replace", "drain"]);
+    const kind = random.pick(["join", "join", "remove", "remove", "replace", "drain", "failJoin"]);
+    if (kind === "failJoin") return this.#failJoin(list);
     if (kind === "drain") {
       const isDrained = random.chance(0.5);
       return this.#ask("drainNode", { kind: "drainNode", node: node.id, isDrained });
@@ -130,7 +169,10 @@ export class Operator {
 
   /** Whether the others go on without a node. One change after the other, as each needs a majority that can be trusted. */
   #mayGo(node: SimulatedNode, staying: readonly SimulatedNode[], list: MemberList): boolean {
-    if (staying.length === 1 || list.nodes.some(({ change }) => change !== undefined)) return false;
+    const isChanging = list.nodes.some(({ id, change }) =>
+      change !== undefined && !this.#failedJoins.some((one) => one.id === id)
+    );
+    if (staying.length === 1 || isChanging) return false;
     const left = staying.filter((one) => one !== node);
     const minority = Math.floor((left.length - 1) / 2);
     const { unreliable, badClocks } = this.#dangers;
@@ -139,12 +181,33 @@ export class Operator {
     });
   }
 
+  /** A node gets its number when it joins: so they do that one after the other. */
+  #mayAdd(list: MemberList): boolean {
+    return list.nodes.length < NODES_MAX && this.#cluster.nodes.length <= list.lastId;
+  }
+
   #add(list: MemberList): void {
-    const { nodes } = this.#cluster;
-    // A node gets its number when it joins: so they do that one after the other.
-    if (list.nodes.length >= NODES_MAX || nodes.length > list.lastId) return;
+    if (!this.#mayAdd(list)) return;
     this.#note("a new node joins");
     this.#cluster.addNode().start();
+  }
+
+  #failJoin(list: MemberList): void {
+    if (!this.#mayAdd(list) || this.#failedJoins.length >= FAILED_JOINS_MAX) return;
+    this.#note("a join fails");
+    this.#cluster.world.counters.add("members: joins failed");
+    const node = this.#cluster.addNode();
+    node.isDead = true;
+    this.#failedJoins.push(node);
+    this.#numberFailedJoin(list);
+  }
+
+  /** Requests the number of the latest failed join, until the cluster has assigned it. */
+  #numberFailedJoin({ lastId }: MemberList): void {
+    const node = this.#failedJoins.find(({ id }) => id > lastId);
+    if (node === undefined) return;
+    const peerAddress = formatAddress(node.peerAddress);
+    this.#ask("addNode", { kind: "addNode", peerAddress, incarnation: `failed-${node.id}` });
   }
 
   #ask(what: string, command: EncodableCommand): void {

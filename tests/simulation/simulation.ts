@@ -47,6 +47,8 @@ const RECOVERY_MS = {
   draining: 150_000,
   /** Clients are closed. */
   closing: 30_000,
+  /** Leaders are spread evenly: two attempts with their backoff included. */
+  balancing: 120_000,
   /** All nodes are at the same index. */
   converging: 20_000,
 };
@@ -148,16 +150,18 @@ async function play(world: World, options: RunOptions): Promise<void> {
   };
   const { queueChecker } = cluster;
   if (operator !== undefined) {
-    await within(
-      world,
-      RECOVERY_MS.converging,
-      "all nodes are as they were asked to be",
-      restarts,
-      () => {
-        return operator.isDone;
-      },
-      () => operator.describe(),
-    );
+    const untilDone = (what: string): Promise<void> =>
+      within(
+        world,
+        RECOVERY_MS.converging,
+        what,
+        restarts,
+        () => operator.isDone,
+        () => operator.describe(),
+      );
+    await untilDone("all nodes are as they were asked to be");
+    operator.removeFailedJoins();
+    await untilDone("failed joins are removed");
     for (const application of workload.applications) {
       if (application.isOutdated) application.crash();
     }
@@ -173,6 +177,11 @@ async function play(world: World, options: RunOptions): Promise<void> {
   await within(world, RECOVERY_MS.closing, "clients close", () => {}, () => workload.closed);
   broken.length = 0;
   nemesis.stop();
+  if (operator !== undefined) {
+    await within(world, RECOVERY_MS.balancing, "leaders are balanced", restarts, () => {
+      return operator.isBalanced;
+    }, () => operator.describe());
+  }
   await within(world, RECOVERY_MS.converging, "replicas converge", restarts, () => {
     return cluster.converged;
   });

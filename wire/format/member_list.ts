@@ -13,6 +13,7 @@ export const listedNode: Reader<ListedNode> = record({
   "incarnation?": text,
   "change?": word("joining", "leaving"),
   "since?": uint,
+  "missingFrom?": [uint],
   "isDrained?": boolean,
 });
 

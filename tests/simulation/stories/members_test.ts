@@ -5,6 +5,7 @@
  */
 
 import { assertEquals } from "@std/assert";
+import { JOIN_TIMEOUT_MS } from "../../../broker/replication/member_plan.ts";
 import { nodeOf } from "../../../broker/mod.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import type { EncodableCommand } from "../../../wire/mod.ts";
@@ -59,7 +60,7 @@ async function change(stage: Stage, command: EncodableCommand): Promise<void> {
       });
     }),
   );
-  assertEquals(outcome, "ok");
+  assertEquals(outcome, command.kind === "addNode" ? "nodeAdded" : "ok");
 }
 
 async function remove(stage: Stage, node: SimulatedNode): Promise<void> {
@@ -155,7 +156,8 @@ Deno.test("a drained node leads nothing, and votes", async () => {
   await stage.pass(2_000);
   await change(stage, { kind: "drainNode", node: 1, isDrained: false });
   await stage.until(isFollowed);
-  assertEquals(leaders(stage), [1, 2, 3]);
+  await stage.pass(5_000);
+  assertEquals(leaders(stage).sort(), [1, 2, 3]);
   await stage.end();
 });
 
@@ -219,5 +221,82 @@ Deno.test("the fourth of four nodes has no vote, and is as well as the others", 
   await stage.until(() => first!.isGone);
   assertEquals(voters(stage), "2,3,4");
   await publish();
+  await stage.end();
+});
+
+/** Each node in the list, with its pending change. */
+function listed(stage: Stage): string {
+  return (leaderOf(stage, 0)?.machine.members?.nodes ?? [])
+    .map(({ id, change }) => change === undefined ? id : `${id} ${change}`).join();
+}
+
+/** A node gets its number and never starts. */
+async function failJoin(stage: Stage): Promise<void> {
+  const node = stage.cluster.addNode();
+  node.isDead = true;
+  const peerAddress = `${node.machine.name}:7402`;
+  await change(stage, { kind: "addNode", peerAddress, incarnation: "failed" });
+}
+
+Deno.test("a failed join blocks no drain, join or removal, and times out", async () => {
+  const { stage, publish } = await startStage(9, { raft: { restTicks: 50 } });
+  const { cluster } = stage;
+  await failJoin(stage);
+  await change(stage, { kind: "drainNode", node: 1, isDrained: true });
+  await stage.until(() => leaders(stage).length === 3 && !leaders(stage).includes(1));
+  cluster.addNode().start();
+  await stage.until(() => listed(stage) === "1,2,3,4 joining,5");
+  await remove(stage, cluster.nodes[0]!);
+  await stage.until(() => listed(stage) === "2,3,4 joining,5");
+  assertEquals(voters(stage), "2,3,5");
+  await stage.pass(JOIN_TIMEOUT_MS + 20_000);
+  assertEquals(listed(stage), "2,3,5");
+  await publish();
+  await stage.end();
+});
+
+Deno.test("leaders rebalance after a rolling restart, and then stay", async (t) => {
+  for (const threads of [1, 2]) {
+    await t.step(`${threads} threads`, async () => {
+      const { stage, publish } = await startStage(10, {
+        shards: 6,
+        threads,
+        raft: { restTicks: 50 },
+      });
+      for (const node of stage.cluster.nodes) {
+        node.stop();
+        await stage.until(() => !node.alive);
+        node.start();
+        await stage.pass(3_000);
+      }
+      assertEquals(leaders(stage).includes(3), false);
+      await stage.pass(35_000);
+      assertEquals(leaders(stage).sort(), [1, 1, 2, 2, 3, 3]);
+      const terms = () => [0, 1, 2, 3, 4, 5].map((id) => leaderOf(stage, id)!.term);
+      const before = terms();
+      for (let i = 0; i < 10; i++) {
+        await publish();
+        await stage.pass(7_000);
+      }
+      assertEquals(terms(), before);
+      await stage.end();
+    });
+  }
+});
+
+Deno.test("the standby votes in place of a node that is down, so a second failure is survived", async () => {
+  const { stage, publish } = await startStage(11, { nodes: 4, raft: { restTicks: 50 } });
+  const [first, second] = stage.cluster.nodes;
+  await stage.until(() => voters(stage) === "1,2,3");
+  await stage.pass(10_000);
+  second!.kill();
+  await stage.pass(45_000);
+  assertEquals(voters(stage), "1,3,4");
+  first!.kill();
+  await publish();
+  first!.start();
+  second!.replaceDisk();
+  second!.start();
+  await stage.until(() => voters(stage) === "1,2,3");
   await stage.end();
 });
