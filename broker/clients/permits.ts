@@ -11,20 +11,27 @@ import type { ShardMachine, Verb } from "../../queue/mod.ts";
 import { type ClientRequest, commandPartitionId, publishSessionId } from "../../wire/mod.ts";
 import type { Calendar } from "../cluster/calendar_clock.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
+import type { PeerLogin } from "../common/peer_login.ts";
 import { type Denial, denialOf, loginDenial } from "./permissions.ts";
 
 /** See the module comment. */
 export class Permits {
   readonly #shard: { readonly machine: ShardMachine };
   readonly #calendar: Calendar;
+  readonly #peerLogin: PeerLogin | undefined;
   /**
    * What was allowed before, so that a publish or a settle costs two look-ups: by client and partition, the session.
    */
   #known = new WeakMap<ClientLink, Map<number, number>>();
 
-  constructor(shard: { readonly machine: ShardMachine }, calendar: Calendar) {
+  constructor(
+    shard: { readonly machine: ShardMachine },
+    calendar: Calendar,
+    peerLogin?: PeerLogin,
+  ) {
     this.#shard = shard;
     this.#calendar = calendar;
+    this.#peerLogin = peerLogin;
   }
 
   /** Forgets what was allowed: users may have changed, or a token may have reached its end. */
@@ -41,6 +48,12 @@ export class Permits {
   /** Whether a client may do everything: the cluster has no users, or the client is one of its nodes. */
   isFree(link: ClientLink): boolean {
     return this.#shard.machine.access.isOpen || link.isNode === true;
+  }
+
+  /** The peer login, if a client is restricted to it. */
+  peerLoginOf(link: ClientLink): PeerLogin | undefined {
+    const isPeer = link.tokenHash === this.#peerLogin?.tokenHash && !this.isFree(link);
+    return isPeer ? this.#peerLogin : undefined;
   }
 
   /** Whether a client may know of a queue. */
@@ -74,8 +87,23 @@ export class Permits {
   }
 
   #judge(link: ClientLink, request: ClientRequest): Denial | undefined {
+    const peerLogin = this.peerLoginOf(link);
+    if (peerLogin !== undefined) return peerDenial(peerLogin, request);
     const user = this.userOf(link);
     if (user === undefined) return loginDenial(link.tokenHash);
     return denialOf(user, request, this.#shard.machine);
   }
+}
+
+/** The peer login is limited to membership. `joinCluster` itself checks whether the node is new. */
+function peerDenial({ isTrusted }: PeerLogin, { kind }: ClientRequest): Denial | undefined {
+  if (["ping", "metadata", "listMembers", "joinCluster"].includes(kind)) return undefined;
+  const needsTrust = kind === "removeNode" || kind === "nodeStatus";
+  if (needsTrust && isTrusted) return undefined;
+  return {
+    name: "permissionDenied",
+    message: needsTrust
+      ? `The peer secret allows ${kind} only on nodes started with --trust-peers`
+      : `The peer secret does not allow ${kind}. Log in with the token of a user`,
+  };
 }

@@ -15,6 +15,7 @@ import type { ClusterClient } from "./internal_client.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Members } from "./members.ts";
 import type { ShardObserver } from "../common/observer.ts";
+import type { PeerLogin } from "../common/peer_login.ts";
 import type { PublishRoom } from "./publish_room.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 
@@ -43,6 +44,7 @@ export interface ShardHost {
   readonly observer: ShardObserver | undefined;
   /** See `NodeConfig`. */
   readonly adminTokenHash: string | undefined;
+  readonly peerLogin: PeerLogin | undefined;
 
   // What the node knows.
 

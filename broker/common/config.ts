@@ -127,6 +127,8 @@ export interface NodeConfig {
    * before there are users: then it lets in whoever has this one, and makes the user `admin` with it.
    */
   readonly adminTokenHash?: string;
+  /** Lets the login derived from `peerSecret` add and remove nodes (`peer_login.ts`). @default {false} */
+  readonly trustsPeers?: boolean;
   /** Asked every few seconds whether somebody who owns this machine wants to be admin again. */
   readonly adminRequest?: () => AdminRequest | undefined;
   /** Encrypts the connections of clients. */

@@ -28,6 +28,7 @@ import { sleep, untilAborted } from "../../runtime/waiting.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import { silentLogger } from "../common/logger.ts";
+import { peerToken } from "../common/peer_login.ts";
 import { lockPatience } from "./lock_patience.ts";
 
 /** How long a member may take to answer, in milliseconds. */
@@ -43,12 +44,13 @@ const REFUSED_MS_MAX = 5_000;
 const PAUSE_MS = 500;
 
 /** What a node needs to join. */
-export interface JoinOptions extends Pick<NodeConfig, "dataDirectory" | "tls" | "peerTls" | "log"> {
+export interface JoinOptions
+  extends Pick<NodeConfig, "dataDirectory" | "tls" | "peerTls" | "peerSecret" | "log"> {
   /** Where clients reach some members. */
   readonly members: readonly Address[];
   /** Where the other nodes are to reach this one. */
   readonly peerAddress: Address;
-  /** By which it logs in, where the cluster has users. */
+  /** A join token's login or an admin token, where the cluster has users. The peer login is the fallback. */
   readonly login?: string | undefined;
 }
 
@@ -65,6 +67,18 @@ const passing: ReadonlySet<number> = new Set([
   ErrorCode.overloaded,
   ErrorCode.shuttingDown,
 ]);
+
+/** Errors that another login may not get. */
+const aboutLogin: ReadonlySet<number> = new Set([
+  ErrorCode.loginRequired,
+  ErrorCode.loginFailed,
+  ErrorCode.permissionDenied,
+]);
+
+/** The server's own message names flags that `flowmq serve` does not have. */
+const NO_LOGIN =
+  "The cluster requires a login, and this node has no valid one. Create a join token with " +
+  "flowmq secure join-token, and pass it with --join-token-file";
 
 /**
  * Gets a number for the node of a directory, unless it has one.
@@ -107,13 +121,17 @@ export async function joinCluster(
  * @throws {Error} If nobody tells.
  */
 export async function findMembers(
-  { lookAt = [], ...options }: Pick<NodeConfig, "lookAt" | "tls" | "peerTls">,
+  { lookAt = [], peerSecret, ...options }: Pick<
+    NodeConfig,
+    "lookAt" | "tls" | "peerTls" | "peerSecret"
+  >,
   runtime: NodeRuntime,
 ): Promise<MemberList | undefined> {
   const reasons: string[] = [];
+  const login = peerSecret && peerToken(peerSecret);
   for (const member of lookAt) {
     try {
-      const reply = await ask(member, options, runtime, { kind: "listMembers" });
+      const reply = await ask(member, { ...options, login }, runtime, { kind: "listMembers" });
       if (reply.kind === "memberListReply") return reply.members;
       if (reply.kind === "error") reasons.push(reply.message);
     } catch (error) {
@@ -126,7 +144,7 @@ export async function findMembers(
 
 /** Asks one member after the other until one of them answers. */
 async function askAll(
-  { members, log = silentLogger, ...options }: JoinOptions,
+  { members, login, peerSecret, log = silentLogger, ...options }: JoinOptions,
   runtime: NodeRuntime,
   request: ClientRequest,
   signal: AbortSignal | undefined,
@@ -134,15 +152,24 @@ async function askAll(
   const { clock } = runtime;
   const throttle = new LogThrottle(clock);
   const startMs = clock.monotonic();
+  const logins = [login, peerSecret && peerToken(peerSecret)].filter((one) => one !== undefined);
+  /** Why the first valid login was not enough. */
+  let denial: string | undefined;
   for (;;) {
     for (const member of members) {
       signal?.throwIfAborted();
       const address = formatAddress(member);
       let reason: string;
       try {
-        const reply = await ask(member, options, runtime, request, signal);
+        const reply = await ask(member, { ...options, login: logins[0] }, runtime, request, signal);
         if (reply.kind === "joinReply") return reply;
         if (reply.kind !== "error") throw new Error(`it answers ${reply.kind}`);
+        if (aboutLogin.has(reply.code)) {
+          if (reply.code === ErrorCode.permissionDenied) denial ??= reply.message;
+          logins.shift();
+          if (logins.length === 0) throw new JoinRefusedError(denial ?? NO_LOGIN);
+          continue;
+        }
         const mayPass = passing.has(reply.code) || reply.code === ErrorCode.invalidArgument &&
             clock.monotonic() - startMs < REFUSED_MS_MAX;
         if (!mayPass) throw new JoinRefusedError(reply.message);

@@ -11,6 +11,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import { isReachableFrom, isWildcard, parseAddress } from "../../runtime/address.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import { nodeOf } from "../common/replica_id.ts";
+import { withVotes } from "../replication/member_plan.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** Gives a new node its number, and tells it what it has to know of the cluster. */
@@ -23,6 +24,7 @@ export function joinCluster(
   if (incarnation === "") return call.refuse("invalidArgument", "A directory has an incarnation");
   const { permits, machine: { access } } = call.shard;
   const user = permits.userOf(call.link);
+  const mayAdd = permits.peerLoginOf(call.link)?.isTrusted ?? true;
   const isCounted = user !== undefined && !access.allowsSome(user, "admin");
   const command = {
     kind: "addNode",
@@ -47,11 +49,29 @@ export function joinCluster(
     if (obstacle !== undefined) return call.refuse("invalidArgument", obstacle);
     const lost = members && lostNodeAt(members, peerAddress, incarnation, nodesThere(call));
     if (lost !== undefined && (!isCounted || access.joinsLeft(user))) return letIn(lost);
+    if (!mayAdd) return refuseNewPeer(call, peerAddress);
     call.propose(command, ({ reply }) => {
       if (reply.kind === "nodeAdded") letIn(reply.node.id);
       else call.refuseReply(reply);
     });
   });
+}
+
+/** Without `--trust-peers`, the peer secret only lets a member return. */
+function refuseNewPeer(call: ShardCall, peerAddress: string): void {
+  const other = call.shard.machine.members?.nodes.find((node) => node.peerAddress === peerAddress);
+  // The joining node retries this error for a while: the cluster may not have noticed yet that the member is down.
+  if (other !== undefined) {
+    return call.refuse(
+      "invalidArgument",
+      `Node ${other.id} has the address ${peerAddress}: remove that node first, if it is gone`,
+    );
+  }
+  call.refuse(
+    "permissionDenied",
+    `No member has the address ${peerAddress}, and a new node needs a join token. Create one with ` +
+      "flowmq secure join-token, and pass it with --join-token-file",
+  );
 }
 
 /** Says why a node at this address could not reach all others; `undefined` if it can. A node that was alone may be at fault. */
@@ -127,21 +147,35 @@ function nodesThere({ host, shard }: ShardCall): ReadonlySet<NodeId> {
  * @param there The nodes that answer.
  */
 export function removalObstacle(
-  { nodes }: MemberList,
+  list: MemberList,
   node: NodeId,
   there: ReadonlySet<NodeId>,
 ): string | undefined {
+  const { nodes } = list;
   const leaving = nodes.find(({ id }) => id === node);
-  if (leaving === undefined || leaving.change !== undefined) return undefined;
+  if (leaving === undefined) return unknownNodeProblem(list, node);
+  if (leaving.change !== undefined) return undefined;
   const stay = nodes.filter(({ id, change }) => id !== node && change === undefined);
-  if (stay.length === 0) return undefined;
-  // Of an even number above two, the last one has no vote.
-  const voters = stay.length > 2 && stay.length % 2 === 0 ? stay.slice(0, -1) : stay;
+  if (stay.length === 0) {
+    return `Node ${node} is the last one of the cluster. Wait until another node has joined`;
+  }
+  const voters = withVotes(stay);
   const away = voters.filter(({ id }) => !there.has(id));
   if (2 * away.length < voters.length) return undefined;
   return `Without node ${node} no majority would be there, as these nodes are away: ${
     away.map(({ id }) => id).join(", ")
   }. Start them again, or remove those that are lost, before you remove node ${node}`;
+}
+
+/** Reports a number that the cluster has never assigned. A node that has left is no error, so removals can be repeated. */
+export function unknownNodeProblem(
+  { nodes, lastId }: MemberList,
+  node: NodeId,
+): string | undefined {
+  if (node >= 1 && node <= lastId) return undefined;
+  return `The cluster has never had a node ${node}. Its nodes are ${
+    nodes.map(({ id }) => id).join(", ")
+  }`;
 }
 
 /** Says why a node cannot be drained; `undefined` if it can. */
@@ -150,10 +184,11 @@ export function drainObstacle(
   node: NodeId,
   there: ReadonlySet<NodeId>,
 ): string | undefined {
-  const canLead = ({ id, change, isDrained }: ListedNode) =>
-    id !== node && change === undefined && !isDrained && there.has(id);
-  if (!nodes.some(({ id }) => id === node) || nodes.some(canLead)) return undefined;
-  return `Node ${node} is the only one that can lead: the others are away, drained, or not members ` +
+  const members = nodes.filter(({ change }) => change === undefined);
+  const voters = withVotes(members, ({ id }) => !there.has(id));
+  const canLead = ({ id, isDrained }: ListedNode) => id !== node && !isDrained && there.has(id);
+  if (!nodes.some(({ id }) => id === node) || voters.some(canLead)) return undefined;
+  return `Node ${node} is the only one that can lead: the others are away, drained, non-voters, or not members ` +
     "yet. Bring one of them back first, or end its drain";
 }
 

@@ -29,8 +29,12 @@ Deno.test("a node leaves only if a majority of those that stay is there", () => 
     isFree(listOf(4, { 4: leaving }), 1, 1, 2, 4),
     // These change nothing.
     isFree(listOf(3, { 3: leaving }), 3, 1),
-    isFree(listOf(3), 4, 1),
+    isFree({ ...listOf(3), lastId: 4 }, 4, 1),
   ], [true, false, true, true, false, true, false, false, true, true]);
+  assertEquals(
+    removalObstacle(listOf(3), 9, new Set([1, 2, 3])),
+    "The cluster has never had a node 9. Its nodes are 1, 2, 3",
+  );
   assertEquals(
     removalObstacle(listOf(3), 2, new Set([1, 2])),
     "Without node 2 no majority would be there, as these nodes are away: 3. Start them again, or remove those that " +
@@ -47,7 +51,9 @@ Deno.test("a node is drained only if another one can lead", () => {
     isFree(listOf(3, { 1: { isDrained } }), 2, 1, 2),
     isFree(listOf(2, { 2: { change: "joining", since: 1 } }), 1, 1, 2),
     isFree(listOf(1), 1, 1),
-  ], [true, false, false, false]);
+    // The fourth node has no vote.
+    isFree(listOf(4, { 1: { isDrained }, 2: { isDrained } }), 3, 1, 2, 3, 4),
+  ], [true, false, false, false, false]);
 });
 
 Deno.test("a node with an empty disk gets its number back, unless the node at its address is there", () => {

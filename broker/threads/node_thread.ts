@@ -16,6 +16,7 @@ import { ClusterKnowledge } from "../cluster/cluster_knowledge.ts";
 import { InternalClient } from "../cluster/internal_client.ts";
 import { clientsMax, DISK_RESERVE_BYTES, type NodeConfig } from "../common/config.ts";
 import { DISK_CHECK_MS, DISK_REST_MS, DiskSpace } from "../common/disk_space.ts";
+import { peerLoginOf } from "../common/peer_login.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import { silentLogger } from "../common/logger.ts";
 import { restMsMax, Rounds } from "../common/rounds.ts";
@@ -99,6 +100,7 @@ export class NodeThread {
     const { clock, random, openFilesMax } = runtime;
     const { thread, listen: address, peers, shardCount, members, log } = host;
     const limits = { ...defaultLimits, messageBytesMax };
+    const peerLogin = peerLoginOf(config);
     this.#host = host;
     this.#relayHost = { random, log };
     this.rounds = new Rounds(clock, () => this.#restMs);
@@ -135,6 +137,7 @@ export class NodeThread {
       random,
       observer,
       adminTokenHash,
+      peerLogin,
       calendar,
       levels,
       room,
@@ -158,7 +161,14 @@ export class NodeThread {
       passOn: host.passOn,
     });
     const userShard = () => this.userShard;
-    this.logins = new Logins({ userShard, calendar, clock, log, adminTokenHash, address });
+    this.logins = new Logins({
+      userShard,
+      calendar,
+      clock,
+      log,
+      adminTokenHash,
+      address,
+    });
     this.clients = new ClientListener({
       ...router,
       get welcome() {

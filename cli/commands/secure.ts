@@ -6,7 +6,7 @@
 
 import { defineCommand } from "../flags/command.ts";
 import { jsonFlag } from "../flags/common_arguments.ts";
-import { UsageError } from "../terminal/failures.ts";
+import { CommandError, UsageError } from "../terminal/failures.ts";
 import { nodeHostsFlag, pathFlag } from "../flags/flags.ts";
 import { makeNodeFolders, renewCertificates, SecureFile } from "../node/secure_folder.ts";
 
@@ -88,6 +88,18 @@ export const secureRenew = defineCommand({
 
   async run({ flags: { out: folder } }) {
     const folders = await renewCertificates(folder);
-    return { json: { folder, nodes: folders }, text: folders.map(howToRenew) };
+    const addFolder = `flowmq secure init --nodes HOST --out ${folder}`;
+    if (folders.length === 0) {
+      throw new CommandError(
+        `${folder} has no node folders, so nothing was renewed. Create one with: ${addFolder}`,
+      );
+    }
+    return {
+      json: { folder, nodes: folders },
+      text: folders.map(howToRenew),
+      textNotes: [
+        `Compare this list with flowmq cluster status. A node that joined with a token from FlowMQ 0.3.0 has no folder yet: ${addFolder}`,
+      ],
+    };
   },
 });

@@ -5,12 +5,13 @@
  */
 
 import type { UserRecord, Users } from "../../mod.ts";
+import { messageOf } from "../../runtime/thrown.ts";
 import { clusterCommand } from "../messages/cluster_command.ts";
 import { formatMoment } from "../messages/schedule_text.ts";
 import { parseNodeHosts } from "../flags/flag_values.ts";
 import { endFlag, integerFlag } from "../flags/flags.ts";
 import { packJoinToken } from "../node/join_token.ts";
-import { filesOfNode, SecureFile } from "../node/secure_folder.ts";
+import { filesOfNode, makeNodeFolders, SecureFile } from "../node/secure_folder.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { formatMany } from "../terminal/format.ts";
 import { exists } from "../terminal/paths.ts";
@@ -25,7 +26,7 @@ export const secureJoinToken = clusterCommand({
   description: [
     "It has all that flowmq secure init gives a node, and a login that may do nothing but join, once and within an hour. " +
     "flowmq serve --join HOST --join-token-file FILE takes it. Run this where the key of the CA is, as admin: in the " +
-    "folder of flowmq secure init, which --secure-dir names.",
+    "folder of flowmq secure init, which --secure-dir names. The node gets a folder there, so flowmq secure renew covers it.",
     "Whoever has the token can pass for a node of the cluster, also when nobody can join with it any more: keep it like " +
     "the folder of a node.",
   ],
@@ -73,10 +74,12 @@ export const secureJoinToken = clusterCommand({
         endsAt: ends,
       });
     });
+    const folderNote = await keepFolder(secureDir, hosts);
     const token = packJoinToken({ login, endsAtMs: ends.getTime(), files });
     return {
       json: { token, user: user.name, hosts, uses, endsAtMs: ends.getTime() },
       text: token,
+      notes: [folderNote],
       textNotes: [
         `It lets in ${formatMany(uses, "node")} until ${
           formatMoment(ends.getTime())
@@ -86,6 +89,22 @@ export const secureJoinToken = clusterCommand({
     };
   },
 });
+
+/** Gives the node a folder beside the others, for `secure renew` and for a new disk. Returns a warning if that fails. */
+async function keepFolder(
+  secureDir: string,
+  hosts: readonly string[],
+): Promise<string | undefined> {
+  try {
+    await makeNodeFolders(secureDir, [hosts]);
+    return undefined;
+  } catch (error) {
+    return `Cannot create a folder for the node in ${secureDir} (${
+      messageOf(error)
+    }), so flowmq secure renew ` +
+      `will not cover it. Create it with: flowmq secure init --nodes ${hosts.join("+")}`;
+  }
+}
 
 function readHosts(names: string): string[] {
   try {

@@ -39,8 +39,10 @@ Deno.test("a join token is a login that may only join, for an hour, and those th
     assertEquals(code, ExitCode.ok, stderr.join("\n"));
     assertMatch(stdout, /^fmqjoin_[\w-]+\n$/);
     assertMatch(stderr.join("\n"), /^It lets in 1 node until .* flowmq user rm join-\w+ ends it/);
+    const renewed = await flowmq(["secure", "renew", "--out", admin, "--json"]);
+    assertEquals(JSON.parse(renewed.stdout).nodes, [`${admin}/d.example`, `${admin}/localhost`]);
     writeSecret(`${directory}/token`, stdout);
-    const token = unpackJoinToken(`${directory}/token`, `${directory}/data/secure`);
+    const token = unpackJoinToken(`${directory}/token`, `${directory}/data/secure`)!;
     const tlsSettings = { caCerts: [Deno.readTextFileSync(tlsCa)] };
     await using client = await connect(server, { token, tls: tlsSettings });
     const refusal = await client.nodes().catch(({ message }) => message);
@@ -62,3 +64,10 @@ Deno.test("a join token is only made where the key of the CA is", async () => {
     assertStringIncludes(stderr.join("\n"), "the folder that flowmq secure init has made for you");
   }
 });
+
+Deno.test("secure renew fails where there is nothing to renew", () =>
+  withDirectory(async (directory) => {
+    const { code, stderr } = await flowmq(["secure", "renew", "--out", directory]);
+    assertEquals(code, ExitCode.failed);
+    assertStringIncludes(stderr.join("\n"), "nothing was renewed");
+  }));

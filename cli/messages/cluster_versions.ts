@@ -110,3 +110,13 @@ export function describeDelays({ next, delays }: ClusterVersions): string[] {
   }
   return lines;
 }
+
+/** How to get past unreachable nodes that block the next feature level; `undefined` if there are none. */
+export function adviceOnLost({ delays, level = 0 }: ClusterVersions): string | undefined {
+  const away = delays.filter(({ why }) => why === "away").map(({ node }) => node);
+  if (away.length === 0) return undefined;
+  const finish = `flowmq cluster upgrade finish --lost ${away.join(",")}`;
+  return level < 2
+    ? `To give up ${namesOf(away)}, run ${finish}, and then flowmq cluster replace or remove.`
+    : `To give up ${namesOf(away)}, run flowmq cluster replace or remove first, or ${finish}.`;
+}

@@ -12,8 +12,17 @@ import { CommandError } from "../terminal/failures.ts";
 import { ProgressLine } from "../terminal/progress.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
-import { healthOf } from "../../http/common/cluster_health.ts";
+import { formatMs } from "../terminal/format.ts";
+import { JOIN_TIMEOUT_MS } from "../../broker/replication/member_plan.ts";
+import { coreOf } from "../../client/client.ts";
+import { RequestTimeoutError } from "../../client/common/errors.ts";
+import { clusterNode, memberList } from "../../client/manage/members.ts";
+import { healthOf, leaderOf, type NodeView } from "../../http/common/cluster_health.ts";
+import type { ListedNode, MemberList } from "../../queue/mod.ts";
+import { adviceOnLost, describeDelays, versionsOf } from "./cluster_versions.ts";
 import { viewNodes } from "./cluster_view.ts";
+import { nodeAt } from "./member_checks.ts";
+import { namesOf } from "./node_names.ts";
 
 /** How often the cluster is asked, in milliseconds. */
 const LOOK_MS = 250;
@@ -66,35 +75,61 @@ export class MemberChanges {
   }
 
   /**
-   * The nodes as they are written down, which happens when all of them are there.
+   * The member list. A cluster has one from feature level 2 on.
    *
-   * @throws {CommandError} If there is no list in time.
+   * @throws {CommandError} If there is none in time, or no majority to confirm it.
    */
-  async nodes(): Promise<readonly ClusterNode[]> {
+  async list(): Promise<MemberList> {
     const endMs = performance.now() + this.#timeoutMs;
     for (;;) {
-      const nodes = await this.#client.nodes();
-      if (nodes.length > 0) return nodes;
+      const list = await memberList(coreOf(this.#client), {}).catch(async (error) => {
+        throw error instanceof RequestTimeoutError ? await this.#explainTimeout(error) : error;
+      });
+      if (list !== undefined) return list;
       if (performance.now() > endMs) break;
       await sleep(LOOK_MS, this.#terminal.interrupted);
     }
+    const versions = versionsOf(await this.views());
     throw new CommandError(
-      "nodes can join and leave when all nodes are there and have FlowMQ 0.3.0 or later: " +
-        "flowmq cluster status shows what that waits for",
+      [
+        "membership changes need feature level 2, which FlowMQ 0.3.0 introduced.",
+        ...describeDelays(versions),
+        adviceOnLost(versions) ?? "flowmq cluster status shows what the cluster waits for",
+      ].join(" "),
       ExitCode.unreachable,
     );
   }
 
-  /** Waits until a new node is a member. `find` finds it among the nodes, once it is there. */
-  async joined(
-    find: (nodes: readonly ClusterNode[]) => ClusterNode | undefined,
-    before: string,
-  ): Promise<ClusterNode> {
-    let found: ClusterNode | undefined;
+  /** The status of each node, as the node itself reports it. */
+  async views(): Promise<NodeView[]> {
+    const { nodes } = await this.#client.metadata();
+    return await viewNodes(this.#client, nodes, []);
+  }
+
+  /**
+   * Waits until the node at a peer address is a member.
+   *
+   * @throws {CommandError} If its join is aborted.
+   */
+  async joined(address: string): Promise<ListedNode> {
+    const { lastId } = await this.list();
+    let found: ListedNode | undefined;
     await this.#follow(async () => {
-      found = find(await this.nodes());
-      if (found === undefined) return before;
-      return found.state === "member" ? undefined : changeLine(found);
+      const list = await this.list();
+      const before = found;
+      found = nodeAt(list, address);
+      if (found !== undefined) return found.change && changeLine(clusterNode(found, list));
+      if (before !== undefined) {
+        throw new CommandError(
+          `node ${before.id} did not join at ${address}: it has moved, was removed, or was unreachable for ` +
+            `${
+              formatMs(JOIN_TIMEOUT_MS)
+            }. Check its log, and start it again with an empty data directory`,
+        );
+      }
+      const others = list.nodes.filter(({ id }) => id > lastId)
+        .map(({ id, peerAddress }) => `; node ${id} has come with another address, ${peerAddress}`);
+      return `waiting for the node at ${address}${others.join("")}`;
     });
     return found!;
   }
@@ -103,20 +138,34 @@ export class MemberChanges {
   async remove(nodeId: number): Promise<void> {
     await this.#client.removeNode(nodeId);
     await this.#follow(async () => {
-      const node = (await this.nodes()).find((one) => one.nodeId === nodeId);
-      return node && changeLine(node);
+      const list = await this.list();
+      const node = list.nodes.find(({ id }) => id === nodeId);
+      return node && changeLine(clusterNode(node, list));
     });
   }
 
-  /** Drains a node, and waits until it leads no shard. */
+  /** Drains a node, and waits until other nodes lead all shards. */
   async drain(nodeId: number): Promise<void> {
     await this.#client.drainNode(nodeId);
     await this.#follow(async () => {
       const { shards } = await this.#client.metadata();
-      const led = shards.filter(({ leader }) => leader === nodeId).map(({ id }) => id);
-      if (led.length === 0) return undefined;
-      return `node ${nodeId} hands over: it still leads ${shardNames(led)}`;
+      return drainLine(nodeId, shards.length, await this.views());
     });
+  }
+
+  /** Points to recovery if a timeout is due to a lost majority. */
+  async #explainTimeout(timeout: Error): Promise<Error> {
+    const views = await this.views().catch(() => []);
+    const down = views.filter(({ status }) => status === undefined).map(({ id }) => id);
+    if (down.length === 0 || 2 * down.length < views.length) return timeout;
+    return new CommandError(
+      `the cluster has no majority without ${
+        namesOf(down)
+      }, so its members cannot change. Restart enough nodes ` +
+        "for a majority. If they are lost for good, see flowmq cluster recover --help",
+      ExitCode.unreachable,
+      { cause: timeout },
+    );
   }
 
   /** Looks again and again, until there is nothing left to wait for. */
@@ -145,17 +194,44 @@ export class MemberChanges {
     }
   }
 
-  /** Says which nodes are not well, and so may be what a change waits for. */
+  /** Names the unhealthy nodes that a change may be waiting for. */
   async #obstacle(): Promise<string | undefined> {
-    const { nodes } = await this.#client.metadata();
-    const unwell = healthOf(await viewNodes(this.#client, nodes, []))
-      .nodes.filter(({ state }) => state !== "up")
-      .map(({ id, state }) => `node ${id}: ${state}`);
+    const unwell = healthOf(await this.views()).nodes.filter(({ state }) => state !== "up");
     if (unwell.length === 0) return undefined;
-    return `nothing has changed for a while: ${
-      unwell.join(", ")
-    } (flowmq cluster status says more)`;
+    const states = unwell.map(({ id, state }) => `node ${id}: ${state}`).join(", ");
+    const stuck = (await this.list()).nodes
+      .filter(({ id, change }) => change === "joining" && unwell.some((node) => node.id === id))
+      .map(({ id }) =>
+        `. The join of node ${id} times out once it has been unreachable for ${
+          formatMs(JOIN_TIMEOUT_MS)
+        }; ` +
+        `to abort it now: flowmq cluster remove ${id}`
+      );
+    return `nothing has changed for a while: ${states} (flowmq cluster status says more)${
+      stuck.join("")
+    }`;
   }
+}
+
+/**
+ * The progress of a drain; `undefined` once another node leads every shard. Only leaders' own reports count: a node
+ * that is cut off knows no leader, which does not mean that leadership has moved.
+ */
+export function drainLine(
+  nodeId: number,
+  shardCount: number,
+  views: readonly NodeView[],
+): string | undefined {
+  const statuses = views.flatMap(({ status }) => status ?? []);
+  const leaders = Array.from(
+    { length: shardCount },
+    (_, id) => leaderOf(id, statuses)?.status.nodeId,
+  );
+  const ledBy = (node: number | undefined) =>
+    leaders.flatMap((one, id) => one === node ? [id] : []);
+  const [led, unknown] = [ledBy(nodeId), ledBy(undefined)];
+  if (led.length > 0) return `node ${nodeId} hands over: it still leads ${shardNames(led)}`;
+  return unknown.length > 0 ? `waiting for a leader of ${shardNames(unknown)}` : undefined;
 }
 
 /** Says how far a node is that joins or leaves. */

@@ -75,6 +75,13 @@ export async function hostsOf(cert: string): Promise<string[]> {
   return (names?.names.items ?? []).map(({ value }) => certifiedHost(value));
 }
 
+/** Whether a certificate is valid for a host. A wildcard matches one label. */
+export async function namesHost(cert: string, host: string): Promise<boolean> {
+  const name = certifiedHost(host).replace(/\.$/, "");
+  const accepted = isAddress(name) ? [name] : [name, name.replace(/^[^.]+/, "*")];
+  return (await hostsOf(cert)).some((one) => accepted.includes(one));
+}
+
 /** Writes a host as certificates have it: the library would take some forms of IPv6 for other addresses. */
 export function certifiedHost(host: string): string {
   return host.includes(":")

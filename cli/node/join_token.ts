@@ -7,7 +7,8 @@
 
 import { UsageError } from "../terminal/failures.ts";
 import { exists } from "../terminal/paths.ts";
-import { readSecret } from "./secret_file.ts";
+import { namesHost } from "./certificates.ts";
+import { readFile, readSecret } from "./secret_file.ts";
 import { SecureFile, type SecureFiles, tokenIn, writeFiles } from "./secure_folder.ts";
 
 /** What is in a join token. */
@@ -38,24 +39,30 @@ export function packJoinToken(token: JoinToken): string {
 }
 
 /**
- * Unpacks a join token for a node that has no number yet: once it has one, it needs the token no more, and `serve` leaves
- * it alone. Doing it twice does no harm.
+ * Unpacks a join token for a node that has no number yet. Doing it twice does no harm.
  *
  * @param path The file with the token.
  * @param folder Where the node has its certificates and secrets from now on.
- * @returns The login for the request `joinCluster`.
- * @throws {UsageError} If there is no join token in the file, or it does not count any more.
+ * @returns The login for the request `joinCluster`; `undefined` if the token has expired but the node has its folder,
+ * as a member with a new disk does.
+ * @throws {UsageError} If there is no join token in the file, or it has expired and the folder is missing.
  */
-export function unpackJoinToken(path: string, folder: string): string {
+export function unpackJoinToken(path: string, folder: string): string | undefined {
   const { login, endsAtMs, files } = parse(readSecret(path), path);
-  if (endsAtMs <= Date.now()) {
-    throw new UsageError(
-      `the join token in ${path} has ended on ${new Date(endsAtMs).toISOString()}: ` +
-        "flowmq secure join-token makes another one",
-    );
+  if (endsAtMs > Date.now()) {
+    writeFiles(folder, files);
+    return login;
   }
-  writeFiles(folder, files);
-  return login;
+  // The folder may have a renewed certificate by now, so it stays as it is.
+  if (hasCertificate(folder)) return undefined;
+  throw new UsageError(
+    `the join token in ${path} has ended on ${new Date(endsAtMs).toISOString()}: ` +
+      `flowmq secure join-token makes another one. A member with a new disk only needs its folder in ${folder}`,
+  );
+}
+
+function hasCertificate(folder: string): boolean {
+  return exists(`${folder}/${SecureFile.cert}`);
 }
 
 /** What a node that joins is told about secrets. */
@@ -71,9 +78,33 @@ export function loginToJoin(
   { data, secureDir, joinTokenFile, adminTokenFile }: JoinValues,
 ): string | undefined {
   const folder = secureDir ?? `${data}/secure`;
-  if (joinTokenFile !== undefined) return unpackJoinToken(joinTokenFile, folder);
+  // Operators delete the file after the first join, and keep the flag.
+  if (joinTokenFile !== undefined && (exists(joinTokenFile) || !hasCertificate(folder))) {
+    return unpackJoinToken(joinTokenFile, folder);
+  }
   const path = adminTokenFile ?? `${folder}/${SecureFile.adminToken}`;
   return exists(path) ? tokenIn(readSecret(path)) : undefined;
+}
+
+/**
+ * For a node that already has a number: takes the certificate from its join token if the current one does not name the
+ * node's host and the token's does. Returns whether it did.
+ */
+export async function adoptCorrectedToken(
+  { data, secureDir, joinTokenFile }: JoinValues,
+  host: string,
+): Promise<boolean> {
+  const folder = secureDir ?? `${data}/secure`;
+  if (joinTokenFile === undefined || !exists(joinTokenFile) || !hasCertificate(folder)) {
+    return false;
+  }
+  const read = (name: string): string => readFile(`${folder}/${name}`);
+  if (await namesHost(read(SecureFile.cert), host)) return false;
+  const { files } = parse(readSecret(joinTokenFile), joinTokenFile);
+  const [key, cert] = [files[SecureFile.key]!, files[SecureFile.cert]!];
+  if (files[SecureFile.ca] !== read(SecureFile.ca) || !await namesHost(cert, host)) return false;
+  writeFiles(folder, { [SecureFile.key]: key, [SecureFile.cert]: cert });
+  return true;
 }
 
 function parse(text: string, path: string): JoinToken {

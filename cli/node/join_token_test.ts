@@ -1,9 +1,10 @@
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { withDirectory } from "../_testing.ts";
 import { UsageError } from "../terminal/failures.ts";
-import { loginToJoin, packJoinToken, unpackJoinToken } from "./join_token.ts";
+import { namesHost } from "./certificates.ts";
+import { adoptCorrectedToken, loginToJoin, packJoinToken, unpackJoinToken } from "./join_token.ts";
 import { writeSecret } from "./secret_file.ts";
-import { filesOfNode, makeNodeFolders, tokenHashIn } from "./secure_folder.ts";
+import { filesOfNode, makeNodeFolders, tokenHashIn, writeFiles } from "./secure_folder.ts";
 
 const hourMs = 3_600_000;
 
@@ -62,4 +63,48 @@ Deno.test("a join token that has ended, or is none, is refused with what to do",
     const { message } = assertThrows(() => unpackJoinToken(path, directory), UsageError);
     assertStringIncludes(message, "has ended on 1970-01-01");
     return Promise.resolve();
+  }));
+
+Deno.test("a node that has its folder needs neither a valid join token nor the file", () =>
+  withDirectory(async (directory) => {
+    const admin = `${directory}/flowmq-secure`;
+    await makeNodeFolders(admin, [["a.example"]]);
+    const [old, renewed] = [await filesOfNode(admin, ["d"]), await filesOfNode(admin, ["d"])];
+    writeFiles(`${directory}/secure`, renewed);
+    const joinTokenFile = `${directory}/token`;
+    const values = {
+      data: directory,
+      secureDir: undefined,
+      joinTokenFile,
+      adminTokenFile: undefined,
+    };
+    assertEquals(loginToJoin(values), undefined);
+    writeSecret(joinTokenFile, packJoinToken({ login: "fmq_1", endsAtMs: 0, files: old }));
+    assertEquals(loginToJoin(values), undefined);
+    assertEquals(Deno.readTextFileSync(`${directory}/secure/node.pem`), renewed["node.pem"]);
+  }));
+
+Deno.test("a corrected join token replaces only a certificate for the wrong host", () =>
+  withDirectory(async (directory) => {
+    const admin = `${directory}/flowmq-secure`;
+    await makeNodeFolders(admin, [["a.example"]]);
+    writeFiles(`${directory}/secure`, await filesOfNode(admin, ["wrong.example"]));
+    const joinTokenFile = `${directory}/token`;
+    const files = await filesOfNode(admin, ["*.right.example"]);
+    writeSecret(joinTokenFile, packJoinToken({ login: "fmq_1", endsAtMs: 0, files }));
+    const values = {
+      data: directory,
+      secureDir: undefined,
+      joinTokenFile,
+      adminTokenFile: undefined,
+    };
+    const adopted: boolean[] = [];
+    for (
+      const host of ["wrong.example", "a.b.right.example", "D.right.example", "d.right.example"]
+    ) {
+      adopted.push(await adoptCorrectedToken(values, host));
+    }
+    assertEquals(adopted, [false, false, true, false]);
+    const cert = Deno.readTextFileSync(`${directory}/secure/node.pem`);
+    assertEquals(await namesHost(cert, "d.right.example"), true);
   }));

@@ -4,15 +4,28 @@
  * @module
  */
 
-import type { Client, ClusterNode } from "../../../mod.ts";
+import type { Client } from "../../../mod.ts";
 import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
-import { formatAddress, parseAddress } from "../../../runtime/address.ts";
+import { JOIN_TIMEOUT_MS } from "../../../broker/replication/member_plan.ts";
+import {
+  drainObstacle,
+  removalObstacle,
+  unknownNodeProblem,
+} from "../../../broker/requests/member_requests.ts";
+import { leaderOf, type NodeView } from "../../../http/common/cluster_health.ts";
+import type { ListedNode, MemberList } from "../../../queue/mod.ts";
+import { DEFAULT_PORT, formatAddress, isWildcard, parseAddress } from "../../../runtime/address.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";
+import { versionsOf } from "../../messages/cluster_versions.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
+import { additionProblem, nodeAt, replacementProblem } from "../../messages/member_checks.ts";
+import { namesOf } from "../../messages/node_names.ts";
+import type { Ending } from "../../flags/command.ts";
 import { parseInteger } from "../../flags/flag_values.ts";
 import { switchFlag } from "../../flags/flags.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
+import { formatMs } from "../../terminal/format.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 
 /** Where other nodes reach a node that was told nothing else. */
@@ -30,6 +43,10 @@ const hostArgument = {
 const goesOn =
   "After Ctrl-C what has begun goes on, and the same command follows it again. It does no harm to call it twice.";
 
+const dryRun = switchFlag({
+  help: "Check the change against the cluster and print it, without making it.",
+});
+
 export const clusterAdd = clusterCommand({
   name: "cluster add",
   summary: "Take a new node into the cluster while it is in use",
@@ -38,16 +55,39 @@ export const clusterAdd = clusterCommand({
     "Says what to run on the new machine, and waits until the new node is a member: every shard has sent it all that " +
     `there is. ${goesOn}`,
     "Of an even number of nodes above two, the newest has no vote: with four nodes one may fail, as with three.",
+    `A joining node that is unreachable for ${
+      formatMs(JOIN_TIMEOUT_MS)
+    } is removed, and the command fails.`,
   ],
   positionals: [hostArgument],
+  flags: { dryRun },
   examples: {
     "flowmq cluster add d.example": "A fourth node.",
   },
 
   async answer({ flags, positionals: [host] }, ask, terminal) {
     const address = readPeerAddress(host!);
-    const node = await ask((client) => add(client, address, flags, terminal));
-    return { json: jsonOf(node), text: `node ${node.nodeId} at ${address} is a member` };
+    return await ask(async (client): Promise<Ending> => {
+      const cluster = await inspect(client, flags, terminal);
+      const known = nodeAt(cluster.list, address);
+      if (known !== undefined && known.change === undefined) {
+        const json = { ...jsonOf(known), changed: false, ...(flags.dryRun && { dryRun: true }) };
+        return {
+          json,
+          text: `node ${known.id} at ${address} is a member already: nothing changed`,
+        };
+      }
+      const steps = known === undefined ? instructions(cluster, address, flags) : [];
+      for (const line of steps) terminal.stderr.line(line);
+      if (flags.dryRun) {
+        return {
+          json: { peerAddress: address, dryRun: true },
+          text: `would add a node at ${address}`,
+        };
+      }
+      const node = await cluster.changes.joined(address);
+      return { json: jsonOf(node), text: `node ${node.id} at ${address} is a member` };
+    });
   },
 });
 
@@ -68,25 +108,58 @@ export const clusterRemove = clusterCommand({
     "This is refused where no majority of the other nodes is there. With two nodes left, both are needed.",
   ],
   positionals: [nodeArgument],
+  flags: { dryRun },
   examples: {
     "flowmq cluster remove 3": "Node 3 leaves.",
+    "flowmq cluster remove 3 --dry-run": "Shows whether it can, and which nodes would remain.",
   },
 
   async answer({ flags, positionals: [number] }, ask, terminal) {
     const nodeId = readNode(number!);
-    const left = await ask(async (client) => {
-      const changes = new MemberChanges(client, terminal, flags.timeout);
-      await changes.nodes();
-      await changes.remove(nodeId);
-      return await changes.nodes();
-    });
-    return {
-      json: { node: nodeId, removed: true },
-      text: `node ${nodeId} has left the cluster`,
-      notes: [
+    return await ask(async (client): Promise<Ending> => {
+      const cluster = await inspect(client, flags, terminal);
+      const { changes, list } = cluster;
+      refuse(unknownNodeProblem(list, nodeId));
+      const node = list.nodes.find(({ id }) => id === nodeId);
+      if (node === undefined) {
+        return {
+          json: {
+            node: nodeId,
+            removed: true,
+            changed: false,
+            ...(flags.dryRun && { dryRun: true }),
+          },
+          text: `node ${nodeId} is not in the cluster: nothing changed`,
+        };
+      }
+      warnIfFinalizing(cluster, nodeId, "restart another node", terminal);
+      const left = list.nodes.filter(({ id, change }) => id !== nodeId && change === undefined).map(
+        ({ id }) => id,
+      );
+      const notes = [
         left.length === 2 ? "both nodes that are left are needed: neither may fail" : undefined,
-      ],
-    };
+      ];
+      if (flags.dryRun) {
+        refuse(removalObstacle(list, nodeId, cluster.responding));
+        return {
+          json: {
+            node: nodeId,
+            peerAddress: node.peerAddress,
+            removed: false,
+            remaining: left,
+            dryRun: true,
+          },
+          text: `would remove node ${nodeId} at ${node.peerAddress}, leaving ${namesOf(left)}`,
+          notes,
+        };
+      }
+      await changes.remove(nodeId);
+      return {
+        json: { node: nodeId, removed: true },
+        text: `node ${nodeId} has left the cluster`,
+        notes,
+      };
+    });
   },
 });
 
@@ -100,6 +173,7 @@ export const clusterReplace = clusterCommand({
     "A node that only got a new disk needs none of this: it gets everything from the others by itself.",
   ],
   positionals: [nodeArgument, hostArgument],
+  flags: { dryRun },
   examples: {
     "flowmq cluster replace 3 d.example":
       "The machine of node 3 is gone, and d.example takes over.",
@@ -108,18 +182,43 @@ export const clusterReplace = clusterCommand({
   async answer({ flags, positionals: [number, host] }, ask, terminal) {
     const nodeId = readNode(number!);
     const address = readPeerAddress(host!);
-    const node = await ask(async (client) => {
-      const changes = new MemberChanges(client, terminal, flags.timeout);
-      const old = (await changes.nodes()).find((one) => one.nodeId === nodeId);
-      if (old?.peerAddress === address) await changes.remove(nodeId);
-      const added = await add(client, address, flags, terminal);
+    return await ask(async (client): Promise<Ending> => {
+      const cluster = await inspect(client, flags, terminal);
+      const { changes, list } = cluster;
+      refuse(replacementProblem(list, nodeId, address));
+      const old = list.nodes.find(({ id }) => id === nodeId);
+      const leavesFirst = old?.peerAddress === address;
+      if (leavesFirst) refuse(removalObstacle(list, nodeId, cluster.responding));
+      const known = leavesFirst ? undefined : nodeAt(list, address);
+      const steps = known === undefined ? instructions(cluster, address, flags) : [];
+      warnIfFinalizing(
+        cluster,
+        nodeId,
+        leavesFirst ? "restart another node" : "start the new node",
+        terminal,
+      );
+      if (old === undefined) terminal.stderr.line(`node ${nodeId} is not in the cluster any more`);
+      if (leavesFirst && !flags.dryRun) await changes.remove(nodeId);
+      for (const line of steps) terminal.stderr.line(line);
+      if (flags.dryRun) {
+        const addition = known === undefined
+          ? `add a node at ${address}`
+          : `keep node ${known.id} at ${address}`;
+        const removal = old === undefined ? [] : [`remove node ${nodeId} at ${old.peerAddress}`];
+        return {
+          json: { peerAddress: address, replaces: nodeId, dryRun: true },
+          text: `would ${
+            (leavesFirst ? [...removal, addition] : [addition, ...removal]).join(", then ")
+          }`,
+        };
+      }
+      const node = await changes.joined(address);
       await changes.remove(nodeId);
-      return added;
+      return {
+        json: { ...jsonOf(node), replaced: nodeId },
+        text: `node ${node.id} at ${address} is a member, and node ${nodeId} has left`,
+      };
     });
-    return {
-      json: { ...jsonOf(node), replaced: nodeId },
-      text: `node ${node.nodeId} at ${address} is a member, and node ${nodeId} has left`,
-    };
   },
 });
 
@@ -133,7 +232,7 @@ export const clusterDrain = clusterCommand({
     "that are slow, or about to fail.",
   ],
   positionals: [nodeArgument],
-  flags: { end: switchFlag({ help: "Let the node lead again." }) },
+  flags: { end: switchFlag({ help: "Let the node lead again." }), dryRun },
   examples: {
     "flowmq cluster drain 2": "Returns when node 2 leads no shard.",
     "flowmq cluster drain 2 --end": "It may lead again.",
@@ -142,70 +241,128 @@ export const clusterDrain = clusterCommand({
   async answer({ flags, positionals: [number] }, ask, terminal) {
     const { end } = flags;
     const nodeId = readNode(number!);
-    await ask(async (client) => {
-      const changes = new MemberChanges(client, terminal, flags.timeout);
-      await changes.nodes();
+    return await ask(async (client): Promise<Ending> => {
+      const { changes, list, responding } = await inspect(client, flags, terminal);
+      if (!list.nodes.some(({ id }) => id === nodeId)) {
+        refuse(
+          `There is no node ${nodeId} in the cluster. Its nodes are ${
+            list.nodes.map(({ id }) => id).join(", ")
+          }`,
+        );
+      }
+      if (flags.dryRun) {
+        if (!end) refuse(drainObstacle(list, nodeId, responding));
+        return {
+          json: { node: nodeId, end, dryRun: true },
+          text: end
+            ? `would let node ${nodeId} lead again`
+            : `would move all leaders off node ${nodeId}`,
+        };
+      }
       if (end) await client.drainNode(nodeId, { end });
       else await changes.drain(nodeId);
+      return {
+        json: { node: nodeId, drained: !end },
+        text: end ? `node ${nodeId} may lead again` : `node ${nodeId} leads no shard`,
+      };
     });
-    return {
-      json: { node: nodeId, drained: !end },
-      text: end ? `node ${nodeId} may lead again` : `node ${nodeId} leads no shard`,
-    };
   },
 });
 
-/** Says how to start a new node, and waits until it is a member. */
-async function add(
-  client: Client,
-  address: string,
-  flags: ClusterValues<Record<never, never>>,
-  terminal: Terminal,
-): Promise<ClusterNode> {
-  const changes = new MemberChanges(client, terminal, flags.timeout);
-  const before = await changes.nodes();
-  const find = (nodes: readonly ClusterNode[]) =>
-    nodes.find((node) => node.peerAddress === address && node.state !== "leaving");
-  if (find(before) === undefined) {
-    for (const line of await instructions(client, address, before, flags)) {
-      terminal.stderr.line(line);
-    }
-  }
-  return await changes.joined(find, `waiting for the node at ${address}`);
+type CommonValues = ClusterValues<Record<never, never>>;
+
+/** The cluster before a change. */
+interface Cluster {
+  readonly changes: MemberChanges;
+  readonly list: MemberList;
+  readonly views: readonly NodeView[];
+  /** The leader of shard 0 and the followers that respond to it. */
+  readonly responding: ReadonlySet<number>;
 }
 
-/** What to run on the new machine, and what changes on the others. */
-async function instructions(
+async function inspect(
   client: Client,
-  address: string,
-  members: readonly ClusterNode[],
-  { secureDir, token, tokenFile }: ClusterValues<Record<never, never>>,
-): Promise<string[]> {
-  const { hostname, port } = parseAddress(address);
-  const { nodes } = await client.metadata();
-  const known = nodes.flatMap((node) =>
-    node.connected && node.address !== null ? [node.address] : []
+  { timeout }: CommonValues,
+  terminal: Terminal,
+): Promise<Cluster> {
+  const changes = new MemberChanges(client, terminal, timeout);
+  const list = await changes.list();
+  const views = await changes.views();
+  const leader = leaderOf(0, views.flatMap(({ status }) => status ?? []));
+  const responding = views.filter(({ id, status }) => {
+    const follower = leader?.shard.followers?.find(({ nodeId }) => nodeId === id);
+    return follower === undefined ? status !== undefined : follower.state !== "silent";
+  });
+  return { changes, list, views, responding: new Set(responding.map(({ id }) => id)) };
+}
+
+function refuse(problem: string | undefined): void {
+  if (problem !== undefined) throw new CommandError(problem, ExitCode.refused);
+}
+
+/** Warns if a node is all that keeps the next feature level off, as its removal then rules out a downgrade. */
+function warnIfFinalizing(
+  { views }: Cluster,
+  nodeId: number,
+  remedy: string,
+  { stderr }: Terminal,
+): void {
+  const { next, delays } = versionsOf(views);
+  if (delays.length === 0 || delays.some(({ node }) => node !== nodeId)) return;
+  stderr.line(
+    `Removing node ${nodeId} finalizes the upgrade to feature level ${next}, which rules out a downgrade. ` +
+      `To prevent that, ${remedy} with --hold-upgrade before the removal.`,
   );
+}
+
+/**
+ * What to run on the new machine, and what changes on the others.
+ *
+ * @throws {CommandError} If no node can join at the address.
+ */
+function instructions(
+  { list, views }: Cluster,
+  address: string,
+  { secureDir, token, tokenFile }: CommonValues,
+): string[] {
+  const { hostname, port } = parseAddress(address);
+  const known = views.flatMap(({ status, address }) =>
+    status !== undefined && address !== null ? [address] : []
+  );
+  const members = list.nodes;
   const [first] = members;
   const isAlone = members.length === 1;
   if (isAlone && !isLocal(address) && [first!.peerAddress, ...known].some(isLocal)) {
     throw new CommandError(
       `no other machine reaches node ${
-        first!.nodeId
+        first!.id
       }: start it again with --listen HOST:7400 --peer HOST:${PEER_PORT}, ` +
         "where HOST is its name or IP address, and then call this again",
       ExitCode.refused,
     );
   }
+  refuse(additionProblem(list, address, views));
+  // The client and HTTP ports must collide neither with the peer port nor with another node on the same host.
+  const usual = formatAddress({ hostname, port: DEFAULT_PORT });
+  const isClientPort = port === DEFAULT_PORT || port === DEFAULT_PORT + 1;
+  const isTaken = list.nodes.some(({ id, peerAddress }) =>
+    peerAddress !== address && views.some((view) => view.id === id && view.address === usual)
+  );
+  const listen = isClientPort || isTaken ? formatAddress({ hostname, port: port - 2 }) : usual;
   const isSecured = [secureDir, token, tokenFile].some((one) => one !== undefined);
   const serve = [
     "flowmq serve --data DIR",
-    `--listen ${formatAddress({ hostname, port: 7400 })}`,
+    `--listen ${listen}`,
     ...(port === PEER_PORT ? [] : [`--peer ${address}`]),
     `--join ${known.slice(0, 3).join(",")}`,
     ...(isSecured ? ["--join-token-file join.token"] : []),
   ];
   return [
+    ...(isClientPort
+      ? [
+        `port ${port} is taken as the peer port of the new node: for the default ports, pass the host alone`,
+      ]
+      : []),
     ...(isSecured
       ? [
         "make a join token where the folder of flowmq secure init is, and copy it to the new machine:",
@@ -217,8 +374,8 @@ async function instructions(
     ...(isAlone
       ? [
         `node ${
-          first!.nodeId
-        } was alone: from now on start it with --join ${hostname}:7400, too. Otherwise it begins a ` +
+          first!.id
+        } was alone: from now on start it with --join ${listen}, too. Otherwise it begins a ` +
         "cluster of its own when its disk is lost",
       ]
       : []),
@@ -230,8 +387,8 @@ function isLocal(address: string): boolean {
   return /^(localhost|127\.[\d.]+|\[::1\]):/.test(address);
 }
 
-function jsonOf({ nodeId, peerAddress }: ClusterNode): object {
-  return { node: nodeId, peerAddress, member: true };
+function jsonOf({ id, peerAddress }: ListedNode): object {
+  return { node: id, peerAddress, member: true };
 }
 
 function readNode(text: string): number {
@@ -246,8 +403,10 @@ function readPeerAddress(text: string): string {
   const hasPort = /\]:\d+$|^[^:]*:\d+$/.test(text);
   const host = text.includes(":") && !text.startsWith("[") && !hasPort ? `[${text}]` : text;
   try {
-    return formatAddress(parseAddress(hasPort ? text : `${host}:${PEER_PORT}`));
+    const address = parseAddress(hasPort ? text : `${host}:${PEER_PORT}`);
+    if (address.port > 0 && !isWildcard(address)) return formatAddress(address);
   } catch {
-    throw new UsageError(`${JSON.stringify(text)} is no machine: it takes HOST or HOST:PORT`);
+    // Reported below.
   }
+  throw new UsageError(`${JSON.stringify(text)} is no machine: it takes HOST or HOST:PORT`);
 }

@@ -1,7 +1,12 @@
-import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
 import { TestCluster } from "../../../tests/cluster/test_cluster.ts";
 import { until } from "../../../tests/waiting.ts";
 import { flowmq } from "../../_testing.ts";
+import { coreOf } from "../../../client/client.ts";
+import type { NodeView } from "../../../http/common/cluster_health.ts";
+import { freePorts } from "../../local_cluster/ports.ts";
+import { drainLine, MemberChanges } from "../../messages/member_changes.ts";
+import type { Output } from "../../terminal/terminal.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
 /** Runs a command about the cluster against a node of it. */
@@ -16,7 +21,10 @@ Deno.test("a node that leaves is let go by one shard after the other, and twice 
   const call = callOn(cluster);
   const { code, stdout } = await call("remove 3");
   assertEquals([code, stdout], [ExitCode.ok, "node 3 has left the cluster\n"]);
-  assertEquals((await call("remove 3 --json")).stdout, '{"node":3,"removed":true}\n');
+  assertEquals(
+    (await call("remove 3 --json")).stdout,
+    '{"node":3,"removed":true,"changed":false}\n',
+  );
   const status = await call("status");
   assertEquals(status.code, ExitCode.ok, status.stdout);
   assertMatch(status.stdout, /^cluster \w+: 2 of 2 nodes up, no node may fail\n/);
@@ -61,6 +69,7 @@ Deno.test("what is no node or no machine is refused before anything is asked", a
   for (
     const [command, reason] of [
       ["remove node-3", '"node-3" is no node'],
+      ["add 0.0.0.0", '"0.0.0.0" is no machine'],
       ["drain 0", '"0" is no node'],
       ["add http://d.example", '"http://d.example" is no machine: it takes HOST or HOST:PORT'],
     ] as const
@@ -79,4 +88,96 @@ Deno.test("a node that no other machine reaches is told how to be started before
     stderr.join("\n"),
     /no other machine reaches node 1: start it again with --listen HOST/,
   );
+});
+
+Deno.test("mistaken arguments are rejected, and dry runs change nothing", async () => {
+  await using cluster = await TestCluster.start(3);
+  const call = callOn(cluster);
+  assertMatch(
+    (await call("remove 3 --dry-run")).stdout,
+    /^would remove node 3 at \S+, leaving nodes 1 and 2\n/,
+  );
+  await using client = await cluster.connect();
+  const before = await client.nodes();
+  const [, second, third] = before.map(({ peerAddress }) => peerAddress);
+  for (
+    const [command, reason] of [
+      [`replace 3 ${second}`, "is the address of node 2"],
+      ["replace 55 127.0.0.9", "never had a node 55"],
+      [`replace 3 ${cluster.server(2)}`, "is the client address of node 2"],
+      ["remove 9", "never had a node 9"],
+      ["drain 9", "no node 9"],
+    ] as const
+  ) {
+    for (const flag of ["", " --dry-run"]) {
+      const { code, stderr } = await call(command + flag);
+      assertEquals(code, ExitCode.refused, command + flag);
+      assertStringIncludes(stderr.join("\n"), reason);
+    }
+  }
+  await assertRejects(() => client.removeNode(9), Error, "never had a node 9");
+  for (
+    const [command, text] of [
+      [`replace 3 ${third}`, `would remove node 3 at ${third}, then add a node at ${third}`],
+      ["replace 3 127.0.0.9", `would add a node at 127.0.0.9:7402, then remove node 3 at ${third}`],
+      ["drain 3", "would move all leaders off node 3"],
+    ]
+  ) assertEquals((await call(`${command} --dry-run`)).stdout, `${text}\n`);
+  assertStringIncludes((await call(`add ${second}`)).stdout, "nothing changed");
+  const { stderr } = await call("add 127.0.0.9:7400 --dry-run");
+  assertStringIncludes(stderr.join("\n"), "--listen 127.0.0.9:7398 --peer 127.0.0.9:7400");
+  assertEquals(await client.nodes(), before);
+});
+
+Deno.test("a removal without a majority points to cluster recover", async () => {
+  await using cluster = await TestCluster.start(3);
+  await cluster.leader();
+  await Promise.all([cluster.stopNode(2), cluster.stopNode(3)]);
+  const { code, stderr } = await callOn(cluster)("remove 3 --timeout 500ms");
+  assertEquals(code, ExitCode.unreachable);
+  assertMatch(stderr.join("\n"), /no majority without nodes 2 and 3.*flowmq cluster recover/);
+});
+
+Deno.test("cluster add fails when the join that it follows is aborted", async () => {
+  await using cluster = await TestCluster.start(3);
+  await using client = await cluster.connect();
+  await until("there is a list", async () => (await client.nodes()).length > 0);
+  const peerAddress = `127.0.0.1:${freePorts(1)[0]!.peer}`;
+  await coreOf(client).shards.ask(
+    "join",
+    { kind: "joinCluster", peerAddress, incarnation: "x" },
+    {},
+  );
+  const progress = Promise.withResolvers<void>();
+  const stderr = { isTerminal: false, line: () => progress.resolve() } as unknown as Output;
+  const changes = new MemberChanges(
+    client,
+    { stderr, interrupted: new AbortController().signal },
+    10_000,
+  );
+  const failed = assertRejects(() => changes.joined(peerAddress), Error, "node 4 did not join");
+  await progress.promise;
+  await client.removeNode(4);
+  await failed;
+});
+
+Deno.test("a drain is not over while a shard has no known leader", () => {
+  const view = (id: number, role: string) =>
+    ({ id, status: { nodeId: id, shards: [{ id: 0, role, term: 1 }] } }) as unknown as NodeView;
+  assertEquals(drainLine(1, 1, [view(4, "learner")]), "waiting for a leader of shard 0");
+  assertMatch(drainLine(1, 1, [view(1, "leader"), view(4, "learner")])!, /still leads shard 0/);
+  assertEquals(drainLine(1, 1, [view(1, "follower"), view(2, "leader")]), undefined);
+});
+
+Deno.test("a node that is lost during a held upgrade can be removed, and the hold stays", async () => {
+  await using cluster = await TestCluster.start(3, { holdsUpgrade: true });
+  const call = callOn(cluster);
+  assertEquals((await call("remove 3 --dry-run")).code, ExitCode.ok);
+  await cluster.stopNode(3);
+  const blocked = await call("upgrade finish");
+  assertEquals(blocked.code, ExitCode.refused);
+  assertStringIncludes(blocked.stderr.join("\n"), "flowmq cluster replace or remove first");
+  assertEquals((await call("remove 3")).code, ExitCode.ok);
+  assertStringIncludes((await call("status")).stdout, "feature level 2");
+  assertEquals((await call("upgrade finish")).stdout, "the cluster has feature level 3 now\n");
 });

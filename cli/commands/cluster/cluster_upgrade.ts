@@ -10,6 +10,7 @@ import { LEVEL_VERSIONS } from "../../../queue/format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { healthOf } from "../../../http/common/cluster_health.ts";
 import {
+  adviceOnLost,
   compareVersions,
   describeDelays,
   describeVersions,
@@ -20,6 +21,14 @@ import { obstaclesTo, pauses } from "../../messages/upgrade_check.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatMany } from "../../terminal/format.ts";
+import { sleep } from "../../terminal/waiting.ts";
+import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
+import { coreOf } from "../../../client/client.ts";
+import type { Ending } from "../../flags/command.ts";
+import { integersFlag } from "../../flags/flags.ts";
+import { namesOf } from "../../messages/node_names.ts";
+
+const LOOK_MS = 100;
 
 async function look(client: Client, servers: readonly string[]) {
   const { nodes } = await client.metadata();
@@ -97,26 +106,80 @@ export const clusterUpgradeFinish = clusterCommand({
     "something new. Doing it twice does no harm.",
   ],
   positionals: [],
+  flags: {
+    lost: integersFlag({
+      help: "Do not wait for these unreachable nodes. They can only return with the new version.",
+      minimum: 1,
+      maximum: NODE_ID_MAX,
+    }),
+  },
   examples: {
     "flowmq cluster upgrade finish": "All nodes have to be there, with the new version.",
+    "flowmq cluster upgrade finish --lost 3":
+      "The machine of node 3 is gone. Replace or remove the node afterwards.",
   },
 
-  async answer({ flags }, ask) {
-    const versions = await ask(async (client) => {
-      const { versions } = await look(client, flags.server);
-      const delays = versions.delays.filter(({ why }) => why !== "holds it off");
-      if (delays.length > 0) {
-        throw new CommandError(describeDelays({ ...versions, delays }).join(" "), ExitCode.refused);
+  async answer({ flags: { lost = [], server, timeout } }, ask, { interrupted }) {
+    return await ask(async (client): Promise<Ending> => {
+      const { health, versions } = await look(client, server);
+      const wrong = lost.filter((node) =>
+        !health.nodes.some(({ id, status }) => id === node && status === undefined)
+      );
+      if (wrong.length > 0) {
+        throw new CommandError(
+          `--lost takes unreachable nodes of this cluster, and not ${
+            namesOf(wrong)
+          }: flowmq cluster status lists them`,
+          ExitCode.refused,
+        );
       }
-      await client.finishUpgrade();
-      return versions;
+      // Nodes that are joining or leaving are not waited for.
+      const changing = versions.delays.some(({ why }) => why === "away")
+        ? (await client.nodes()).filter(({ state }) => state !== "member").map(({ nodeId }) =>
+          nodeId
+        )
+        : [];
+      const delays = versions.delays.filter(({ node, why }) =>
+        why === "too old" || why === "away" && !lost.includes(node) && !changing.includes(node)
+      );
+      if (delays.length > 0) {
+        const blocked = { ...versions, delays };
+        throw new CommandError(
+          [...describeDelays(blocked), adviceOnLost(blocked) ?? []].flat().join(" "),
+          ExitCode.refused,
+        );
+      }
+      await coreOf(client).shards.ask("finish the upgrade", {
+        kind: "finishUpgrade",
+        ...(lost.length > 0 && { lost }),
+      }, {});
+      const { next, level } = versions;
+      if (next === undefined) {
+        return {
+          json: { featureLevel: level },
+          text: `nothing was held off: the cluster has feature level ${level}`,
+        };
+      }
+      if (lost.length > 0) {
+        return {
+          json: { featureLevel: next, lost },
+          text:
+            `the upgrade is final: all shards reach feature level ${next} once flowmq cluster replace or remove ` +
+            `has taken out ${namesOf(lost)}`,
+        };
+      }
+      const endMs = performance.now() + timeout;
+      while (((await look(client, server)).versions.level ?? 0) < next) {
+        if (performance.now() > endMs) {
+          throw new CommandError(
+            `the upgrade is final, but not all shards have reached feature level ${next} yet: flowmq cluster status shows why`,
+            ExitCode.unreachable,
+          );
+        }
+        await sleep(LOOK_MS, interrupted);
+        interrupted.throwIfAborted();
+      }
+      return { json: { featureLevel: next }, text: `the cluster has feature level ${next} now` };
     });
-    const level = versions.next ?? versions.level;
-    return {
-      json: { featureLevel: level },
-      text: versions.next === undefined
-        ? `nothing was held off: the cluster has feature level ${level}`
-        : `the cluster has feature level ${level} now`,
-    };
   },
 });

@@ -7,10 +7,17 @@
  * @module
  */
 
+import { type Client, ErrorCode } from "../../../mod.ts";
+import { peerToken } from "../../../broker/common/peer_login.ts";
+import { hasCode } from "../../../client/common/errors.ts";
+import { type ClientFlagValues, withClient } from "../../messages/cluster_client.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
 import { pathFlag } from "../../flags/flags.ts";
-import { readFile } from "../../node/secret_file.ts";
+import { readFile, readSecret } from "../../node/secret_file.ts";
+import { SecureFile } from "../../node/secure_folder.ts";
+import { exists } from "../../terminal/paths.ts";
+import type { Terminal } from "../../terminal/terminal.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { messageOf } from "../../../runtime/thrown.ts";
@@ -36,7 +43,7 @@ export const kubernetesStop = clusterCommand({
   },
   examples: { "flowmq kubernetes stop flowmq-3": "In the pod of that name." },
 
-  async answer({ flags, positionals: [pod = ""] }, ask, terminal) {
+  async answer({ flags, positionals: [pod = ""] }, _ask, terminal) {
     const { serviceAccount, timeout, server } = flags;
     const [, set, ordinal] = /^(.+)-(\d+)$/.exec(pod) ?? [];
     if (set === undefined) throw new UsageError(`${pod} is no pod of a stateful set`);
@@ -48,7 +55,7 @@ export const kubernetesStop = clusterCommand({
     if (wanted === 0 || Number(ordinal) < wanted) {
       return { json: { pod, wanted, removed: false }, text: `${pod} stays a member` };
     }
-    const node = await ask(async (client) => {
+    const node = await asNode(flags, terminal, async (client) => {
       const { nodeId } = await client.nodeStatus(server[0]);
       await new MemberChanges(client, terminal, timeout).remove(nodeId);
       return nodeId;
@@ -59,6 +66,32 @@ export const kubernetesStop = clusterCommand({
     };
   },
 });
+
+/**
+ * Does some work with the peer login, which survives rotating the admin token. Falls back to the usual login where the
+ * nodes are older, or run without `--trust-peers`.
+ */
+async function asNode<T>(
+  flags: ClientFlagValues,
+  terminal: Terminal,
+  work: (client: Client) => Promise<T>,
+): Promise<T> {
+  const name = "flowmq kubernetes stop";
+  const path = `${flags.secureDir}/${SecureFile.peerSecret}`;
+  if (flags.secureDir !== undefined && exists(path)) {
+    try {
+      return await withClient(
+        { ...flags, token: peerToken(readSecret(path)) },
+        terminal,
+        name,
+        work,
+      );
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.loginFailed, ErrorCode.permissionDenied)) throw error;
+    }
+  }
+  return await withClient(flags, terminal, name, work);
+}
 
 /** How many replicas a stateful set is to have; 0 if it is being deleted. */
 async function replicasOf(api: string, set: string, serviceAccount: string): Promise<number> {
