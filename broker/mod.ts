@@ -22,6 +22,8 @@ export type { ShardObserver } from "./common/observer.ts";
 export { NODE_ID_MAX, nodeOf } from "./common/replica_id.ts";
 export { RaftTrace, type WriteLine } from "./shard/raft_trace.ts";
 export type { Shard } from "./shard/shard.ts";
+export type { LatencyCounts } from "./common/latency_histogram.ts";
+export type { RejectionReason } from "./shard/shard_counters.ts";
 export type { MeasureRequest, PartitionMeasures, ShardMeasures } from "./shard/shard_measures.ts";
 export type { ThreadMeasures } from "./threads/node_thread.ts";
 export { version } from "./common/version.ts";

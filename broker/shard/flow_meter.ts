@@ -11,6 +11,7 @@ import { type PartitionFlow, type ShardMachine, Tally } from "../../queue/mod.ts
 import type { FlowRates } from "../../wire/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { Calendar } from "../cluster/calendar_clock.ts";
+import { PartitionCounters } from "./partition_counters.ts";
 import { Trend } from "./trend.ts";
 
 /** Minutes begin with a note. */
@@ -57,6 +58,8 @@ const NO_FLOWS: ReadonlyMap<number, PartitionFlow> = new Map();
 export class FlowMeter {
   /** What has gone through whenever this node led. */
   readonly tally = new Tally();
+  /** The same for each partition. */
+  readonly partitions = new PartitionCounters();
   /** How the partitions fared in the last hour. */
   readonly trend = new Trend();
   readonly #clock: Clock;
@@ -94,6 +97,7 @@ export class FlowMeter {
     this.#notes = [this.#note(machine)];
     this.trend.clear(nowMs);
     machine.count(this.tally);
+    this.partitions.begin(machine);
   }
 
   /** This node does not lead any more: there are no rates. */
@@ -103,6 +107,7 @@ export class FlowMeter {
     this.#changes = undefined;
     this.trend.clear(0);
     machine.count();
+    this.partitions.end();
   }
 
   /** Notes the counts if it is time; called often. */
@@ -136,6 +141,7 @@ export class FlowMeter {
     this.#newest?.flows.set(partitionId, now);
     this.#changes?.set(partitionId, machine.appliedIndex);
     this.trend.arrived(partitionId);
+    this.partitions.arrived(partitionId);
   }
 
   /** The average rates of a partition since the oldest note. */

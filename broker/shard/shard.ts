@@ -71,6 +71,7 @@ import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 import type { OutcomeCallback, RunningShard } from "../common/running_shard.ts";
 import { ShardClients } from "./shard_clients.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
+import { ShardCounters } from "./shard_counters.ts";
 import { ShardKeepers } from "./shard_keepers.ts";
 import { ShardPeers } from "./shard_peers.ts";
 import { SnapshotInstaller } from "./snapshot_installer.ts";
@@ -102,6 +103,8 @@ export class Shard implements RunningShard {
   readonly permits: Permits;
   /** How fast messages go through, while this node leads. */
   readonly flow: FlowMeter;
+  /** Publish latency, rejected publishes and leader changes, for metrics. */
+  readonly counters = new ShardCounters();
   /** Writes and sends what the core hands out. */
   readonly writer: ReadyWriter;
   /** Hashes of the state at marks in the log. */
@@ -568,6 +571,7 @@ export class Shard implements RunningShard {
     const leads = role === "leader";
     if (leader === this.#leader && leads === led) return;
     this.#leader = leader;
+    this.counters.leaderIs(leader);
     if (led && !leads) this.#failPending();
     this.#leading = leads;
     this.#hasBegunTerm &&= leads;

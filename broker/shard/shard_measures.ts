@@ -1,66 +1,109 @@
 /**
- * What there is to measure of a shard, for those who watch a node. Nothing of it is gathered before somebody asks.
+ * Collects the metrics of a shard. Nothing is collected until a scrape asks for it.
  *
  * @module
  */
 
-import type { Alive, MessagePlace, PartitionStats, Tally } from "../../queue/mod.ts";
+import type { Alive, LongestWait, MemberList, ShardMachine, Tally } from "../../queue/mod.ts";
+import type { NodeId } from "../../raft/mod.ts";
+import { nodeOf } from "../common/replica_id.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "./shard.ts";
+import type { ShardCounts } from "./shard_counters.ts";
 import type { WriteCounts } from "./write_times.ts";
 
-/** What to measure, besides writes and what went through. */
+/** What to measure in addition to the counters, which are always included. */
 export interface MeasureRequest {
-  /** Whether to count what is in all queues. */
+  /** Whether to count queues and the messages in them. */
   readonly alive?: boolean;
-  /** Partitions to measure one by one. */
+  /** Partitions to measure individually. */
   readonly partitionIds?: readonly number[];
 }
 
 /** The measures of one shard on one node. Only its leader counts messages, so that the sum over all nodes is right. */
-export interface ShardMeasures {
+export interface ShardMeasures extends ShardCounts {
   readonly id: number;
-  /** What went through while this node led. */
+  /** The messages that passed while this node led. */
   readonly tally: Tally;
   readonly writes: WriteCounts;
-  readonly alive?: Omit<Alive, "oldest"> & Age;
+  /** The nodes that vote. During a joint configuration there are two sets, and each needs a majority. */
+  readonly voterSets: readonly (readonly NodeId[])[];
+  readonly alive?: Omit<Alive, "longestWait"> & Age;
   readonly partitions: readonly PartitionMeasures[];
+  /** Only shard 0 has these, on every node. */
+  readonly cluster?: ClusterMeasures;
 }
 
-/** A partition that this node leads. */
-export interface PartitionMeasures extends PartitionStats, Age {
+/** Facts about the whole cluster, as far as this node has applied the log of shard 0. */
+export interface ClusterMeasures {
+  /** Absent below feature level 2. */
+  readonly members: MemberList | undefined;
+  readonly pausedQueues: number;
+  readonly restoringQueues: number;
+}
+
+/** A partition, on any node. */
+export interface PartitionMeasures {
   readonly queue: string;
   /** Its number in the queue, from 0. */
   readonly partition: number;
+  /** The messages that passed while this node led. */
+  readonly tally: Tally;
+  /** Only on the leader. */
+  readonly alive?: Pick<Alive, "ready" | "leased" | "delayed" | "consumers"> & Age;
+  readonly isPaused: boolean;
 }
 
 interface Age {
-  /** How long ago the oldest message was published that is ready; 0 where none is. */
+  /** The longest time that a ready message has waited for a consumer; 0 if none is ready. */
   readonly oldestMs: number;
 }
 
 /** Measures a shard. */
 export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
-  const { id, flow: { tally }, writer: { times: { report: writes } }, machine } = shard;
-  const measures = { id, tally: { ...tally }, writes, partitions: [] };
-  if (!shard.hasBegunTerm) return measures;
+  const { id, machine, configuration: { voters, votersOutgoing } } = shard;
   const { alive: isAliveWanted = false, partitionIds = [] } = request;
-  const partitions = partitionIds.flatMap((id) => measurePartition(shard, id) ?? []);
-  if (!isAliveWanted) return { ...measures, partitions };
-  const { oldest, ...alive } = machine.alive();
-  return { ...measures, partitions, alive: { ...alive, oldestMs: ageOf(shard, oldest) } };
+  const measures = {
+    id,
+    ...shard.counters.report,
+    tally: { ...shard.flow.tally },
+    writes: shard.writer.times.report,
+    voterSets: [voters, votersOutgoing].filter((set) => set.length > 0).map((set) =>
+      set.map(nodeOf)
+    ),
+    partitions: partitionIds.flatMap((id) => measurePartition(shard, id) ?? []),
+  };
+  if (!isAliveWanted) return measures;
+  const all = id === 0 ? { ...measures, cluster: measureCluster(machine) } : measures;
+  if (!shard.hasBegunTerm) return all;
+  const { longestWait, ...alive } = machine.alive();
+  return { ...all, alive: { ...alive, oldestMs: waitedMs(shard, longestWait) } };
+}
+
+function measureCluster(machine: ShardMachine): ClusterMeasures {
+  let [pausedQueues, restoringQueues] = [0, 0];
+  for (const { paused, restoration } of machine.catalog!.list()) {
+    if (restoration !== undefined) restoringQueues++;
+    else if (paused) pausedQueues++;
+  }
+  return { members: machine.members, pausedQueues, restoringQueues };
 }
 
 function measurePartition(shard: Shard, partitionId: number): PartitionMeasures | undefined {
   const partition = shard.machine.partition(partitionId);
   if (partition === undefined) return undefined;
-  const { queueName: queue, number } = partition.identity;
-  const oldestMs = ageOf(shard, partition.oldestReady);
-  return { ...partition.stats(), queue, partition: number, oldestMs };
+  const { queueName: queue, number, paused: isPaused } = partition.identity;
+  const tally = { ...shard.flow.partitions.of(partitionId) };
+  const measures = { queue, partition: number, tally, isPaused };
+  if (!shard.hasBegunTerm) return measures;
+  const { ready, leased, delayed, consumers } = partition.stats();
+  const oldestMs = waitedMs(shard, partition.longestWait);
+  return { ...measures, alive: { ready, leased, delayed, consumers, oldestMs } };
 }
 
-function ageOf(shard: Shard, place: MessagePlace | undefined): number {
-  if (place === undefined) return 0;
-  const { data } = shard.entry(place.entryIndex);
-  return Math.max(0, shard.nowMs - publishedAtMs(shard, data, place.position));
+function waitedMs(shard: Shard, { published, requeuedAtMs }: LongestWait): number {
+  const publishMs = published === undefined
+    ? Infinity
+    : publishedAtMs(shard, shard.entry(published.entryIndex).data, published.position);
+  return Math.max(0, shard.nowMs - Math.min(publishMs, requeuedAtMs));
 }

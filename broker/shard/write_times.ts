@@ -5,17 +5,10 @@
  */
 
 import type { Clock } from "../../runtime/runtime.ts";
-
-/** Writes are counted in classes, of which each goes up to twice as long: from a quarter of a millisecond to 2 s. */
-const BOUNDS_MS: readonly number[] = Array.from({ length: 14 }, (_, i) => 2 ** (i - 2));
+import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogram.ts";
 
 /** How long the writes of a shard have taken. */
-export interface WriteCounts {
-  /** The upper bounds of the classes, in milliseconds. */
-  readonly boundsMs: readonly number[];
-  /** How many there were in each class; one more class has those that took even longer. */
-  readonly counts: readonly number[];
-  readonly totalMs: number;
+export interface WriteCounts extends LatencyCounts {
   /** How long the disk has not finished any, although some wait. */
   readonly stalledMs: number;
 }
@@ -23,8 +16,7 @@ export interface WriteCounts {
 /** Measures the writes of one shard, which end in the order in which they began. */
 export class WriteTimes {
   readonly #clock: Clock;
-  readonly #counts = new Array<number>(BOUNDS_MS.length + 1).fill(0);
-  #totalMs = 0;
+  readonly #histogram = new LatencyHistogram();
   #waiting = 0;
   /** When the disk finished something, or got something after a rest. */
   #movedMs = 0;
@@ -42,17 +34,13 @@ export class WriteTimes {
 
   end(begunMs: number): void {
     const nowMs = this.#clock.monotonic();
-    const tookMs = nowMs - begunMs;
-    let at = 0;
-    while (tookMs > (BOUNDS_MS[at] ?? Infinity)) at++;
-    this.#counts[at]!++;
-    this.#totalMs += tookMs;
+    this.#histogram.observe(nowMs - begunMs);
     this.#waiting--;
     this.#movedMs = nowMs;
   }
 
   get report(): WriteCounts {
     const stalledMs = this.#waiting === 0 ? 0 : this.#clock.monotonic() - this.#movedMs;
-    return { boundsMs: BOUNDS_MS, counts: this.#counts, totalMs: this.#totalMs, stalledMs };
+    return { ...this.#histogram.report, stalledMs };
   }
 }

@@ -25,6 +25,26 @@ export interface Metric {
   readonly samples: readonly Sample[];
 }
 
+/** Builds a metric with any number of samples. The name gets the prefix `flowmq_`. */
+export function labeled(
+  name: string,
+  type: MetricType,
+  help: string,
+  samples: readonly Sample[],
+): Metric {
+  return { name: `flowmq_${name}`, type, help, samples };
+}
+
+/** Builds a gauge with one sample, or with none if the value is unknown. */
+export function gauge(name: string, help: string, value: number | boolean | undefined): Metric {
+  return labeled(name, "gauge", help, value === undefined ? [] : [{ value: Number(value) }]);
+}
+
+/** Builds a counter with one sample. */
+export function counter(name: string, help: string, value: number): Metric {
+  return labeled(name, "counter", help, [{ value }]);
+}
+
 /** The formats, by their media types. */
 const PROMETHEUS = "text/plain; version=0.0.4; charset=utf-8";
 const OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8";

@@ -6,7 +6,9 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { repositoryRoot } from "../../tests/paths.ts";
 import { until } from "../../tests/waiting.ts";
+import type { NodeStatus } from "../../wire/mod.ts";
 import { type HttpServer, serveHttp } from "../mod.ts";
+import { faultTolerance } from "./cluster_metrics.ts";
 import { nodeMetrics, partitionMetrics } from "./metrics.ts";
 import { allIsWell, liveness } from "./readiness.ts";
 
@@ -22,6 +24,11 @@ class Port implements AsyncDisposable {
   constructor(node: RunningNode) {
     const listen = { hostname: node.clientAddress.hostname, port: 0 };
     this.#server = serveHttp(node, denoNodeRuntime(), { listen, log: silentLogger });
+    node.tellHttpPort(this.#server.address.port);
+  }
+
+  get address(): string {
+    return formatAddress(this.#server.address);
   }
 
   async get(path: string, token?: string, method = "GET"): Promise<Answer> {
@@ -144,8 +151,9 @@ Deno.test("docs/MONITORING.md has all metrics", async () => {
     all.map(({ name }) => name).sort(),
   );
   assertEquals(
-    rows.filter(({ isOfQueues }) => isOfQueues).map(({ name }) => `flowmq_queue_${name}`),
-    partitionMetrics([]).map(({ name }) => name),
+    [...rows.filter(({ isOfQueues }) => isOfQueues).map(({ name }) => name), "paused"]
+      .map((name) => `flowmq_queue_${name}`).sort(),
+    partitionMetrics([]).map(({ name }) => name).sort(),
   );
 });
 
@@ -196,7 +204,7 @@ Deno.test("on a cluster with users, only who may monitor gets more than yes or n
   assertStringIncludes((await port.get("/readyz?verbose", watcher)).text, "led by this node");
   assertStringIncludes((await port.get("/livez?verbose", watcher)).text, "the disk takes");
 
-  for (const path of ["/metrics", "/metrics/detailed?queue=*"]) {
+  for (const path of ["/metrics", "/metrics/detailed?queue=*", "/metrics/targets"]) {
     assertEquals((await port.get(path)).status, 401);
     assertEquals((await port.get(path, "wrong")).status, 401);
     assertEquals((await port.get(path, worker)).status, 403);
@@ -204,6 +212,15 @@ Deno.test("on a cluster with users, only who may monitor gets more than yes or n
   }
   const { text } = await port.get("/metrics/detailed?queue=*", watcher);
   assertEquals([text.includes("jobs"), text.includes("salaries")], [true, false]);
+
+  // Totals would reveal the traffic of the other queues.
+  const totals = /^flowmq_(messages_|oldest_|consumers|queues_)/m;
+  const restricted = (await port.get("/metrics", watcher)).text;
+  assertEquals([totals.test(restricted), restricted.includes("flowmq_ready 1")], [false, true]);
+  const { token: global } = await admin.users.add("global", ["monitor"]);
+  for (const token of [global, ann.token]) {
+    assertMatch((await port.get("/metrics", token)).text, totals);
+  }
 });
 
 Deno.test("a request that cannot be answered is told why", async () => {
@@ -215,9 +232,132 @@ Deno.test("a request that cannot be answered is told why", async () => {
   assertEquals((await port.get("/metrics", undefined, "POST")).status, 405);
   assertEquals((await port.get("/metrics/x")).status, 404);
   assertEquals((await port.get("/metrics/detailed")).status, 400);
-  const missing = await port.get("/metrics/detailed?queue=x");
-  assertEquals([missing.status, JSON.parse(missing.text).detail], [404, "There is no queue x"]);
   const many = await port.get("/metrics/detailed?queue=wide*");
   assertEquals(many.status, 400);
   assertStringIncludes(many.text, "These queues have 1001 partitions: 1000 are the most");
+});
+
+Deno.test("a queue that does not exist yet has no metrics, and is no error", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using port = new Port(cluster.nodes.get(1)!);
+  for (const queue of ["jobs", "mail.*"]) {
+    assertEquals(await port.get(`/metrics/detailed?queue=${queue}`), { status: 200, text: "" });
+  }
+});
+
+Deno.test("a delay does not count as waiting for a consumer", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await using port = new Port(cluster.nodes.get(1)!);
+  await client.createQueue("jobs");
+  const startMs = performance.now();
+  await client.queue("jobs").publish("later", { delayMs: 600 });
+  await until(
+    "the message has waited",
+    async () => (await port.metrics()).get("flowmq_oldest_message_age_seconds")! > 0,
+  );
+  const ages = [
+    (await port.metrics()).get("flowmq_oldest_message_age_seconds")!,
+    (await port.metrics("/metrics/detailed?queue=jobs")).get(
+      'flowmq_queue_oldest_message_age_seconds{queue="jobs",partition="0"}',
+    )!,
+  ];
+  const sinceDue = (performance.now() - startMs - 590) / 1_000;
+  assert(ages.every((age) => age > 0 && age <= sinceDue), `${ages} within ${sinceDue}`);
+});
+
+Deno.test("per-queue counters count each message once when leaders move and return", async () => {
+  await using cluster = await TestCluster.start(3);
+  await using client = await cluster.connect();
+  await client.createQueue("jobs");
+  await using ports = new AsyncDisposableStack();
+  const open = new Map(Array.from(cluster.nodes, ([id, node]) => [id, ports.use(new Port(node))]));
+  const name = 'flowmq_queue_messages_published_total{queue="jobs",partition="0"}';
+  const leader = () =>
+    cluster.nodes.values().find((node) => node.status().shards[0]!.role === "leader")?.nodeId;
+  const expected = new Map([[1, 0], [2, 0], [3, 0]]);
+  for (const next of [1, 2, 1, 3]) {
+    await client.drainNode(next, { end: true });
+    for (const id of open.keys()) if (id !== next) await client.drainNode(id);
+    await until(`node ${next} leads`, () => leader() === next);
+    await client.queue("jobs").publishBatch([{ body: "a" }, { body: "b" }]);
+    expected.set(next, expected.get(next)! + 2);
+    for (const [id, port] of open) {
+      assertEquals(
+        (await port.metrics("/metrics/detailed?queue=jobs")).get(name),
+        expected.get(id),
+      );
+    }
+  }
+  const metrics = await open.get(3)!.metrics();
+  assert(metrics.get('flowmq_leader_changes_total{shard="0"}')! >= 3);
+  assertEquals(
+    ["active", "drained"].map((state) => metrics.get(`flowmq_members{state="${state}"}`)),
+    [1, 2],
+  );
+});
+
+Deno.test("every node reports the fault tolerance and the targets of the whole cluster", async () => {
+  await using cluster = await TestCluster.start(5);
+  await using ports = new AsyncDisposableStack();
+  const open = [1, 2, 3, 4, 5].map((id) => ports.use(new Port(cluster.nodes.get(id)!)));
+  const targets = async () => {
+    const groups: { targets: string[] }[] = JSON.parse(
+      (await open[0]!.get("/metrics/targets")).text,
+    );
+    return groups.flatMap(({ targets }) => targets);
+  };
+  await until("all HTTP ports are known", async () => (await targets()).length === 5);
+  assertEquals(await targets(), open.map(({ address }) => address));
+  for (const [tolerance, next] of [[2, 5], [1, 4], [0, undefined]] as const) {
+    await until(`${tolerance} nodes can fail`, async () => {
+      const all = await Promise.all(open.slice(0, 3).map((port) => port.metrics()));
+      return all.every((one) =>
+        one.get("flowmq_fault_tolerance") === tolerance && one.get("flowmq_voters") === 5
+      );
+    });
+    if (next !== undefined) await cluster.stopNode(next);
+  }
+});
+
+Deno.test("fault tolerance excludes non-voters and lagging replicas, and covers both halves of a joint configuration", () => {
+  const tolerance = (voterSets: number[][], down: number[], behind: number[] = []) => {
+    const others = [2, 3, 4, 5];
+    const peers = others.map((nodeId) => ({
+      nodeId,
+      address: null,
+      isConnected: !down.includes(nodeId),
+    }));
+    const followers = others.map((nodeId) => ({
+      nodeId,
+      state: behind.includes(nodeId) ? "behind" : "current",
+    }));
+    const shards = [{
+      id: 0,
+      role: "leader",
+      leader: 1,
+      followers,
+    }] as unknown as NodeStatus["shards"];
+    return faultTolerance({ nodeId: 1, peers, shards }, [{ id: 0, voterSets }]);
+  };
+  assertEquals(tolerance([[1, 2, 3]], [4]), 1);
+  assertEquals(tolerance([[1, 2, 3]], [], [2]), 0);
+  assertEquals(tolerance([[1, 2, 3, 4, 5]], [2]), 1);
+  assertEquals(tolerance([[1, 2, 3, 4, 5], [1, 2, 3]], [2]), 0);
+});
+
+Deno.test("paused queues are counted", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await using port = new Port(cluster.nodes.get(1)!);
+  for (const name of ["jobs", "mails"]) await client.createQueue(name);
+  await client.queue("jobs").pause();
+  assertEquals((await port.metrics()).get("flowmq_queues_paused"), 1);
+  const detailed = await port.metrics("/metrics/detailed?queue=*");
+  assertEquals(
+    ["jobs", "mails"].map((name) =>
+      detailed.get(`flowmq_queue_paused{queue="${name}",partition="0"}`)
+    ),
+    [1, 0],
+  );
 });

@@ -8,6 +8,7 @@
  */
 
 import { type Client, FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
+import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import { matches } from "../../queue/tables/access.ts";
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { refusal, RequestError } from "../common/problem.ts";
@@ -38,9 +39,23 @@ const SERVES: { readonly [path: string]: Serve } = {
   async "/metrics"(host, request) {
     await checkMayMonitor(host, request);
     const { node } = host;
+    const isRestricted = !await seesAllQueues(await host.clientFor(request));
     const threads = await node.measure({ alive: true });
-    const { clusterId } = node;
-    return metricsResponse(request, nodeMetrics({ status: node.status(), clusterId, threads }));
+    const facts = { status: node.status(), clusterId: node.clusterId, threads };
+    return metricsResponse(request, nodeMetrics({ ...facts, isRestricted }));
+  },
+
+  /** The HTTP ports of all nodes, in the format of Prometheus's HTTP service discovery. */
+  async "/metrics/targets"(host, request) {
+    await checkMayMonitor(host, request);
+    const { nodes } = await (await host.clientFor(request)).metadata({ timeoutMs: ANSWER_MS });
+    return Response.json(nodes.flatMap(({ id, httpPort }) => {
+      // The advertised address, so that every node returns the same target and Prometheus merges them.
+      const address = host.node.clientAddressOf(id);
+      if (address === undefined || httpPort === undefined) return [];
+      const target = formatAddress({ hostname: parseAddress(address).hostname, port: httpPort });
+      return [{ targets: [target], labels: { __meta_flowmq_node: `${id}` } }];
+    }));
   },
 
   async "/metrics/detailed"(host, request, query) {
@@ -51,10 +66,8 @@ const SERVES: { readonly [path: string]: Serve } = {
         "Name the queues, as in /metrics/detailed?queue=orders&queue=mail.*",
       );
     }
+    // No match is not an error: the queue may not exist yet, and Prometheus would report the node as down.
     const partitionIds = await partitionsOf(await host.clientFor(request), patterns);
-    if (partitionIds.length === 0) {
-      throw new RequestError(`There is no queue ${patterns.join(" or ")}`, "queueNotFound", 404);
-    }
     if (partitionIds.length > PARTITIONS_MAX) {
       const count = partitionIds.length;
       throw new RequestError(
@@ -64,6 +77,12 @@ const SERVES: { readonly [path: string]: Serve } = {
     return metricsResponse(request, partitionMetrics(await host.node.measure({ partitionIds })));
   },
 };
+
+async function seesAllQueues(client: Client): Promise<boolean> {
+  const { allow } = await client.whoAmI({ timeoutMs: ANSWER_MS });
+  // Any permission on a queue includes its counts.
+  return allow.some((permission) => /^\w+(=\*)?$/.test(permission));
+}
 
 /** Finds the partitions of some queues, as far as the user of a client may know of these. */
 async function partitionsOf(client: Client, patterns: readonly string[]): Promise<number[]> {

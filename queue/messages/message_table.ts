@@ -6,7 +6,8 @@
  *   8 to 4,096 rows, as are needed       state, priority, place in the page
  *                                        how often it was delivered ┐ only on pages
  *                                        where it is in its list    │ where a row has
- *                                        the hash of its key        ┘ needed it
+ *                                        the hash of its key        │ needed it
+ *                                        when it was requeued       ┘
  * ```
  *
  * So a message that stays behind alone takes little memory, and so does each of a million neighbours.
@@ -37,12 +38,13 @@ const NO_OFFSET = NaN;
 const STEP = 37;
 
 // The word of a row. From its lowest bit on: the state, the priority, whether the message was delivered before,
-// whether it has a key, and its place in the page, counted from 1.
+// whether it has a key, whether it was requeued, and its place in the page, counted from 1.
 const STATE = 3;
 const PRIORITY_SHIFT = 2;
 const DELIVERED = 1 << 6;
 const KEYED = 1 << 7;
-const PLACE_SHIFT = 8;
+const REQUEUED = 1 << 8;
+const PLACE_SHIFT = 9;
 
 /** The columns that a page may have besides the words. */
 const Column = {
@@ -50,6 +52,8 @@ const Column = {
   /** Where the message is in the list of its state: when it is due, the slot of its lease, or its link. */
   place: 1,
   hash: 2,
+  /** Only metrics read it, so it is not part of snapshots. */
+  requeuedAtMs: 3,
 } as const;
 type Column = (typeof Column)[keyof typeof Column];
 const NO_COLUMNS: readonly Float64Array[] = Object.values(Column).map(() => NO_NUMBERS);
@@ -127,6 +131,11 @@ export class MessageTable {
     return this.#is(offset, STATE, MessageState.delayed) ? this.#read(Column.place) : undefined;
   }
 
+  /** When a ready message became ready after a delay or a lease; `undefined` if it has had neither. */
+  requeuedAtMsOf(offset: number): number | undefined {
+    return this.#is(offset, REQUEUED, REQUEUED) ? this.#read(Column.requeuedAtMs) : undefined;
+  }
+
   /** The hash of a message's key; `NO_KEY` where it has none that matters. */
   hashOf(offset: number): number {
     return this.#is(offset, KEYED, KEYED) ? this.#read(Column.hash) : NO_KEY;
@@ -160,6 +169,13 @@ export class MessageTable {
   /** Adds a message that a consumer gets and that was fresh, with the slot of its lease. */
   addLeased(offset: number, slot: number): void {
     this.#write(this.#add(offset, MessageState.leased), Column.place, slot);
+  }
+
+  /** Records when a message became ready. The next {@linkcode set} clears it. */
+  setRequeued(offset: number, nowMs: number): void {
+    const row = this.#own(offset);
+    this.#page.words[row]! |= REQUEUED;
+    this.#write(row, Column.requeuedAtMs, nowMs);
   }
 
   /** Gives a message a key. */

@@ -138,6 +138,12 @@ export class Messages {
     return Math.min(this.#fresh.oldest, this.#lines.oldest, this.#keyed?.oldest ?? Infinity);
   }
 
+  /** The lowest offset of each list of ready messages. */
+  get readyHeads(): number[] {
+    const heads = [this.#fresh.oldest, this.#lines.oldest, this.#keyed?.oldest ?? Infinity];
+    return heads.filter((offset) => offset < Infinity);
+  }
+
   /** How many messages wait for a time. */
   get delayed(): number {
     return this.#delayed.size;
@@ -171,7 +177,7 @@ export class Messages {
   /** What is known of messages that are not fresh. */
   get table(): Pick<
     MessageTable,
-    "deliveryCountOf" | "dueMsOf" | "hashOf" | "leaseOf" | "offsets" | "stateOf"
+    "deliveryCountOf" | "dueMsOf" | "hashOf" | "leaseOf" | "offsets" | "requeuedAtMsOf" | "stateOf"
   > {
     return this.#table;
   }
@@ -366,6 +372,12 @@ export class Messages {
     this.#table.set(offset, MessageState.ready, deliveryCount, priority);
     if (this.#table.hashOf(offset) === NO_KEY) this.#lines.add(offset, priority);
     else this.#keyed!.enter(offset);
+  }
+
+  /** Makes a leased or delayed message ready. Its wait for a consumer starts now. */
+  requeue(offset: number, deliveryCount: number, nowMs: number): void {
+    this.makeReady(offset, deliveryCount);
+    this.#table.setRequeued(offset, nowMs);
   }
 
   /** Makes a message wait for a time, whatever it does. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { MessagePlace } from "./message_view.ts";
+import type { LongestWait, MessagePlace } from "./message_view.ts";
 import type { Partition } from "./partition.ts";
 
 /** What is alive in a shard. */
@@ -15,14 +15,15 @@ export interface Alive {
   readonly delayed: number;
   readonly dead: number;
   readonly consumers: number;
-  /** The message that was published first of those that are ready, and not dead. */
-  readonly oldest: MessagePlace | undefined;
+  /** Excludes dead letters. */
+  readonly longestWait: LongestWait;
 }
 
 /** Counts over all partitions that have messages or consumers. */
 export function aliveIn(partitions: Iterable<Partition>): Alive {
   let [ready, leased, delayed, dead, consumers] = [0, 0, 0, 0, 0];
   let oldest: MessagePlace | undefined;
+  let requeuedAtMs = Infinity;
   for (const partition of partitions) {
     const waiting = partition.ready;
     consumers += partition.consumers.size;
@@ -36,8 +37,16 @@ export function aliveIn(partitions: Iterable<Partition>): Alive {
     // It may need an older entry than that of its oldest message, and never a later one.
     const oldestIndex = oldest?.entryIndex ?? Infinity;
     if (waiting === 0 || partition.firstEntryIndex! >= oldestIndex) continue;
-    const first = partition.view().oldestReady!;
-    if (first.entryIndex < oldestIndex) oldest = first;
+    const wait = partition.view().longestWait;
+    if ((wait.published?.entryIndex ?? Infinity) < oldestIndex) oldest = wait.published;
+    requeuedAtMs = Math.min(requeuedAtMs, wait.requeuedAtMs);
   }
-  return { ready, leased, delayed, dead, consumers, oldest };
+  return {
+    ready,
+    leased,
+    delayed,
+    dead,
+    consumers,
+    longestWait: { published: oldest, requeuedAtMs },
+  };
 }

@@ -25,6 +25,14 @@ export interface MessagePlace {
   readonly position: number;
 }
 
+/** The two candidates for the ready message that has waited longest for a consumer. */
+export interface LongestWait {
+  /** The oldest message that has been ready since its publish. Its log entry has that time. */
+  readonly published: MessagePlace | undefined;
+  /** The earliest time at which a message became ready after a delay or a lease; `Infinity` if there is none. */
+  readonly requeuedAtMs: number;
+}
+
 /** A message that is alive, or that the history keeps. */
 export interface MessageView extends MessagePlace {
   readonly state: SeenState;

@@ -214,7 +214,7 @@ export class Outcomes {
   /** Makes a message ready again that was leased or delayed, unless it has expired. */
   comeBack(offset: number, deliveryCount: number, nowMs: number): void {
     if (this.#ranges.isExpired(offset, nowMs)) this.#expire(offset, deliveryCount, nowMs);
-    else this.#messages.makeReady(offset, deliveryCount);
+    else this.#messages.requeue(offset, deliveryCount, nowMs);
   }
 
   /** Takes a message from a consumer that says that it failed with it. */
@@ -351,7 +351,7 @@ export class Outcomes {
       waitMs = FULL_RETRY_MS;
     }
     if (waitMs > 0) this.#messages.delay(offset, nowMs + waitMs, deliveryCount);
-    else this.#messages.makeReady(offset, deliveryCount);
+    else this.#messages.requeue(offset, deliveryCount, nowMs);
   }
 
   /** Ends an expired message that was leased or delayed. */

@@ -20,6 +20,7 @@ import type {
   KeyBlockView,
   LeaseView,
   LiveState,
+  LongestWait,
   LookOptions,
   MessageHappening,
   MessageHistory,
@@ -117,10 +118,16 @@ export class PartitionView {
     return lowOffset === nextOffset ? undefined : this.#placeOf(lowOffset);
   }
 
-  /** The oldest message that could be delivered now. */
-  get oldestReady(): MessagePlace | undefined {
-    const { messages } = this.#tables;
-    return messages.ready === 0 ? undefined : this.#placeOf(messages.oldestReady);
+  /** Looks only at the head of each list of ready messages, so the cost does not grow with the backlog. */
+  get longestWait(): LongestWait {
+    const { readyHeads, table } = this.#tables.messages;
+    let [oldest, requeuedAtMs] = [Infinity, Infinity];
+    for (const offset of readyHeads) {
+      const atMs = table.requeuedAtMsOf(offset);
+      if (atMs === undefined) oldest = Math.min(oldest, offset);
+      else requeuedAtMs = Math.min(requeuedAtMs, atMs);
+    }
+    return { published: oldest === Infinity ? undefined : this.#placeOf(oldest), requeuedAtMs };
   }
 
   /** Describes its consumers, in the order in which they first attached. */
