@@ -64,6 +64,7 @@ export {
   ForeignStateError,
   ForgottenEntriesError,
   ForgottenTermError,
+  LeftOutNodeError,
   MalformedRecordError,
   RemovedNodeError,
   StorageFailedError,

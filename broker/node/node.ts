@@ -26,6 +26,7 @@ import { version } from "../common/version.ts";
 import { advertisedAddress } from "../connections/advertise.ts";
 import type { Logins } from "../connections/logins.ts";
 import type { Relays } from "../connections/relay.ts";
+import { ClusterSplit } from "./cluster_split.ts";
 import { findMembers } from "./join.ts";
 import { BALANCE_CHECK_MS, LeaderBalancer } from "./leader_balancer.ts";
 import { lockPatience } from "./lock_patience.ts";
@@ -38,6 +39,7 @@ import type { NodeStanding } from "../peers/own_standing.ts";
 import { peerDialer, peerProofs } from "../peers/peer_dialer.ts";
 import { PeerNetwork } from "../peers/peer_network.ts";
 import { PeerPlaces } from "../peers/peer_places.ts";
+import { lastEntryAtMs } from "../recovery/survivor.ts";
 import { StaleReplicaError } from "../replication/replacement.ts";
 import { whenServing } from "../shard/readiness.ts";
 import { isDamage } from "../shard/replica_opener.ts";
@@ -204,6 +206,7 @@ class Node implements RunningNode {
   // The other nodes.
   readonly #members: Members;
   readonly #membership: OwnMembership;
+  readonly #split: ClusterSplit;
   readonly #identity: ClusterIdentity;
   readonly #peers: PeerNetwork;
   readonly #nodeRelays: Relays;
@@ -264,7 +267,8 @@ class Node implements RunningNode {
         moved: (peer, peerAddress) => {
           if (places.told(peer, peerAddress)) peers.moved(peer);
         },
-        removed: () => this.#membership.removed(),
+        removed: (peer, notice) => this.#split.notified(peer, notice),
+        formerMemberCalled: (hello) => this.#split.called(hello),
       },
       log,
       peerProofs(config, runtime),
@@ -354,10 +358,26 @@ class Node implements RunningNode {
       waitsFor: () => this.#waitsFor,
       level: () => level.told.level,
       httpPort: () => this.#httpPort,
+      split: () => this.#split.report,
     });
     this.#report = requests.report;
     const userShard = () => thread.userShard;
     this.#admins = new Admins({ ...config, userShard, logins, client, calendar, clock, log });
+    const end = (reason: Error) => {
+      this.#hasFailed = true;
+      this.#tellFailure(reason);
+    };
+    this.#split = new ClusterSplit({
+      nodeId,
+      members,
+      directory,
+      clock,
+      log,
+      hasLeader: () => this.#shards.some(({ leader }) => leader !== 0),
+      lastEntryAtMs: () => lastEntryAtMs(runtime.files, directory.path),
+      removed: () => this.#membership.removed(),
+      end,
+    });
     this.#membership = new OwnMembership({
       nodeId,
       address: ownAddress,
@@ -369,11 +389,7 @@ class Node implements RunningNode {
       log,
       isConnected: (node) => peers.connected(node),
       look: () => findMembers(config, runtime),
-      shards: () => this.#shards,
-      end: (reason) => {
-        this.#hasFailed = true;
-        this.#tellFailure(reason);
-      },
+      end,
     });
     peers.start(peerListener, members, (id) => places.of(id));
   }
@@ -424,6 +440,7 @@ class Node implements RunningNode {
     rounds.every(LIST_CHECK_MS, () => this.#membership.check());
     const balancer = this.#newBalancer();
     rounds.every(BALANCE_CHECK_MS, () => balancer.check());
+    rounds.every(LIST_CHECK_MS, () => this.#split.check());
     rounds.every(CLOCK_NEWS_MS, () => standing.announce());
     if (this.#config.holdsUpgrade === true) rounds.every(LEVEL_CHECK_MS, () => this.#checkLevel());
     this.#thread.start();
@@ -551,7 +568,7 @@ class Node implements RunningNode {
     this.#isStopping = true;
     this.#isReleased = true;
     const stopped = this.#thread.stop();
-    await Promise.all([this.#ownShards.close(), this.#membership.close()]);
+    await Promise.all([this.#ownShards.close(), this.#membership.close(), this.#split.close()]);
     await Promise.all([stopped, this.#thread.runner.close(), this.#threads?.close()]);
     this.#directory.close();
   }
@@ -591,6 +608,7 @@ class Node implements RunningNode {
       ...this.#formation.standing,
       ...(this.#members.list && { members: this.#members.list }),
       ...this.#level.told,
+      ...this.#split.told,
       ...this.#start,
       ...this.#threads?.ports,
       ...(this.#httpPort === undefined ? {} : { httpPort: this.#httpPort }),
@@ -604,6 +622,7 @@ class Node implements RunningNode {
     if (event === "sendingLost") known.calendar.lost(node);
     if (event === "receivingLost") {
       this.#formation.lost(node);
+      this.#split.lost(node);
       known.lost(node);
     }
     if (event === "sendingLost" || event === "receivingLost") this.#nodeRelays.endAll(node);
@@ -629,6 +648,7 @@ class Node implements RunningNode {
     if (tooOld !== undefined && this.#peers.turnAway(from, tooOld)) return;
     this.#formation.heard(from, standing);
     this.#members.hear(standing.members);
+    this.#split.heard(from, standing);
     this.#thread.heard(from, standing);
     this.#threads?.heard(from, standing);
   }

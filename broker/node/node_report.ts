@@ -44,6 +44,8 @@ export interface ReportContext {
   level(): number;
   /** Where the node takes HTTP, if it does. */
   httpPort(): number | undefined;
+  /** The nodes that run as a separate cluster since a recovery. */
+  split(): Pick<NodeStatus, "split">;
 }
 
 /** See the module comment. */
@@ -107,6 +109,8 @@ export class NodeReport {
       ...(waitsFor === undefined ? {} : { waitsFor }),
       featureLevelMax: FEATURE_LEVEL,
       ...(this.#context.level() < FEATURE_LEVEL && { holdsUpgrade: true }),
+      ...(members.list && { clusterUid: members.list.uid }),
+      ...this.#context.split(),
       takesPart: shards.every((shard) => this.#takesPart(shard)),
       peers: members.others.map((id) => this.#peerStatus(id)),
       shards,

@@ -20,7 +20,6 @@ import type { ClusterClient } from "../cluster/internal_client.ts";
 import type { Members } from "../cluster/members.ts";
 import type { ClusterMember, NodeConfig } from "../common/config.ts";
 import type { Logger } from "../common/logger.ts";
-import { belongsToMajority } from "./left_out.ts";
 
 /** How long a node reaches none of the others before it asks elsewhere, in milliseconds. */
 const ALONE_MS_MAX = 5_000;
@@ -46,8 +45,6 @@ interface MembershipHost {
   isConnected(node: NodeId): boolean;
   /** Asks for the list of nodes where `--join` says, if it does. */
   look(): Promise<MemberList | undefined>;
-  /** The shards that run here. */
-  shards(): readonly { readonly leader: NodeId }[];
   /** The node is to end: as it was removed, or as the disk fails. */
   end(reason: Error): void;
 }
@@ -55,8 +52,6 @@ interface MembershipHost {
 /** See the module comment. */
 export class OwnMembership {
   readonly #host: MembershipHost;
-  /** When the shards began to run. */
-  #readyMs = Infinity;
   #aloneSinceMs: number | undefined;
   /** The list is being written to the directory. */
   #noting: Promise<void> | undefined;
@@ -71,8 +66,7 @@ export class OwnMembership {
 
   /** The shards run from now on. `named` are the nodes that this one was started with. */
   begin(named: readonly Pick<ClusterMember, "id">[]): void {
-    const { clock, log, members } = this.#host;
-    this.#readyMs = clock.monotonic();
+    const { log, members } = this.#host;
     const strangers = named.filter(({ id }) =>
       members.list && !members.ids.includes(id) && !members.isGone(id)
     );
@@ -82,10 +76,9 @@ export class OwnMembership {
     });
   }
 
-  /** Another node says that this one was removed. */
+  /** The node's own cluster has removed it. */
   removed(): void {
-    const { clock, shards } = this.#host;
-    if (!belongsToMajority(shards(), clock.monotonic() - this.#readyMs)) this.#leave();
+    if (!this.#isClosed) this.#leave();
   }
 
   /** Writes nothing more to the directory, once this is done. */
@@ -175,7 +168,12 @@ export class OwnMembership {
     const { look, members, log } = this.#host;
     this.#aloneSinceMs = undefined;
     try {
-      members.find(await look());
+      const list = await look();
+      // The list of another cluster, such as one recovered without this node, must not remove it.
+      if (list !== undefined && list.uid !== (members.list ?? list).uid) {
+        throw new Error("--join names a node of another cluster");
+      }
+      members.find(list);
     } catch (error) {
       log.warn("Cannot ask where the other nodes are", { reason: messageOf(error) });
     }

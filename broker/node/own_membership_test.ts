@@ -43,7 +43,6 @@ function node1(hostname = "node-1") {
     log: silentLogger,
     isConnected: (node) => connected.has(node),
     look: () => Promise.resolve(listOf(2, [1, 2, 3], { 2: "found:1" })),
-    shards: () => [],
     end: ({ message }) => done.push(message),
   });
   return { clock, members, membership, connected, done };

@@ -25,6 +25,7 @@ import {
   type PeerHello,
   peerProtocolVersion,
   readFrames,
+  type RemovalNotice,
   wideChunkBytes,
 } from "../../wire/mod.ts";
 import { acceptAll } from "./accept.ts";
@@ -253,21 +254,28 @@ export class PeerListener {
 
   /** Tells whoever has made a connection why it is not taken, and ends it. */
   #turnAway(connection: PeerConnection, reason: string): void {
-    const { clock, identity, obstacles, outgoing, proofs } = this.#host;
+    const { clock, obstacles, outgoing } = this.#host;
     const { hello, stream, answers } = connection;
     const claimed = hello?.nodeId ?? 0;
     // If that node is connected, somebody else uses its name.
     if (outgoing.has(claimed) && !this.hears(claimed)) obstacles.note(claimed, reason);
     else this.#tellOfEnd(connection, reason);
-    const removal = hello !== undefined && this.#isRemoved(hello)
-      ? proofs?.sealRemoval(claimed, identity.cluster.hello.clusterId) ?? new Uint8Array()
-      : undefined;
-    answers.send(encodeObstacle(reason, removal));
+    answers.send(encodeObstacle(reason, hello && this.#removalNotice(hello)));
     connection.isTurnedAway = true;
     clock.clearTimeout(connection.timer!);
     connection.timer = clock.setTimeout(() => stream.close(), FAREWELL_MS_MAX);
     // If a connection is closed with unread bytes, the system drops the last frame. So the other end closes it first.
     void answers.flushed().then(() => endWriting(stream));
+  }
+
+  /** The notice for a node that is no longer a member; `undefined` for any other caller. */
+  #removalNotice(hello: PeerHello): RemovalNotice | undefined {
+    if (!this.#isRemoved(hello)) return undefined;
+    const { events, identity: { cluster }, proofs } = this.#host;
+    return {
+      removal: proofs?.sealRemoval(hello.nodeId, cluster.hello.clusterId) ?? new Uint8Array(),
+      ...events.formerMemberCalled?.(hello),
+    };
   }
 
   /** It is not clear in time who has made a connection. */
@@ -351,7 +359,11 @@ export class PeerListener {
       return `Node ${self} answers at the address of node ${to}: --node or --cluster is wrong there`;
     }
     if (nodeId === self) return `Two nodes were started with --node ${self}`;
-    if (this.#isRemoved(hello)) return removalOf(nodeId);
+    if (this.#isRemoved(hello)) {
+      return hello.uid === undefined || hello.uid === cluster.hello.uid
+        ? removalOf(nodeId)
+        : `Node ${self} belongs to a cluster that was recovered without node ${nodeId}`;
+    }
     if (!outgoing.has(nodeId) && cluster.hello.uid === undefined) {
       return `Node ${nodeId} is not in the --cluster list of node ${self}`;
     }

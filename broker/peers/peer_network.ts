@@ -25,6 +25,7 @@ import {
   PeerFrameType,
   type PeerHello,
   peerProtocolVersion,
+  type RemovalNotice,
   SpeaksTlsError,
 } from "../../wire/mod.ts";
 import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
@@ -64,8 +65,10 @@ export interface PeerEvents {
   told?(from: NodeId, clock: PeerClock, askedMs: number): void;
   /** A peer has said where it is. */
   moved?(peer: NodeId, peerAddress: string): void;
-  /** This node was removed from the cluster. */
-  removed?(): void;
+  /** A peer reports that this node is no longer a member of the peer's cluster. */
+  removed?(peer: NodeId, notice: RemovalNotice): void;
+  /** A node that is no longer a member has connected. Returns the details for its removal notice. */
+  formerMemberCalled?(hello: PeerHello): RemovalNotice;
 }
 
 /** Sends frames to other nodes. */
@@ -207,11 +210,12 @@ export class PeerNetwork implements PeerConnections {
         const reason = obstacles.unreached(id, place, error);
         if (reason !== undefined) this.#listener.tell(id, reason);
       },
-      explained: ({ reason, removal }: Obstacle) => {
+      explained: ({ reason, ...notice }: Obstacle) => {
+        const { removal } = notice;
         obstacles.note(id, reason);
         const { clusterId } = this.#identity.cluster.hello;
         if (removal === undefined || this.#closed) return;
-        if (proofs?.provesRemoval(clusterId, removal) ?? true) this.#events.removed?.();
+        if (proofs?.provesRemoval(clusterId, removal) ?? true) this.#events.removed?.(id, notice);
       },
     };
     if (proofs === undefined) return new OutgoingStream(places, hello, this.#runtime, events);

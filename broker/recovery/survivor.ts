@@ -11,7 +11,7 @@ import { Buffer } from "node:buffer";
 import { deflateSync, inflateSync } from "node:zlib";
 import type { NodeId } from "../../raft/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
-import { inspectShard, readMeta, shardsIn } from "../../storage/mod.ts";
+import { inspectShard, readMeta, ReadOnlyView, shardsIn } from "../../storage/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 
@@ -76,9 +76,33 @@ export function lookAtSurvivor(files: FileSystem, directory: string): Survivor {
     );
   }
   const { nodeId: node, clusterId, firstShards, incarnation } = meta;
-  const shards: SurvivingShard[] = [];
   // While a node does its part of a recovery, its own copy of the list is ahead of what it has done.
-  let { members } = meta;
+  const { shards, members } = replayShards(files, directory, meta.members);
+  const shardCount = Math.max(meta.shards ?? 0, (shards.at(-1)?.shard ?? 0) + 1);
+  return {
+    node,
+    directory,
+    clusterId,
+    ...(firstShards === undefined ? {} : { firstShards }),
+    incarnation,
+    shardCount,
+    shards,
+    ...(members === undefined ? {} : { members }),
+  };
+}
+
+/**
+ * Replays every log in a data directory.
+ *
+ * @param members The member list to return if the directory has no replica of shard 0.
+ * @throws {CorruptFileError | CorruptRecordError} If something is damaged.
+ */
+export function replayShards(
+  files: FileSystem,
+  directory: string,
+  members?: MemberList,
+): { readonly shards: readonly SurvivingShard[]; readonly members: MemberList | undefined } {
+  const shards: SurvivingShard[] = [];
   for (const shard of shardsIn(files, directory)) {
     const path = `${directory}/shard-${shard}`;
     // The replay takes a damaged end for a torn one: this does not.
@@ -100,17 +124,17 @@ export function lookAtSurvivor(files: FileSystem, directory: string): Survivor {
     });
     if (shard === 0) members = machine.members;
   }
-  const shardCount = Math.max(meta.shards ?? 0, (shards.at(-1)?.shard ?? 0) + 1);
-  return {
-    node,
-    directory,
-    clusterId,
-    ...(firstShards === undefined ? {} : { firstShards }),
-    incarnation,
-    shardCount,
-    shards,
-    ...(members === undefined ? {} : { members }),
-  };
+  return { shards, members };
+}
+
+/**
+ * The date of the newest entry in any log of a data directory, which may be in use; 0 if there is none.
+ *
+ * @throws {CorruptFileError | CorruptRecordError} If something is damaged.
+ */
+export function lastEntryAtMs(files: FileSystem, directory: string): number {
+  using view = new ReadOnlyView(files, directory);
+  return Math.max(0, ...replayShards(view, directory).shards.map(({ atMs }) => atMs));
 }
 
 /**

@@ -19,7 +19,7 @@ import { formatAddress, isWildcard, parseAddress } from "../../runtime/address.t
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { NodeRuntime } from "../../runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
-import { RemovedNodeError } from "../../storage/files/errors.ts";
+import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";
 import type { NodePlace } from "./node_place.ts";
 import { describeError } from "../terminal/describe_error.ts";
@@ -106,7 +106,9 @@ export async function serveNode(config: NodeConfig, around: Surroundings): Promi
       return ExitCode.ok;
     }
     if (failure instanceof RemovedNodeError) {
-      log.info("This node was removed from the cluster, and nobody needs its data any more");
+      if (failure instanceof LeftOutNodeError) {
+        log.error(`Stopping: ${describeError(failure).line}`);
+      } else log.info("This node was removed from the cluster. Stopping");
       await node.stop();
       return ExitCode.ok;
     }

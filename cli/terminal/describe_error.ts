@@ -18,6 +18,7 @@ import {
   DiskFullError,
   ForeignDirectoryError,
   ForeignStateError,
+  LeftOutNodeError,
   RemovedNodeError,
   StorageFailedError,
   UnsupportedFormatError,
@@ -129,9 +130,15 @@ function describeStorageError(error: Error): string | undefined {
   if (error instanceof ForeignDirectoryError) {
     return `${lowerFirst(error.message)}: choose an empty directory, or one that is not there yet`;
   }
+  if (error instanceof LeftOutNodeError) {
+    return `node ${error.node} was left out when the cluster was recovered, and ${error.path} may hold messages that the ` +
+      `recovered cluster lacks. If the recovery was a mistake, run: flowmq cluster recover ${error.path} --undo. ` +
+      "Otherwise move the directory aside, and start with --join to add this machine as a new node";
+  }
   if (error instanceof RemovedNodeError) {
-    return `node ${error.node} was removed from its cluster, and its data directory ${error.path} is not used any ` +
-      "more: with an empty one and --join, this machine comes back as a new node";
+    return `node ${error.node} was removed from its cluster. Move its data directory ${error.path} aside, and start with ` +
+      "--join to add this machine as a new node. If a mistaken recovery removed it, run: " +
+      `flowmq cluster recover ${error.path} --undo`;
   }
   if (error instanceof UnsupportedFormatError) {
     return `${error.path} has format version ${error.version}, which is newer than this program ` +

@@ -156,6 +156,13 @@ export class RemovedNodeError extends Error {
   }
 }
 
+/** Other nodes were recovered as a cluster without this node. Its directory may hold data that they lack. */
+export class LeftOutNodeError extends RemovedNodeError {
+  override name = "LeftOutNodeError";
+  override message =
+    `Cannot use data directory ${this.path} because the cluster was recovered without its node ${this.node}`;
+}
+
 /** A file was written by a newer program. */
 export class UnsupportedFormatError extends Error {
   override name = "UnsupportedFormatError";

@@ -11,6 +11,7 @@ import {
   DataDirectoryLockedError,
   DataDirectoryMismatchError,
   ForeignDirectoryError,
+  LeftOutNodeError,
   RemovedNodeError,
 } from "../files/errors.ts";
 import {
@@ -51,6 +52,14 @@ export type Standing = "blank" | "founding" | "member" | "lost" | "joining" | "r
 /** The nodes that a cluster began with, each with the incarnation of its directory at that time. */
 export type Founders = Readonly<Record<number, string>>;
 
+/** Records that other nodes were recovered as a cluster without this one, and how this node responds. */
+export interface SplitRecord {
+  /** The uid of the recovered cluster, if known. */
+  readonly uid?: string;
+  /** If set, the node does not start until an operator undoes it. Otherwise it stays in the original cluster. */
+  readonly isStopped: boolean;
+}
+
 export interface DataDirectoryMeta {
   /** `null` while the node does not know it. */
   readonly clusterId: string | null;
@@ -72,6 +81,7 @@ export interface DataDirectoryMeta {
   readonly shards?: number;
   /** The newest list of the nodes of the cluster that this one knows; absent as long as there is none. */
   readonly members?: MemberList;
+  readonly split?: SplitRecord;
 }
 
 /** What a node gets from the cluster that it joins. */
@@ -105,6 +115,12 @@ export interface DataDirectoryOptions {
    * @default {never}
    */
   readonly whenLocked?: () => Promise<boolean>;
+  /**
+   * Also opens the directory of a node that was removed or left out, for {@linkcode DataDirectory.reinstate}.
+   *
+   * @default {false}
+   */
+  readonly allowsRemoved?: boolean;
 }
 
 /** A data directory, locked for this process. */
@@ -257,6 +273,27 @@ export class DataDirectory {
     await this.#write({ members, ...(firstShards && { firstShards }) });
   }
 
+  /**
+   * Records that other nodes were recovered without this one.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async setSplit(split: SplitRecord): Promise<void> {
+    await this.#write({ split });
+  }
+
+  /**
+   * Lets a node that a recovery left out start again as a member of the original cluster.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async reinstate(): Promise<void> {
+    const { standing, split } = this.#meta;
+    // Version 0.3.0 marked such nodes as removed, which no other write reverts.
+    if (standing === "removed") this.#meta = { ...this.#meta, standing: "member" };
+    await this.setSplit({ ...split, isStopped: false });
+  }
+
   /** Changes the meta file, one change after the other. */
   #write(change: Partial<DataDirectoryMeta>): Promise<void> {
     this.#writing = this.#writing.then(async () => {
@@ -348,7 +385,10 @@ async function openMeta(
     const meta = readMeta(files, path);
     if (meta === undefined) return { meta: await makeMeta(files, path, options, "blank") };
     checkOwner(path, meta, options);
-    if (meta.standing === "removed") throw new RemovedNodeError(path, meta.nodeId);
+    if (options.allowsRemoved !== true) {
+      if (meta.standing === "removed") throw new RemovedNodeError(path, meta.nodeId);
+      if (meta.split?.isStopped) throw new LeftOutNodeError(path, meta.nodeId);
+    }
     // The process that made the file may have ended before its name was durable.
     await files.syncDirectory(path);
     return { meta };

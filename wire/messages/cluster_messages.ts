@@ -162,6 +162,15 @@ export interface NodeStatus {
   readonly featureLevelMax?: number;
   /** It was started with `--hold-upgrade`, and holds off the newest feature level. */
   readonly holdsUpgrade?: boolean;
+  /** Distinguishes clusters with the same id, such as the two sides of a recovery. Since 0.4.0. */
+  readonly clusterUid?: string;
+  /** Present while former members run as a separate cluster after `flowmq cluster recover`. Since 0.4.0. */
+  readonly split?: {
+    /** The nodes on the other side that this node is in contact with. */
+    readonly nodes: readonly number[];
+    /** Whether this node is on the recovered side, rather than in the original cluster. */
+    readonly isRecovered: boolean;
+  };
   /** The other nodes. Versions 0.1.0 and 0.2.0 do not tell. */
   readonly peers?: readonly PeerStatus[];
   /** Its replicas. */
@@ -231,6 +240,8 @@ const nodeStatus: Reader<NodeStatus> = record({
   "takesPart?": boolean,
   "featureLevelMax?": uint,
   "holdsUpgrade?": boolean,
+  "clusterUid?": text,
+  "split?": record({ nodes: [uint], isRecovered: boolean }),
   "peers?": [peer],
   shards: [shardStatus],
 });

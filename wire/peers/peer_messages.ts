@@ -127,6 +127,8 @@ const standing = {
   "httpPort?": uint,
   /** The newest list of nodes that it knows; absent as long as there is none. */
   "members?": memberList,
+  /** When it last saw its cluster working, in milliseconds since 1970 (`cluster_split.ts` in `broker/`). Since 0.4.0. */
+  "activeAtMs?": uint,
 } as const;
 
 /** How far a broker has come (`formation.ts` in `broker/`). */
@@ -156,10 +158,17 @@ const obstacle = {
   reason: text,
   /** The receiver was removed from the cluster: the seal on that, which is empty where nodes have no secret. */
   "removal?": bytes,
+  /** With `removal`, since 0.4.0: the uid of the sender's cluster, which differs from the receiver's after a recovery. */
+  "uid?": text,
+  /** With `removal`, since 0.4.0: the latest time at which the sender can have been recovered. */
+  "recoveredAtMs?": uint,
 } as const;
 
 /** Why two nodes are not connected: a sentence for people, and whether the receiver was removed. */
 export type Obstacle = TypeOf<typeof obstacle>;
+
+/** What an obstacle adds when the receiver is no longer a member of the sender's cluster. */
+export type RemovalNotice = Omit<Obstacle, "reason">;
 
 const readObstacle = readerOf(obstacle);
 
@@ -167,10 +176,10 @@ const readObstacle = readerOf(obstacle);
 const OBSTACLE_LENGTH_MAX = 1_000;
 
 /** Makes the frame that tells a node why the two are not connected. */
-export function encodeObstacle(reason: string, removal?: Uint8Array): Uint8Array {
+export function encodeObstacle(reason: string, notice?: RemovalNotice): Uint8Array {
   const payload = encodeCbor({
     reason: reason.slice(0, OBSTACLE_LENGTH_MAX).toWellFormed(),
-    ...(removal && { removal }),
+    ...notice,
   });
   return encodeFrame(PeerFrameType.obstacle, 0, 0, payload);
 }

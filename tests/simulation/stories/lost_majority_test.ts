@@ -10,6 +10,7 @@ import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
 import { recoverNode } from "../../../broker/recovery/recover_node.ts";
 import { newDisk } from "../../../storage/_testing.ts";
 import type { SimulatedNode } from "../cluster.ts";
+import { EPOCH_MS } from "../world/world.ts";
 import { backUp, rollBack } from "./disks.ts";
 import { Stage } from "./stage.ts";
 
@@ -37,7 +38,8 @@ Deno.test("the last node goes on with all that was confirmed, and the others end
     // What is in doubt would be kept, and the checkers take that for committed too early.
     await stage.until(() => stage.cluster.converged);
     for (const node of stage.cluster.nodes) node.losePower();
-    await recover(leader, stage.world.nowMs);
+    await stage.pass(1_000);
+    await recover(leader, EPOCH_MS + stage.world.nowMs);
     leader.start();
     assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
 

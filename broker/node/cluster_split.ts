@@ -1,0 +1,214 @@
+/**
+ * Handles removal notices from peers, and detects that a recovery has split the cluster in two.
+ *
+ * A notice from the node's own cluster reports a committed removal: every shard has moved its data elsewhere. A notice from a
+ * cluster that was recovered without this node (`broker/recovery/recover_node.ts`) promises nothing about the data, so it never
+ * marks a replica as removed. Instead:
+ *
+ * - If the original cluster has worked since the recovery, it was not lost. The node records that and keeps running.
+ * - Otherwise it stops, so that lost nodes that return together do not revive the original cluster. It keeps its data, and
+ *   `flowmq cluster recover --undo` lets it start again.
+ *
+ * The choice compares dates from different machines. A wrong clock can therefore cause the wrong choice, but no data loss.
+ *
+ * @module
+ */
+
+import type { NodeId } from "../../raft/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { asError, messageOf } from "../../runtime/thrown.ts";
+import { type DataDirectory, LeftOutNodeError } from "../../storage/mod.ts";
+import type { NodeStatus, PeerHello, PeerStanding, RemovalNotice } from "../../wire/mod.ts";
+import { goesOnFrom } from "../cluster/cluster_identity.ts";
+import type { Members } from "../cluster/members.ts";
+import { LogThrottle } from "../common/log_throttle.ts";
+import type { Logger } from "../common/logger.ts";
+import { createdAtMs } from "../common/replica_id.ts";
+
+/** How long a node without evidence waits for a peer that has some, in milliseconds. */
+const EVIDENCE_WAIT_MS = 5_000;
+
+/** How long a node on the other side is reported after the last contact, in milliseconds. Peers redial twice per second. */
+const CONTACT_MS = 3_000;
+
+/** What {@linkcode ClusterSplit} needs from its node. */
+export interface SplitHost {
+  readonly nodeId: NodeId;
+  readonly members: Pick<Members, "list" | "settledCount">;
+  readonly directory: Pick<DataDirectory, "path" | "meta" | "setSplit">;
+  readonly clock: Clock;
+  readonly log: Logger;
+  /** Whether any shard on this node has a leader. */
+  hasLeader(): boolean;
+  /** The date of the newest entry in the node's logs. Reads all of them. */
+  lastEntryAtMs(): number;
+  /** Marks the directory as removed, and ends the node. */
+  removed(): void;
+  end(reason: Error): void;
+}
+
+/** A notice from a recovered cluster that the node has not acted on yet. */
+interface PendingNotice {
+  readonly uid: string | undefined;
+  /** Activity after this date shows that the original cluster was not lost. */
+  readonly recoveredAtMs: number;
+  /** In monotonic time. */
+  readonly deadlineMs: number;
+}
+
+/** One node's view of a split, on either side of it. */
+export class ClusterSplit {
+  readonly #host: SplitHost;
+  readonly #throttle: LogThrottle;
+  /** The last contact with each node on the other side, in monotonic time. */
+  readonly #contacts = new Map<NodeId, { readonly atMs: number; readonly isRecovered: boolean }>();
+  /** By connected peer: when it last saw the cluster working. */
+  readonly #peersActiveAtMs = new Map<NodeId, number>();
+  /** When this node last saw the cluster working. */
+  #activeAtMs = 0;
+  #pending: PendingNotice | undefined;
+  #recording: Promise<void> | undefined;
+  #isClosed = false;
+
+  constructor(host: SplitHost) {
+    this.#host = host;
+    this.#throttle = new LogThrottle(host.clock);
+  }
+
+  /** The part of the node's standing that lets a peer with an outdated log stay in a working cluster. */
+  get told(): Pick<PeerStanding, "activeAtMs"> {
+    this.#noteActivity();
+    return this.#activeAtMs === 0 ? {} : { activeAtMs: Math.floor(this.#activeAtMs) };
+  }
+
+  /** The part of the node's status that reports a split. */
+  get report(): Pick<NodeStatus, "split"> {
+    const nowMs = this.#host.clock.monotonic();
+    const recent = [...this.#contacts].filter(([, { atMs }]) => nowMs - atMs < CONTACT_MS);
+    if (recent.length === 0) return {};
+    const nodes = recent.map(([node]) => node).sort((a, b) => a - b);
+    return { split: { nodes, isRecovered: recent.every(([, one]) => one.isRecovered) } };
+  }
+
+  /** A former member has connected. Returns the details for its removal notice. */
+  called({ nodeId, uid: theirs, clusterId, isNew }: PeerHello): RemovalNotice {
+    const { clock, directory, members } = this.#host;
+    const { uid } = members.list!;
+    if (isNew !== true && goesOnFrom(uid, theirs ?? clusterId)) {
+      this.#contacts.set(nodeId, { atMs: clock.monotonic(), isRecovered: true });
+    }
+    // A recovery renames every replica, so the newest one is no older than the recovery.
+    const recoveredAtMs = createdAtMs(directory.meta.newestReplica ?? 0);
+    return { uid, ...(recoveredAtMs === undefined ? {} : { recoveredAtMs }) };
+  }
+
+  /** A peer reports that this node is not a member of its cluster. */
+  notified(peer: NodeId, notice: RemovalNotice): void {
+    if (this.#isClosed || this.#recording !== undefined) return;
+    const { clock, directory, hasLeader, log, removed } = this.#host;
+    if (this.#isFromOwnCluster(notice)) {
+      // Without a uid the sender may be a recovered node, so a node that still has a leader waits for its own log.
+      if (notice.uid !== undefined || !hasLeader()) removed();
+      return;
+    }
+    const { uid, recoveredAtMs = clock.now() - EVIDENCE_WAIT_MS } = notice;
+    this.#contacts.set(peer, { atMs: clock.monotonic(), isRecovered: false });
+    const { split } = directory.meta;
+    if (split !== undefined && isSameRecovery(split.uid, uid)) {
+      this.#activeAtMs = clock.now();
+      if (split.uid === undefined && uid !== undefined) this.#record(uid, false);
+      if (!this.#throttle.allows(`${peer}`)) return;
+      return log.error(
+        `There are two clusters: node ${peer} was recovered without this node, but the original cluster is still ` +
+          "running. For instructions, run: flowmq cluster status",
+      );
+    }
+    if (this.#pending === undefined) {
+      this.#pending = { uid, recoveredAtMs, deadlineMs: clock.monotonic() + EVIDENCE_WAIT_MS };
+      if (!this.#hasEvidence(this.#pending)) this.#readLogs();
+    }
+    this.check();
+  }
+
+  /** A peer of this node's cluster has sent its standing. */
+  heard(peer: NodeId, { activeAtMs = 0 }: Pick<PeerStanding, "activeAtMs">): void {
+    this.#peersActiveAtMs.set(peer, activeAtMs);
+    this.check();
+  }
+
+  /** The connection from a peer has closed. */
+  lost(peer: NodeId): void {
+    this.#peersActiveAtMs.delete(peer);
+  }
+
+  /** Acts on a pending notice once the outcome is clear. Called periodically. */
+  check(): void {
+    this.#noteActivity();
+    const pending = this.#pending;
+    if (pending === undefined || this.#isClosed) return;
+    const { clock, directory: { meta }, members, removed } = this.#host;
+    if (this.#hasEvidence(pending)) return this.#record(pending.uid, false);
+    // A quorum would elect a leader next, and the cluster would then appear never to have been lost.
+    const hasQuorum = meta.standing === "member" &&
+      this.#peersActiveAtMs.size + 1 > members.settledCount / 2;
+    if (!hasQuorum && clock.monotonic() < pending.deadlineMs) return;
+    if (meta.standing !== "blank") return this.#record(pending.uid, true);
+    this.#pending = undefined;
+    removed();
+  }
+
+  /** Waits for the last write to the directory. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#recording;
+  }
+
+  #isFromOwnCluster({ uid }: RemovalNotice): boolean {
+    const { directory: { meta }, members: { list }, nodeId } = this.#host;
+    if (uid !== undefined) return list === undefined ? !isRecoveredUid(uid) : uid === list.uid;
+    // Version 0.3.0 sends the same notice in both cases.
+    return meta.standing === "blank" ||
+      list?.nodes.find(({ id }) => id === nodeId)?.change === "leaving";
+  }
+
+  /** Whether this node or a peer has seen the original cluster working after the recovery. */
+  #hasEvidence({ recoveredAtMs }: PendingNotice): boolean {
+    this.#noteActivity();
+    return Math.max(this.#activeAtMs, ...this.#peersActiveAtMs.values()) > recoveredAtMs;
+  }
+
+  #noteActivity(): void {
+    const { clock, hasLeader } = this.#host;
+    if (hasLeader()) this.#activeAtMs = clock.now();
+  }
+
+  /** After a restart, only the logs show when the cluster last worked. */
+  #readLogs(): void {
+    const { lastEntryAtMs, log } = this.#host;
+    try {
+      this.#activeAtMs = Math.max(this.#activeAtMs, lastEntryAtMs());
+    } catch (error) {
+      log.warn("Cannot read the date of the last log entry", { reason: messageOf(error) });
+    }
+  }
+
+  #record(uid: string | undefined, isStopped: boolean): void {
+    const { directory, end, nodeId } = this.#host;
+    this.#pending = undefined;
+    this.#recording = directory.setSplit({ ...(uid && { uid }), isStopped }).then(() => {
+      if (isStopped) end(new LeftOutNodeError(directory.path, nodeId));
+      else this.#recording = undefined;
+    }, (error) => end(asError(error)));
+  }
+}
+
+/** Whether a cluster with this uid has been recovered at some time: see {@linkcode goesOnFrom}. */
+function isRecoveredUid(uid: string): boolean {
+  return goesOnFrom(uid, uid.split(".", 1)[0]!);
+}
+
+/** Whether a notice comes from the recorded cluster, or from a later recovery of it. An unknown uid matches any. */
+function isSameRecovery(recorded: string | undefined, uid: string | undefined): boolean {
+  return recorded === undefined || uid === undefined || uid === recorded ||
+    goesOnFrom(uid, recorded);
+}
