@@ -285,8 +285,8 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
   },
 
   /** Shard 0 has the level then, whoever leads next. Nodes that hold it off see it there, and the other shards follow. */
-  finishUpgrade(call) {
-    const { upgradeObstacle: obstacle } = call.shard.agreements;
+  finishUpgrade(call, { lost = [] }) {
+    const obstacle = call.shard.agreements.upgradeObstacleWithout(lost);
     if (obstacle !== undefined) return call.refuse("overloaded", obstacle);
     call.shard.proposeOwn({ kind: "raiseLevel", level: FEATURE_LEVEL }, (outcome) => {
       if (outcome.kind === "applied") call.answerDone(outcome);

@@ -166,7 +166,7 @@ export class Shard implements RunningShard {
     this.writer = new ReadyWriter(this, this.#raft, host, limits, fail);
     this.clients = new ShardClients(this, host);
     this.access = new AccessGate(this, store.lastIndex());
-    this.permits = new Permits(this, host.calendar);
+    this.permits = new Permits(this, host.calendar, host.peerLogin);
     this.keepers = new ShardKeepers(this, host);
     this.agreements = new Agreements(this, host);
     observer?.opened(this);

@@ -303,7 +303,7 @@ export const clusterRequests = {
   /** Gives the cluster more shards, if there are not so many yet. Answered when they work. */
   editCluster: [7, { shards: uint }, "done"],
   /** Switches on what all nodes understand, also if some hold it off. */
-  finishUpgrade: [8, {}, "done"],
+  finishUpgrade: [8, { "lost?": [uint] }, "done"],
 } as const;
 
 export const clusterReplies = {

@@ -181,3 +181,21 @@ Deno.test("a node that is lost during a held upgrade can be removed, and the hol
   assertStringIncludes((await call("status")).stdout, "feature level 2");
   assertEquals((await call("upgrade finish")).stdout, "the cluster has feature level 3 now\n");
 });
+
+Deno.test("a node that is lost before there is a member list can be given up with upgrade finish --lost", async () => {
+  await using cluster = await TestCluster.start(3, { holdsUpgrade: true, heldLevel: 1, shards: 2 });
+  const call = callOn(cluster);
+  await cluster.leader();
+  await cluster.stopNode(3);
+  await until("all shards have a leader", async () => {
+    const { stderr } = await call("remove 3 --timeout 500ms");
+    return /--hold-upgrade.*upgrade finish --lost 3/.test(stderr.join("\n"));
+  });
+  assertEquals((await call("upgrade finish --lost 2")).code, ExitCode.refused);
+  assertEquals((await call("upgrade finish --lost 3")).code, ExitCode.ok);
+  assertEquals((await call("remove 3")).code, ExitCode.ok);
+  await until(
+    "all shards follow",
+    async () => (await call("status")).stdout.includes("feature level 3"),
+  );
+});
