@@ -7,8 +7,9 @@
 import type { Client, Queue, WaitOptions } from "../../../client/mod.ts";
 import type { HttpHost } from "../../common/host.ts";
 import { httpLimits } from "../../common/limits.ts";
+import { publicUrlOf } from "../../common/public_url.ts";
 import type { Caller } from "./caller.ts";
-import { arnOf, originOf, queueNameOf, queueUrl } from "./queue_url.ts";
+import { arnOf, queueNameOf, queueUrl } from "./queue_url.ts";
 import type { ActionName, InputOf, OutputOf } from "./shapes.ts";
 
 /** One request for an action. */
@@ -46,7 +47,7 @@ export class Call<Input = unknown> {
 
   /** The address of a queue, as this client reaches it. */
   urlOf(queue: string): string {
-    return queueUrl(originOf(this.request), queue);
+    return queueUrl(publicUrlOf(this.request), queue);
   }
 
   arnOf(queue: string): string {

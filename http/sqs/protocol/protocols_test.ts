@@ -3,7 +3,8 @@ import { SqsError } from "./errors.ts";
 import { readJsonInput } from "./json_protocol.ts";
 import { readForm, readQueryInput, xmlAnswer } from "./query_protocol.ts";
 import type { ActionName } from "./shapes.ts";
-import { originOf, queueNameOf, queueUrl } from "./queue_url.ts";
+import { publicUrlOf } from "../../common/public_url.ts";
+import { queueNameOf, queueUrl } from "./queue_url.ts";
 
 function formOf(members: Record<string, string>) {
   return readForm(`${new URLSearchParams(members)}`, new Uint8Array());
@@ -61,6 +62,11 @@ Deno.test("a form can name the only item of a list or a map without a number", (
   assertEquals(read("GetQueueAttributes", "AttributeNames="), {});
 });
 
+Deno.test("form items are read whatever their numbers are", () => {
+  const form = readForm("AttributeName.7=c&AttributeName.0=a&AttributeName.2=b", new Uint8Array());
+  assertEquals(readQueryInput("GetQueueAttributes", form), { AttributeNames: ["a", "b", "c"] });
+});
+
 Deno.test("a form holds the letters that were sent, or is refused", () => {
   const read = (query: string, body: string) =>
     readForm(query, new TextEncoder().encode(body)).get("MessageBody");
@@ -97,7 +103,7 @@ Deno.test("users' text stays text in XML", async () => {
 Deno.test("the address of a queue is the one that the client has used", () => {
   const headers = { "x-forwarded-proto": "https", "x-forwarded-host": "queues.example.com" };
   const request = new Request("http://10.0.0.7:7401/", { headers });
-  const url = queueUrl(originOf(request), "eu/orders");
+  const url = queueUrl(publicUrlOf(request), "eu/orders");
   assertEquals(url, "https://queues.example.com/000000000000/eu%2Forders");
   assertEquals(queueNameOf(url), "eu/orders");
   assertEquals(queueNameOf("/000000000000/orders"), "orders");

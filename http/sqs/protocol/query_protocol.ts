@@ -9,11 +9,14 @@ import { type ActionName, type Members, type Shape, shapeOf } from "./shapes.ts"
 
 const NAMESPACE = "http://queue.amazonaws.com/doc/2012-11-05/";
 
-/** Numbers of items are counted up to this: no request has more. */
+/** No valid request has more items in a list. */
 const ITEMS_MAX = 1_000;
 
 /** What a form says. `URLSearchParams` looks through all that there is for each name, and a form may have very many. */
-export type Form = Pick<URLSearchParams, "get">;
+export interface Form extends Pick<URLSearchParams, "get"> {
+  /** The numbers that follow `list.` in the names of the form. */
+  numbersOf(list: string): ReadonlySet<string> | undefined;
+}
 
 /**
  * Reads a form from the query of a URL and from the body: some clients use one, some the other, and some both.
@@ -33,7 +36,15 @@ export function readForm(query: string, body: Uint8Array): Form {
     if (form.values().some((value) => value.includes("\ufffd"))) {
       decodeURIComponent(`${text}&${query}`);
     }
-    return { get: (name) => form.get(name) ?? null };
+    const numbers = new Map<string, Set<string>>();
+    for (const name of form.keys()) {
+      // Lists are nested two deep at most.
+      for (const { 0: part, index } of name.matchAll(/\.\d+(?=\.|$)/g).take(2)) {
+        const list = name.slice(0, index);
+        numbers.set(list, (numbers.get(list) ?? new Set<string>()).add(part.slice(1)));
+      }
+    }
+    return { get: (name) => form.get(name) ?? null, numbersOf: (list) => numbers.get(list) };
   } catch {
     throw new SqsError("MalformedQueryString", "The request is no form in UTF-8.");
   }
@@ -66,8 +77,10 @@ function readMembers(
 function readValue(shape: Shape, form: Form, name: string): unknown {
   if (typeof shape === "string") return readText(shape, form.get(name), name);
   if ("members" in shape) return readMembers(shape.members, form, `${name}.`);
-  if ("list" in shape) return items(name, (item) => readValue(shape.list, form, item) || undefined);
-  const entries = items(name, (item) => {
+  if ("list" in shape) {
+    return items(form, name, (item) => readValue(shape.list, form, item) || undefined);
+  }
+  const entries = items(form, name, (item) => {
     const key = form.get(`${item}.${shape.key}`);
     if (key === null) return undefined;
     const value = readValue(shape.map, form, `${item}.${shape.value}`);
@@ -76,16 +89,18 @@ function readValue(shape: Shape, form: Form, name: string): unknown {
   return entries === undefined ? undefined : Object.fromEntries(entries);
 }
 
-/** Reads `Name.1`, `Name.2` and so on until one is not there. A single item can be `Name`. */
+/** Reads `Name.1`, `Name.2` and so on. The numbers may start at 0 and have gaps. A single item can be `Name`. */
 function items<Item>(
+  form: Form,
   name: string,
   read: (item: string) => Item | undefined,
 ): Item[] | undefined {
   const found: Item[] = [];
-  for (let at = 1; at <= ITEMS_MAX; at++) {
-    const item = read(`${name}.${at}`);
-    if (item === undefined) break;
-    found.push(item);
+  const numbers = [...form.numbersOf(name) ?? []];
+  if (numbers.length > ITEMS_MAX) throw badValue(`${name} has more than ${ITEMS_MAX} items.`);
+  for (const number of numbers.sort((a, b) => Number(a) - Number(b))) {
+    const item = read(`${name}.${number}`);
+    if (item !== undefined) found.push(item);
   }
   if (found.length > 0) return found;
   const single = read(name);

@@ -11,15 +11,6 @@ import { badValue, SqsError } from "./errors.ts";
 /** There is one account. Clients want it to have twelve digits. */
 export const ACCOUNT = "000000000000";
 
-/** The address that a client has used, as in `http://127.0.0.1:7401`. */
-export function originOf({ url, headers }: Request): string {
-  const { protocol, host } = new URL(url);
-  // Each proxy on the way may have added its own: the first one is what the client knows.
-  const first = (header: string) => /^[^,\s]+/.exec(headers.get(header) ?? "")?.[0];
-  const scheme = first("x-forwarded-proto") ?? protocol.slice(0, -1);
-  return `${scheme}://${first("x-forwarded-host") ?? host}`;
-}
-
 /** The address of a queue. */
 export function queueUrl(origin: string, queue: string): string {
   return `${origin}/${ACCOUNT}/${pathPartOf(queue)}`;

@@ -7,6 +7,7 @@
 
 import { Buffer } from "node:buffer";
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
+import { pathPrefixOf } from "../../common/public_url.ts";
 
 /** A signature that a request has, and what it was made of. */
 export interface Signature {
@@ -113,9 +114,11 @@ function* formsOf(request: Request, names: readonly string[]): Generator<string>
   const start = url.indexOf("/", url.indexOf("//") + 2);
   const end = url.includes("?") ? url.indexOf("?") : url.length;
   const path = url.slice(start, end);
+  // The client has signed the prefix that a proxy removed, and an endpoint need not end in a slash.
+  const prefix = pathPrefixOf(headers);
+  const sent = [prefix + path, path, ...(path === "/" && prefix !== "" ? [prefix] : [])];
   // SDKs escape a path once more, and some do not.
-  const escaped = escape(path).replaceAll("%2F", "/");
-  const paths = escaped === path ? [path] : [escaped, path];
+  const paths = new Set(sent.flatMap((one) => [escape(one).replaceAll("%2F", "/"), one]));
   const order = queryInOrder(url.slice(end + 1));
   for (const host of hostsOf(request)) {
     let lines = "";

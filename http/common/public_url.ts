@@ -1,0 +1,27 @@
+/**
+ * The URL under which a client reaches this port, directly or through a reverse proxy.
+ *
+ * @module
+ */
+
+/** The base URL without a trailing slash, as in `https://example.com/flowmq`. */
+export function publicUrlOf({ url, headers }: Request): string {
+  const { protocol, host } = new URL(url);
+  const scheme = forwarded(headers, "proto") ?? protocol.slice(0, -1);
+  const name = forwarded(headers, "host") ?? host;
+  const port = forwarded(headers, "port") ?? "";
+  // Behind a TLS terminator, a proxy reports port 80 for what the client sent to 443.
+  const needsPort = /^(?!80$|443$)\d+$/.test(port) && !/:\d+$/.test(name);
+  return `${scheme}://${name}${needsPort ? `:${port}` : ""}${pathPrefixOf(headers)}`;
+}
+
+/** The path prefix that a proxy has removed, without a trailing slash; empty if there is none. */
+export function pathPrefixOf(headers: Headers): string {
+  const prefix = forwarded(headers, "prefix") ?? "";
+  return /^\/[^?#]*$/.test(prefix) ? prefix.replace(/\/$/, "") : "";
+}
+
+/** Each proxy may append its own value. The first is the client's. */
+function forwarded(headers: Headers, name: string): string | undefined {
+  return /^[^,\s]+/.exec(headers.get(`x-forwarded-${name}`) ?? "")?.[0];
+}
