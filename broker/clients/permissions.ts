@@ -206,7 +206,10 @@ export function denialOf(
     if (!mayUse(queue)) return denied(user, verbs, queue);
   }
   if (request.kind === "startRedrive") {
-    const { to } = request;
+    // Without a target, a redrive of one queue's dead letters would move none of them.
+    const { queueName, settings } = machine.identity(request.partitionId)!;
+    const home = settings.forDeadLetters ? undefined : originOfDead(queueName);
+    const to = request.to ?? request.diedIn ?? (home === queueName ? undefined : home);
     const isAllowed = to === undefined || access.allows(user, "publish", to);
     return isAllowed ? undefined : denied(user, ["publish"], to);
   }

@@ -14,12 +14,13 @@ import {
   prefetchMax,
   withoutDeathNote,
 } from "../../wire/mod.ts";
+import { inTime } from "../../runtime/waiting.ts";
 import { Consumer } from "../consume/consumer.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { DeadLetterPlace } from "./dead_letter_place.ts";
 import { ifThere, placeOfDead } from "./dead_letters.ts";
 import type { Delivery, MessageToQueue } from "../consume/delivery.ts";
-import { FlowMQError } from "../common/errors.ts";
+import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { positive } from "../common/options.ts";
@@ -57,15 +58,32 @@ export interface RedriveReport {
 /** So many dead letters are moved at the same time. */
 const UNDER_WAY_MAX = 1_000;
 
-/** Brings dead letters of a queue back, or of all queues that have theirs in this one. */
+/**
+ * Brings dead letters of a queue back, or of all queues that have theirs in this one.
+ *
+ * @param stallMs Gives up after this long without progress. A large redrive may take longer in total.
+ */
 export async function redriveDeadLetters(
   core: ClientCore,
   queue: string,
   options: RedriveOptions,
+  stallMs?: number,
 ): Promise<RedriveReport> {
   checkOptionNames("redrive", options, redriveOptionNames, redriveOptionNames);
   if (options.limit !== undefined && options.limit !== Infinity) positive("limit", options.limit);
-  return await new Redrive(core, options).run(queue);
+  const redrive = new Redrive(core, options);
+  const running = redrive.run(queue);
+  if (stallMs === undefined) return await running;
+  for (;;) {
+    const before = redrive.progress;
+    const report = await inTime(running, core.runtime.clock, stallMs, undefined);
+    if (report !== undefined) return report;
+    if (redrive.progress > before) continue;
+    const what = `redrive the dead letters of queue ${JSON.stringify(queue)}`;
+    const error = new RequestTimeoutError(what, stallMs, { maybeApplied: true });
+    redrive.abort(error);
+    throw error;
+  }
 }
 
 /** One redrive, from the first dead letter to the last. */
@@ -79,10 +97,11 @@ class Redrive {
   readonly #left: LeftDeadLetter[] = [];
   readonly #moves = new Set<Promise<void>>();
   #moved = 0;
+  #taken = 0;
   /** Set when the cluster fails, so that no other dead letter can be moved either. */
   #failure: { readonly reason: unknown } | undefined;
   #place!: DeadLetterPlace;
-  #consumer!: Consumer;
+  #consumer: Consumer | undefined;
   /** How many messages the consumer may hold of each partition. */
   #allowed = 0;
   readonly #kept = new Map<number, number>();
@@ -104,7 +123,7 @@ class Redrive {
     this.#place = await placeOfDead(this.#core, queue);
     const { queue: deadQueue } = this.#place;
     const dead = await ifThere(queueReport(this.#core, deadQueue), undefined);
-    if (dead !== undefined && dead.ready > 0) {
+    if (dead !== undefined && dead.ready > 0 && !this.#isDone) {
       const prefetch = Math.min(this.#limit, UNDER_WAY_MAX);
       this.#allowed = Math.max(1, Math.floor(prefetch / dead.partitions.length));
       const consumer = new Consumer(this.#core, deadQueue, { drain: true, prefetch });
@@ -125,12 +144,23 @@ class Redrive {
     return { moved: this.#moved, left: this.#left };
   }
 
+  /** Grows with each dead letter that is examined or moved. */
+  get progress(): number {
+    return this.#taken + this.#moved;
+  }
+
+  abort(reason: Error): void {
+    this.#failure ??= { reason };
+    this.#consumer?.stop();
+  }
+
   get #isDone(): boolean {
     return this.#failure !== undefined || this.#wanted?.size === 0 ||
       this.#moved + this.#moves.size >= this.#limit;
   }
 
   async #take(delivery: Delivery): Promise<void> {
+    this.#taken++;
     if (!this.#isWanted(delivery)) return this.#keep(delivery);
     const target = this.#to ?? deathNoteOf(delivery.headers)?.queue;
     const error = target === undefined
@@ -163,11 +193,7 @@ class Redrive {
   }
 
   #leave(delivery: Delivery, error: Error): void {
-    if (isOfCluster(error)) {
-      this.#failure ??= { reason: error };
-      this.#consumer.stop();
-      return;
-    }
+    if (isOfCluster(error)) return this.abort(error);
     this.#left.push({ id: delivery.id, error });
     this.#keep(delivery);
   }
@@ -179,10 +205,10 @@ class Redrive {
   #keep({ partition }: Delivery): void {
     const kept = (this.#kept.get(partition) ?? 0) + 1;
     this.#kept.set(partition, kept);
-    if (kept >= prefetchMax) this.#consumer.stop();
+    if (kept >= prefetchMax) this.#consumer!.stop();
     if (kept * 2 < this.#allowed || this.#allowed >= prefetchMax) return;
     this.#allowed = Math.min(this.#allowed * 2, prefetchMax);
-    this.#consumer.allow(this.#allowed);
+    this.#consumer!.allow(this.#allowed);
   }
 }
 

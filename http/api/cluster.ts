@@ -20,12 +20,13 @@ const PATIENCE_MS = 2_000;
 async function nodesJson(
   client: Client,
   nodes: readonly NodeInfo[],
-  signal: AbortSignal | undefined,
+  { timeoutMs = PATIENCE_MS, signal }: WaitOptions,
 ): Promise<object[]> {
+  const wait = { timeoutMs: Math.min(timeoutMs, PATIENCE_MS), signal };
   // Without a majority nobody knows.
-  const members = client.nodes({ timeoutMs: PATIENCE_MS, signal }).catch(() => []);
+  const members = client.nodes(wait).catch(() => []);
   return await Promise.all(nodes.map(async (node) => {
-    const object = await nodeJson(client, node, signal);
+    const object = await nodeJson(client, node, wait);
     const member = (await members).find(({ nodeId }) => nodeId === node.id);
     if (member === undefined) return object;
     const { state, shardsLeft, isDrained } = member;
@@ -37,10 +38,10 @@ async function nodesJson(
 async function nodeJson(
   client: Client,
   { id: nodeId, address }: NodeInfo,
-  signal: AbortSignal | undefined,
+  wait: WaitOptions,
 ): Promise<object> {
   try {
-    return await client.nodeStatus(undefined, { nodeId, timeoutMs: PATIENCE_MS, signal });
+    return await client.nodeStatus(undefined, { nodeId, ...wait });
   } catch (error) {
     return { nodeId, address, obstacle: messageOf(error) };
   }
@@ -99,7 +100,7 @@ export const clusterOperations = [
     answers: { 200: jsonAnswer("The nodes", object({ nodes: listOf(named("Node")) })) },
     async answer({ client, wait }) {
       const { nodes } = await client.metadata(wait);
-      return json(withMoments({ nodes: await nodesJson(client, nodes, wait.signal) }));
+      return json(withMoments({ nodes: await nodesJson(client, nodes, wait) }));
     },
   }),
   operation({
@@ -129,7 +130,8 @@ export const clusterOperations = [
     } as JsonOf<{ isDrained: boolean }>,
     answers: { 200: jsonAnswer("Once it is written down", named("Node")) },
     async answer({ client, path, body: { isDrained }, wait }) {
-      await client.drainNode(numberOf(path.node), { end: !isDrained, ...wait });
+      await client.drainNode(numberOf(path.node), { end: !isDrained, ...wait })
+        .catch(asMissingNode);
       return json(await oneNode(client, path.node, wait));
     },
   }),
@@ -143,7 +145,7 @@ export const clusterOperations = [
       "Answers when that is written down. The node is listed until all shards have let it go.",
     answers: { 204: { description: "It leaves, or has left" } },
     async answer({ client, path, wait }) {
-      await client.removeNode(numberOf(path.node), wait);
+      await client.removeNode(numberOf(path.node), wait).catch(asMissingNode);
       return done();
     },
   }),
@@ -157,8 +159,15 @@ async function oneNode(client: Client, number: string, wait: WaitOptions): Promi
     const message = `There is no node ${number}: the cluster has ${known}`;
     throw new RequestError(message, "invalidArgument", 404);
   }
-  const [object] = await nodesJson(client, [node], wait.signal);
+  const [object] = await nodesJson(client, [node], wait);
   return withMoments(object!);
+}
+
+/** The protocol has no error code for an unknown node. */
+function asMissingNode(error: unknown): never {
+  const message = messageOf(error);
+  if (!/There is no node \d|has never had a node \d/.test(message)) throw error;
+  throw new RequestError(message, "invalidArgument", 404);
 }
 
 function numberOf(node: string): number {

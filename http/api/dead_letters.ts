@@ -7,10 +7,16 @@
 import {
   type Client,
   type DeathReason,
+  ErrorCode,
   type IncomingMessage,
   QueueNotFoundError,
+  type WaitOptions,
 } from "../../client/mod.ts";
-import { deadLetterPlaceBy } from "../../client/manage/dead_letter_place.ts";
+import { coreOf } from "../../client/client.ts";
+import { hasCode } from "../../client/common/errors.ts";
+import { placeOfDead } from "../../client/manage/dead_letters.ts";
+import { redriveDeadLetters } from "../../client/manage/redrive.ts";
+import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { asPublished } from "../../client/manage/incoming.ts";
 import { describeProblem } from "../common/problem.ts";
 import { deadLetterJson, withMoments } from "../common/json_forms.ts";
@@ -37,16 +43,46 @@ const redrive = object({
   "reason?": text,
 });
 
+/**
+ * Checks that at least one of the queues exists. A queue that the user cannot see may exist.
+ *
+ * @throws {QueueNotFoundError} For the first of them.
+ */
+export async function requireOneOf(
+  client: Client,
+  queues: readonly string[],
+  wait: WaitOptions,
+): Promise<void> {
+  let missing: QueueNotFoundError | undefined;
+  for (const queue of new Set(queues)) {
+    try {
+      await coreOf(client).queues.refresh(queue, wait);
+      return;
+    } catch (error) {
+      if (hasCode(error, ErrorCode.permissionDenied)) return;
+      if (error instanceof QueueNotFoundError) missing ??= error;
+      else throw missing ?? error;
+    }
+  }
+  throw missing;
+}
+
+/** Dead letters outlive their queue, so either one is enough. */
+function requireQueue(client: Client, queue: string, wait: WaitOptions): Promise<void> {
+  return requireOneOf(client, [queue, deadLetterQueueOf(queue)], wait);
+}
+
 /** The dead letters of a queue; none before the first message has died. */
 async function* deadLettersOf(
   client: Client,
   queue: string,
   reason: DeathReason | undefined,
-  options: Parameters<ReturnType<Client["queue"]>["peek"]>[0],
+  pageSize: number,
+  wait: WaitOptions,
 ): AsyncGenerator<{ letter: IncomingMessage; place: object }, void> {
-  const place = await deadLetterPlaceBy(client, queue);
+  const place = await placeOfDead(coreOf(client), queue, wait);
   try {
-    for await (const message of client.queue(place.queue).peek(options)) {
+    for await (const message of client.queue(place.queue).peek({ pageSize, ...wait })) {
       if (!place.has(message)) continue;
       const letter = asPublished(message);
       const { id, offset } = message;
@@ -79,8 +115,8 @@ export const deadLetterOperations = [
       200: jsonAnswer("Dead letters", object({ deadLetters: listOf(named("DeadLetter")) })),
     },
     async answer({ client, path, query: { reason, max = 100, preview }, wait }) {
-      const options = { pageSize: Math.min(max, 100), ...wait };
-      const letters = deadLettersOf(client, path.queue, reason, options);
+      await requireQueue(client, path.queue, wait);
+      const letters = deadLettersOf(client, path.queue, reason, Math.min(max, 100), wait);
       return await jsonList("deadLetters", letters, max, ({ letter, place }) => {
         return deadLetterJson(letter, place, preview);
       });
@@ -108,14 +144,20 @@ export const deadLetterOperations = [
         additionalProperties: false,
       },
     } as JsonOf<{ limit?: number; to?: string; ids?: string[] }>,
+    isBodyOptional: true,
     answers: {
       200: jsonAnswer(
         "How many are on their way, and which stay",
         object({ moved: count, left: listOf(object({ id: text, error: named("Problem") })) }),
       ),
     },
-    async answer({ request, host, client, path, body }) {
-      const { moved, left } = await client.queue(path.queue).redriveDeadLetters(body);
+    async answer({ request, host, client, path, body, wait, warn }) {
+      await requireQueue(client, path.queue, wait);
+      const core = coreOf(client);
+      const { moved, left } = await redriveDeadLetters(core, path.queue, body, wait.timeoutMs);
+      if (left.length > 0) {
+        warn("partial-failure", `${left.length} dead letters were not moved: see "left"`);
+      }
       const reasons = left.map(({ id, error }) => ({
         id,
         error: describeProblem(error, request, host.log),
@@ -144,6 +186,7 @@ export const deadLetterOperations = [
         additionalProperties: false,
       },
     } as JsonOf<{ to?: string; ratePerSecond?: number }>,
+    isBodyOptional: true,
     answers: { 201: jsonAnswer("It has begun", redrive) },
     async answer({ client, path, body, wait }) {
       const begun = await client.queue(path.queue).startRedrive({ ...body, ...wait });
@@ -158,6 +201,7 @@ export const deadLetterOperations = [
     summary: "The redrive that goes on, and the last ten that have ended",
     answers: { 200: jsonAnswer("The oldest first", object({ redrives: listOf(redrive) })) },
     async answer({ client, path, wait }) {
+      await requireQueue(client, path.queue, wait);
       const redrives = await client.queue(path.queue).redrives(wait);
       return json({ redrives: redrives.map((one) => withMoments({ queue: path.queue, ...one })) });
     },
@@ -180,8 +224,10 @@ export const deadLetterOperations = [
     path: "/v1/queues/{queue}/dead-letters:purge",
     tag,
     summary: "Remove the dead letters of a queue",
+    rejectsBody: true,
     answers: { 200: jsonAnswer("How many", object({ purged: count })) },
     async answer({ client, path, wait }) {
+      await requireQueue(client, path.queue, wait);
       return json({ purged: await client.queue(path.queue).purgeDeadLetters(wait) });
     },
   }),

@@ -1,15 +1,20 @@
 /**
- * Answers with a list in JSON that is written as it is read: however long it gets, it takes little memory.
+ * Streams a JSON list. Items are fetched only when the caller has read the previous ones.
  *
  * @module
  */
 
+import { streamedResponse } from "./operation.ts";
+
 const encoder = new TextEncoder();
 
+/** Small items are sent together, and large ones in pieces, of about this many characters. */
+const CHUNK_LENGTH = 32 * 1024;
+
 /**
- * Answers with `{"NAME":[…]}`. What fails before the first item fails the request.
+ * Responds with `{"NAME":[…]}`. An error before the first item fails the request; a later one aborts the response.
  *
- * @param max The most items that the answer has.
+ * @param max The most items that the response has.
  */
 export async function jsonList<T>(
   name: string,
@@ -17,24 +22,29 @@ export async function jsonList<T>(
   max: number,
   jsonOf: (item: T) => object,
 ): Promise<Response> {
-  let next = await items.next();
+  let unsent = `{${JSON.stringify(name)}:[`;
   let count = 0;
-  const stream = new ReadableStream<Uint8Array>({
-    start: (controller) => controller.enqueue(encoder.encode(`{${JSON.stringify(name)}:[`)),
+  let isComplete = false;
+  async function fetchItem(): Promise<void> {
+    const next = count < max ? await items.next() : await items.return();
+    if (next.done) {
+      unsent += "]}\n";
+      isComplete = true;
+    } else unsent += (count++ === 0 ? "" : ",") + JSON.stringify(jsonOf(next.value));
+  }
+  await fetchItem();
+  return streamedResponse("application/json", {
     async pull(controller) {
-      if (next.done || count === max) {
-        controller.enqueue(encoder.encode("]}\n"));
-        controller.close();
-        await items.return();
-        return;
-      }
-      const comma = count++ === 0 ? "" : ",";
-      controller.enqueue(encoder.encode(comma + JSON.stringify(jsonOf(next.value))));
-      if (count < max) next = await items.next();
+      while (!isComplete && unsent.length < CHUNK_LENGTH) await fetchItem();
+      // A surrogate pair must stay in one chunk.
+      const end = CHUNK_LENGTH + ((unsent.codePointAt(CHUNK_LENGTH - 1) ?? 0) > 0xffff ? 1 : 0);
+      controller.enqueue(encoder.encode(unsent.slice(0, end)));
+      unsent = unsent.slice(end);
+      if (isComplete && unsent === "") controller.close();
     },
     async cancel() {
+      isComplete = true;
       await items.return();
     },
   });
-  return new Response(stream, { headers: { "content-type": "application/json" } });
 }

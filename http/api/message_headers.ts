@@ -1,57 +1,81 @@
 /**
- * Which headers of HTTP are headers of messages, too: those that say what a body is, and by which trace and event it
- * came (CloudEvents in binary mode).
+ * Maps between HTTP headers and message headers: the body's type and encoding, the trace context, and CloudEvents
+ * attributes in binary mode.
  *
  * @module
  */
 
 import type { MessageHeaders } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
+import { decodeHeader } from "./text_decoding.ts";
+import type { Warn } from "./warnings.ts";
 
 const SHARED = /^(content-type|content-encoding|traceparent|tracestate|ce-[a-z\d-]+)$/i;
 
-/** What HTTP takes as the value of a header, and gives back as it is. */
+/** Values that HTTP carries unchanged. */
 const PLAIN = /^[!-~]([ -~]*[!-~])?$/;
 
-/** Those that a request may have without an event or a trace. */
-const SINGLE = ["content-type", "content-encoding"] as const;
+/** All message headers of one response. The proxy configurations in deploy/ have room for this. */
+const TOTAL_BYTES_MAX = 24 * 1024;
 
-/** The headers of a message that a request brings; `undefined` where there are none. */
+/** The message headers of a request; `undefined` if there are none. */
 export function headersFrom(
   request: Headers,
   others: MessageHeaders | undefined,
 ): MessageHeaders | undefined {
   let headers: Record<string, string> | undefined;
-  // To go through all headers takes longer than to publish. An event has a version, and a trace a parent.
-  const names = request.has("ce-specversion") || request.has("traceparent")
-    ? [...request.keys()].filter((name) => SHARED.test(name))
-    : SINGLE;
-  for (const name of names) {
-    const value = request.get(name);
-    if (value !== null) (headers ??= {})[name] = value;
+  for (const [name, value] of request) {
+    if (SHARED.test(name)) (headers ??= {})[name] = decodeHeader(value);
   }
   return others === undefined ? headers : { ...headers, ...others };
 }
 
 /**
- * The headers of an answer whose body is that of a message. What HTTP cannot say as it is stands in `FlowMQ-Headers` as
- * JSON, unless that is too long.
+ * The headers of a response whose body is a message. Headers that HTTP cannot carry unchanged go into `FlowMQ-Headers`, as
+ * JSON. Those that do not fit are omitted, with a warning.
  */
-export function headersTo(message: MessageHeaders): Record<string, string> {
-  const answer: Record<string, string> = { "content-type": "application/octet-stream" };
-  const others: Record<string, string> = {};
-  for (const [name, value] of Object.entries(message)) {
-    if (SHARED.test(name) && PLAIN.test(value) && value.length <= httpLimits.headerBytesMax) {
-      answer[name.toLowerCase()] = value;
-    } else others[name] = value;
+export function headersTo(message: MessageHeaders, warn: Warn): Record<string, string> {
+  const { headerBytesMax } = httpLimits;
+  const response: Record<string, string> = {};
+  const others: [name: string, json: string][] = [];
+  let freeBytes = TOTAL_BYTES_MAX - headerBytesMax;
+  // Of names that differ only in case, the last becomes the HTTP header.
+  for (const [name, value] of Object.entries(message).reverse()) {
+    const lower = name.toLowerCase();
+    if (SHARED.test(name) && !(lower in response)) {
+      const sent = PLAIN.test(value) || !lower.startsWith("ce-") ? value : percentEncoded(value);
+      const bytes = name.length + sent.length + ": \r\n".length;
+      if (PLAIN.test(sent) && sent.length <= headerBytesMax && bytes <= freeBytes) {
+        response[lower] = sent;
+        freeBytes -= bytes;
+        if (sent === value) continue;
+      }
+    }
+    others.push([name, `${asciiJson(name)}:${asciiJson(value)}`]);
   }
-  if (Object.keys(others).length === 0) return answer;
-  const text = asciiJson(others);
-  return text.length > httpLimits.headerBytesMax ? answer : { ...answer, "flowmq-headers": text };
+  const kept: string[] = [];
+  const omitted: string[] = [];
+  let length = "{".length;
+  for (const [name, json] of others.reverse()) {
+    if (length + json.length + 1 > headerBytesMax) omitted.push(name);
+    else {
+      kept.push(json);
+      length += json.length + 1;
+    }
+  }
+  if (kept.length > 0) response["flowmq-headers"] = `{${kept.join(",")}}`;
+  if (omitted.length > 0) {
+    warn("headers-omitted", `Message headers too large for HTTP headers: ${omitted.join(", ")}`);
+  }
+  return { "content-type": "application/octet-stream", ...response };
 }
 
-/** JSON without letters that a header cannot have. */
-export function asciiJson(value: unknown): string {
+/** As the HTTP binding of CloudEvents requires: space, `"`, `%` and all that is not printable ASCII. */
+function percentEncoded(value: string): string {
+  return value.toWellFormed().replace(/[^!#$&-~]+/g, encodeURIComponent);
+}
+
+function asciiJson(value: string): string {
   return JSON.stringify(value).replace(
     /[^ -~]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,

@@ -1,8 +1,9 @@
 /**
- * Publishes a stream of messages, a line of JSON each, and answers each line once those before it are answered.
+ * Bulk publishing: one message per line of JSON, and one result per line in the same order.
  *
- * It reads no further while too much waits to be confirmed. Many senders read the answers only when they have sent
- * everything: the answers wait for them, up to a limit.
+ * The status is held back so that a request that stores nothing gets an error status. With a `Content-Length` the response
+ * starts after the last line, because nginx stops forwarding a request once its response has started. A chunked request
+ * may be interactive: its response starts with the first stored message, or when the sender pauses.
  *
  * @module
  */
@@ -10,153 +11,259 @@
 import type { PublishMessageOptions } from "../../client/mod.ts";
 import type { HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
-import { describeProblem, type Problem, RequestError } from "../common/problem.ts";
+import {
+  describeProblem,
+  type Problem,
+  problemResponse,
+  refusal,
+  RequestError,
+} from "../common/problem.ts";
 import { publishedMessage, withProperties } from "../common/published_message.ts";
 import { receiptJson } from "../common/json_forms.ts";
 import { readLines } from "../common/body.ts";
+import { isTurnUsedUp, otherRequests } from "../common/other_requests.ts";
+import { LineResults } from "./line_results.ts";
+import { streamedResponse } from "./operation.ts";
+import type { Warn } from "./warnings.ts";
 
-/** A line that was read, and its answer once there is one. */
+/** A line that was read, and its outcome once it is known. */
 interface Line {
+  readonly number: number;
   readonly bytes: number;
-  answer?: string;
+  receipt?: object;
+  error?: Problem;
 }
 
-const utf8 = new TextDecoder("utf-8", { fatal: true });
-const encoder = new TextEncoder();
+/** A sender that pauses this long may be waiting for the response. */
+const PAUSE_MS = 1_000;
 
-/** Answers with a line for each line of a request. */
+/** Errors about a single line. Any other error would also fail the lines after it. */
+const LINE_STATUSES: ReadonlySet<number> = new Set([400, 413, 422]);
+
+const utf8 = new TextDecoder("utf-8", { fatal: true });
+
+/** Publishes each line of a request. */
 export function publishLines(
   request: Request,
   host: HttpHost,
   queue: string,
   options: PublishMessageOptions,
-): Response {
-  const { answers } = new MessageStream(request, host, queue, options);
-  return new Response(answers, { headers: { "content-type": "application/jsonl" } });
+  warn: Warn,
+): Promise<Response> {
+  return new MessageStream(request, host, queue, options, warn).start();
 }
 
 class MessageStream {
-  readonly answers: ReadableStream<Uint8Array>;
-  readonly #request: Request;
-  readonly #host: HttpHost;
-  readonly #queue: string;
-  readonly #options: PublishMessageOptions;
-  #controller!: ReadableStreamDefaultController<Uint8Array>;
-  /** Those whose answers are not on their way, in their order. */
-  readonly #lines: Line[] = [];
-  #bytes = 0;
-  #isOver = false;
-  /** Called when some lines have been answered. */
-  #answered: (() => void) | undefined;
+  readonly #response = Promise.withResolvers<Response>();
+  #hasResponded = false;
+  readonly #results = new LineResults();
+  /** Lines whose results are not in `#results` yet, in order. */
+  readonly #pending: Line[] = [];
+  #pendingBytes = 0;
+  #lineCount = 0;
+  #stored = 0;
+  #rejected = 0;
+  #firstRejected: Line | undefined;
+  /** The first error that is not about a single line. */
+  #requestError: Problem | undefined;
+  #maybeApplied = false;
+  #isUploaded = false;
+  #isFinished = false;
+  #isCancelled = false;
+  #wakePublisher: (() => void) | undefined;
+  #wakeReader: (() => void) | undefined;
 
-  constructor(request: Request, host: HttpHost, queue: string, options: PublishMessageOptions) {
-    this.#request = request;
-    this.#host = host;
-    this.#queue = queue;
-    this.#options = options;
-    this.answers = new ReadableStream<Uint8Array>({
-      start: (controller) => {
-        this.#controller = controller;
-        void this.#run();
-      },
-      cancel: () => this.#end(),
-    }, new ByteLengthQueuingStrategy({ highWaterMark: httpLimits.unreadBytesMax }));
+  constructor(
+    readonly request: Request,
+    readonly host: HttpHost,
+    readonly queue: string,
+    readonly options: PublishMessageOptions,
+    readonly warn: Warn,
+  ) {}
+
+  start(): Promise<Response> {
+    this.#run().catch(this.#response.reject);
+    return this.#response.promise;
+  }
+
+  get #isChunked(): boolean {
+    return !this.request.headers.has("content-length");
+  }
+
+  /** Whether to fail the request without reading the rest of it. */
+  get #isFailing(): boolean {
+    return !this.#hasResponded && this.#stored === 0 &&
+      (this.#requestError !== undefined || this.#results.isNearlyFull);
   }
 
   async #run(): Promise<void> {
-    const { unconfirmedMax, unconfirmedBytesMax } = httpLimits;
-    // Escapes and base 64 make a message longer than it is.
-    const lineBytesMax = 2 * this.#host.messageBytesMax + httpLimits.jsonBytesMax;
-    const { body } = this.#request;
-    const { closed: signal } = this.#host;
-    const messages = (body ?? new Blob().stream()).pipeThrough(new TransformStream(), { signal });
+    let seen = 0;
+    const pauseTimer = setInterval(() => {
+      const isPaused = seen === this.#lineCount && this.#pending.length === 0;
+      seen = this.#lineCount;
+      if (isPaused && (this.#isChunked || this.#stored > 0)) this.#startResults();
+    }, PAUSE_MS);
     try {
-      for await (const line of readLines(messages, lineBytesMax)) {
-        this.#publish(line);
-        while (this.#lines.length >= unconfirmedMax || this.#bytes >= unconfirmedBytesMax) {
-          await this.#someAnswered();
-        }
-        if (this.#isOver) return;
-      }
+      await this.#publishAll();
     } catch (error) {
-      // Anything else means that the sender has gone, or that the port closes.
-      if (error instanceof RequestError) {
-        this.#answer(this.#add(0), { error: this.#problem(error) });
-      }
+      this.#lineCount++;
+      this.#reject(this.#add(0), error);
     }
-    while (this.#lines.length > 0) await this.#someAnswered();
-    if (!this.#isOver) this.#controller.close();
-    this.#end();
+    clearInterval(pauseTimer);
+    this.#isUploaded = true;
+    while (this.#pending.length > 0) await this.#progress();
+    if (this.#stored === 0 && this.#rejected > 0) this.#fail();
+    else this.#startResults();
+    this.#isFinished = true;
+    this.#wakeReader?.();
+  }
+
+  async #publishAll(): Promise<void> {
+    const { unconfirmedMax, unconfirmedBytesMax } = httpLimits;
+    // Escapes and Base64 make a line longer than its message.
+    const lineBytesMax = 2 * this.host.messageBytesMax + httpLimits.jsonBytesMax;
+    const { body } = this.request;
+    const { closed: signal } = this.host;
+    const messages = (body ?? new Blob().stream()).pipeThrough(new TransformStream(), { signal });
+    for await (const line of readLines(messages, lineBytesMax)) {
+      if (this.#isCancelled) return;
+      this.#lineCount++;
+      this.#publish(line);
+      // Rejected and blank lines wait for no I/O, and would starve the event loop.
+      if (isTurnUsedUp()) await otherRequests();
+      while (
+        this.#pending.length >= unconfirmedMax || this.#pendingBytes >= unconfirmedBytesMax ||
+        this.#isFailing && this.#pending.length > 0
+      ) await this.#progress();
+      if (this.#isFailing) return;
+    }
   }
 
   #publish(bytes: Uint8Array): void {
-    let line: Line | undefined;
     try {
       const text = utf8.decode(bytes);
       if (text.trim() === "") return;
-      line = this.#add(bytes.length);
-      const message = publishedMessage(JSON.parse(text));
-      void this.#store(line, message.body, withProperties(message, this.#options));
+      const message = publishedMessage(JSON.parse(text), this.#warnOfField);
+      void this.#store(
+        this.#add(bytes.length),
+        message.body,
+        withProperties(message, this.options),
+      );
     } catch (error) {
-      const reason = `Cannot publish a line that is no message: ${(error as Error).message}`;
-      const problem = this.#problem(new RequestError(reason));
-      this.#answer(line ?? this.#add(bytes.length), { error: problem });
+      const reason = `Cannot publish a line that is not a message: ${(error as Error).message}`;
+      this.#reject(this.#add(bytes.length), new RequestError(reason));
     }
   }
 
+  readonly #warnOfField = (field: string): void => {
+    this.warn("field-ignored", `Line ${this.#lineCount}: the field ${field} is not stored`);
+  };
+
   async #store(line: Line, body: Uint8Array, options: PublishMessageOptions): Promise<void> {
     try {
-      const client = await this.#host.clientFor(this.#request);
-      const receipt = await client.queue(this.#queue).publish(body, options);
-      this.#answer(line, receiptJson(this.#queue, receipt));
+      const client = await this.host.clientFor(this.request);
+      line.receipt = receiptJson(this.queue, await client.queue(this.queue).publish(body, options));
+      this.#settled(line);
     } catch (error) {
-      this.#answer(line, { error: this.#problem(error) });
+      this.#reject(line, error);
     }
   }
 
   #add(bytes: number): Line {
-    const line: Line = { bytes };
-    this.#lines.push(line);
-    this.#bytes += bytes;
+    const line: Line = { number: this.#lineCount, bytes };
+    this.#pending.push(line);
+    this.#pendingBytes += bytes;
     return line;
   }
 
-  #problem(error: unknown): Problem {
-    return describeProblem(error, this.#request, this.#host.log);
+  #reject(line: Line, error: unknown): void {
+    const cause = error === this.host.closed.reason
+      ? new RequestError("The node is shutting down: retry on another node", "shuttingDown", 503)
+      : error;
+    line.error = describeProblem(cause, this.request, this.host.log);
+    this.#settled(line);
   }
 
-  #answer(line: Line, object: object): void {
-    line.answer = JSON.stringify(object);
-    // Messages are confirmed together: so are their answers sent.
-    if (line === this.#lines[0]) queueMicrotask(() => this.#send());
+  #settled(line: Line): void {
+    // Messages are confirmed in batches, so their results are collected in one step.
+    if (line === this.#pending[0]) queueMicrotask(() => this.#collect());
   }
 
-  #send(): void {
+  #collect(): void {
     let count = 0;
-    let text = "";
-    for (const { answer, bytes } of this.#lines) {
-      if (answer === undefined) break;
-      text += `${answer}\n`;
-      this.#bytes -= bytes;
+    for (const line of this.#pending) {
+      const { receipt, error } = line;
+      if (receipt === undefined && error === undefined) break;
+      if (error === undefined) this.#stored++;
+      else {
+        this.#rejected++;
+        this.#firstRejected ??= line;
+        this.#maybeApplied ||= error.maybeApplied === true;
+        if (!LINE_STATUSES.has(error.status)) this.#requestError ??= error;
+      }
+      this.#results.add(receipt ?? { error }, error === undefined);
+      this.#pendingBytes -= line.bytes;
       count++;
     }
-    if (count === 0) return;
-    this.#lines.splice(0, count);
-    if (!this.#isOver) {
-      this.#controller.enqueue(encoder.encode(text));
-      if (this.#controller.desiredSize! <= 0) {
-        this.#controller.error(new Error("Too many answers that nobody reads"));
-        this.#end();
-      }
+    this.#pending.splice(0, count);
+    if (!this.#hasResponded && !this.#isUploaded) {
+      if (this.#stored > 0) {
+        if (this.#isChunked || this.#results.isNearlyFull) this.#startResults();
+      } else if (this.#isFailing && this.#pending.length === 0) this.#fail();
     }
-    this.#answered?.();
+    this.#wakePublisher?.();
+    this.#wakeReader?.();
   }
 
-  #someAnswered(): Promise<void> {
-    return new Promise((resolve) => this.#answered = resolve);
+  #progress(): Promise<void> {
+    return new Promise((resolve) => this.#wakePublisher = resolve);
   }
 
-  #end(): void {
-    this.#isOver = true;
+  #warnOfRejections(): void {
+    if (this.#firstRejected === undefined) return;
+    const { number, error } = this.#firstRejected;
+    const counts = `${this.#rejected} of ${this.#rejected + this.#stored} lines were rejected`;
+    this.warn("partial-failure", `${counts}. Line ${number}: ${error!.detail}`);
+  }
+
+  #startResults(): void {
+    this.#warnOfRejections();
+    if (this.#hasResponded) return;
+    this.#hasResponded = true;
+    this.#response.resolve(streamedResponse("application/jsonl", {
+      pull: async (controller) => {
+        while (!this.#isCancelled) {
+          const chunk = this.#results.take();
+          if (chunk !== undefined) return controller.enqueue(chunk);
+          if (this.#isFinished) return controller.close();
+          await new Promise<void>((resolve) => this.#wakeReader = resolve);
+        }
+      },
+      cancel: () => void (this.#isCancelled = true),
+    }));
+  }
+
+  /** Responds that nothing was stored. */
+  #fail(): void {
+    if (this.#hasResponded) return this.#isCancelled ? undefined : this.#warnOfRejections();
+    this.#hasResponded = this.#isCancelled = true;
+    this.#response.resolve(this.#failure());
+  }
+
+  #failure(): Response {
+    if (this.#requestError !== undefined) {
+      const doubt = this.#maybeApplied ? { maybeApplied: true as const } : {};
+      return problemResponse({ ...this.#requestError, ...doubt });
+    }
+    const { number, error } = this.#firstRejected!;
+    const encoding = this.request.headers.get("content-encoding") ?? "identity";
+    if (encoding !== "identity" && error!.status === 400) {
+      const detail = `No line was stored: Content-Encoding ${encoding} is not supported for JSON ` +
+        "Lines. Send them uncompressed, or add lines=false to store the body as one message";
+      return refusal(415, "invalidArgument", detail, { "accept-encoding": "identity" });
+    }
+    const hint = error!.status === 400 ? ". To store the body as one message, add lines=false" : "";
+    const detail = `No line was stored. Line ${number}: ${error!.detail}${hint}`;
+    return problemResponse({ ...error!, detail });
   }
 }

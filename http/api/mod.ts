@@ -6,6 +6,7 @@
 
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { notFound, refusal } from "../common/problem.ts";
+import { publicUrlOf } from "../common/public_url.ts";
 import { clusterOperations } from "./cluster.ts";
 import { deadLetterOperations } from "./dead_letters.ts";
 import { messageOperations } from "./messages.ts";
@@ -52,11 +53,13 @@ export function apiHandler(host: HttpHost): Handler {
       return await room.answer(request, () => operation.run(request, host, match.slice(1)));
     }
     if (path === "/openapi.json" && method === "GET") {
-      return json(describeApi(OPERATIONS, host.node.version));
+      return json(describeApi(OPERATIONS, host.node.version, publicUrlOf(request)));
     }
-    const others = ROUTES.filter(({ pattern }) => pattern.test(path));
-    if (others.length === 0) return notFound(path);
-    const methods = [...new Set(others.map(({ operation }) => operation.method))].join(", ");
+    const allowed = path === "/openapi.json"
+      ? ["GET"]
+      : ROUTES.filter(({ pattern }) => pattern.test(path)).map(({ operation }) => operation.method);
+    if (allowed.length === 0) return notFound(path);
+    const methods = [...new Set(allowed)].join(", ").replace("GET", "GET, HEAD");
     const detail = `Cannot ${request.method} ${path}: it takes ${methods}`;
     return refusal(405, "unknownRequest", detail, { allow: methods });
   };

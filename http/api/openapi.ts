@@ -19,12 +19,22 @@ const problem = {
 };
 
 /** Describes operations. */
-export function describeApi(operations: readonly Operation[], version: string): Schema {
+export function describeApi(
+  operations: readonly Operation[],
+  version: string,
+  url: string,
+): Schema {
   const paths: Record<string, Record<string, Schema>> = {};
   for (const one of operations) (paths[one.path] ??= {})[one.method.toLowerCase()] = describe(one);
   return {
     openapi: "3.1.0",
-    info: { title: "FlowMQ", version, description: DESCRIPTION },
+    info: {
+      title: "FlowMQ",
+      version,
+      description: DESCRIPTION,
+      license: { name: "MIT", identifier: "MIT" },
+    },
+    servers: [{ url }],
     security: [{}, { token: [] }],
     paths,
     components: {
@@ -36,6 +46,7 @@ export function describeApi(operations: readonly Operation[], version: string): 
 
 function describe(operation: Operation): Schema {
   const { id, path, tag, summary, description, query, takes, answers } = operation;
+  const { required = [], headers = {}, isBodyOptional = false } = operation;
   const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => ({
     name,
     in: "path",
@@ -45,16 +56,23 @@ function describe(operation: Operation): Schema {
   const inQuery = Object.entries(query).map(([name, { description, schema }]) => ({
     name,
     in: "query",
+    required: required.includes(name),
     description,
     schema,
+  }));
+  const inHeaders = Object.entries(headers).map(([name, description]) => ({
+    name,
+    in: "header",
+    description,
+    schema: { type: "string" },
   }));
   return {
     operationId: id,
     tags: [tag],
     summary,
     ...(description === undefined ? {} : { description }),
-    parameters: [...inPath, ...inQuery],
-    ...(takes === undefined ? {} : { requestBody: { content: takes } }),
+    parameters: [...inPath, ...inQuery, ...inHeaders],
+    ...(takes === undefined ? {} : { requestBody: { required: !isBodyOptional, content: takes } }),
     responses: { ...answers, default: problem },
   };
 }

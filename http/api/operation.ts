@@ -13,6 +13,8 @@ import { RequestError } from "../common/problem.ts";
 import { readBytes } from "../common/body.ts";
 import { duration, type Parameters, readQuery, type Schema, type ValuesOf } from "./parameters.ts";
 import { nameOfPathPart } from "../../text/path_part.ts";
+import { decodeText } from "./text_decoding.ts";
+import { type Warn, Warnings } from "./warnings.ts";
 
 /** A request whose parts are read. */
 export interface Call<Path extends string, Query, Body> {
@@ -26,6 +28,7 @@ export interface Call<Path extends string, Query, Body> {
   readonly body: Body;
   /** How long the cluster may take for an answer; ends when whoever has asked goes away. */
   readonly wait: WaitOptions;
+  readonly warn: Warn;
 }
 
 type NamesIn<Path extends string> = Path extends `${string}{${infer Name}}${infer Rest}`
@@ -51,6 +54,11 @@ export interface Operation {
   readonly summary: string;
   readonly description?: string;
   readonly query: Parameters;
+  /** Query parameters that generated clients must send. */
+  readonly required?: readonly string[];
+  /** Descriptions of the request headers that it reads, by name. */
+  readonly headers?: { readonly [name: string]: string };
+  readonly isBodyOptional?: boolean;
   /** What the request holds, by content type. */
   readonly takes?: { readonly [type: string]: { readonly schema: Schema } };
   readonly answers: { readonly [status: number]: Answer };
@@ -64,6 +72,8 @@ interface Written<Path extends string, Q extends Parameters, B>
   readonly query?: Q;
   /** The JSON that it takes. It may be left out where no field has to be there. */
   readonly json?: JsonOf<B>;
+  /** For operations that delete data: an ignored body may hold a filter, so it is an error and not a warning. */
+  readonly rejectsBody?: boolean;
   answer(call: Call<Path, ValuesOf<Q>, B>): Promise<Response>;
 }
 
@@ -84,22 +94,38 @@ export function operation<
   Q extends Parameters = Record<never, never>,
   B = undefined,
 >(
-  { query, json, answer, ...told }: Written<Path, Q, B>,
+  { query, json, answer, rejectsBody = false, ...told }: Written<Path, Q, B>,
 ): Operation {
   const parameters = { ...query, timeout } as Q & { timeout: typeof timeout };
   const names = [...told.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!);
+  const ignoresKey = told.method === "POST" && told.headers?.["Idempotency-Key"] === undefined;
   return {
     ...told,
     query: parameters,
     ...(json === undefined ? {} : { takes: { "application/json": json } }),
     async run(request, host, values) {
-      const query = readQuery(request.url, parameters);
+      const warnings = new Warnings(request, host.log);
+      const { warn } = warnings;
+      const query = readQuery(request.url, parameters, warn);
       const client = await host.clientFor(request);
-      const body = json === undefined ? undefined : await readJson(request, json.schema);
+      const body = json === undefined ? undefined : await readJson(request, json.schema, warn);
+      if (json === undefined && told.takes === undefined && await hasContent(request)) {
+        const detail = `${told.id} takes no request body. Its query parameters are ` +
+          Object.keys(parameters).join(", ");
+        if (rejectsBody) throw new RequestError(detail);
+        warn("body-ignored", detail);
+      }
+      if (ignoresKey && request.headers.has("idempotency-key")) {
+        warn("header-ignored", `Idempotency-Key has no effect on ${told.id}`);
+      }
       const path: Record<string, string> = {};
       for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
-      const call: unknown = new ReadCall(request, host, client, path, query as Timed, body);
-      return await answer(call as Call<Path, ValuesOf<Q>, B>);
+      const call: unknown = new ReadCall(request, host, client, path, query as Timed, body, warn);
+      const response = await answer(call as Call<Path, ValuesOf<Q>, B>);
+      // Responses hold tokens, messages and live counts.
+      response.headers.set("cache-control", "no-store");
+      warnings.addTo(response);
+      return response;
     },
   };
 }
@@ -115,6 +141,7 @@ class ReadCall implements Call<string, Timed, unknown> {
     readonly path: Record<string, string>,
     readonly query: Timed,
     readonly body: unknown,
+    readonly warn: Warn,
   ) {}
 
   get wait(): WaitOptions {
@@ -128,7 +155,7 @@ function decoded(part: string): string {
   try {
     return nameOfPathPart(part);
   } catch {
-    throw new RequestError(`Cannot read ${part} in the path: a % begins two hexadecimal digits`);
+    throw new RequestError(`Cannot read ${part} in the path: names must be percent-encoded UTF-8`);
   }
 }
 
@@ -141,8 +168,24 @@ function validatorOf(schema: Schema): Validator {
   return validator;
 }
 
-async function readJson(request: Request, schema: Schema): Promise<unknown> {
-  const text = new TextDecoder().decode(await readBytes(request, httpLimits.jsonBytesMax));
+/** The longest body that is read to see whether it is empty JSON. */
+const EMPTY_BYTES_MAX = 64;
+
+/** Whether a request has a body, other than the empty JSON that some clients always send. */
+async function hasContent(request: Request): Promise<boolean> {
+  const length = Number(request.headers.get("content-length"));
+  if (length === 0 && !request.headers.has("transfer-encoding")) return false;
+  if (request.method === "GET" || request.method === "HEAD") return length > 0;
+  if (length > EMPTY_BYTES_MAX) return true;
+  const text = decodeText(await readBytes(request, httpLimits.jsonBytesMax));
+  return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
+}
+
+async function readJson(request: Request, schema: Schema, warn: Warn): Promise<unknown> {
+  const text = decodeText(
+    await readBytes(request, httpLimits.jsonBytesMax),
+    () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
+  );
   let value: unknown = schema["type"] === "array" ? [] : {};
   try {
     if (text.trim() !== "") value = JSON.parse(text);
@@ -166,6 +209,17 @@ const JSON_TYPE = { "content-type": "application/json" };
 /** Answers with JSON. */
 export function json(value: unknown, status = 200): Response {
   return new Response(`${JSON.stringify(value)}\n`, { status, headers: JSON_TYPE });
+}
+
+/** Responds with a stream whose next chunk is produced only when the previous one has been taken. */
+export function streamedResponse(
+  type: string,
+  source: UnderlyingDefaultSource<Uint8Array>,
+): Response {
+  return new Response(new ReadableStream(source, { highWaterMark: 0 }), {
+    // The last header turns off response buffering in nginx.
+    headers: { "content-type": type, "transfer-encoding": "chunked", "x-accel-buffering": "no" },
+  });
 }
 
 /** Answers that it is done. */

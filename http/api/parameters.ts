@@ -9,6 +9,8 @@ import { closestWord } from "../../text/edit_distance.ts";
 import { parseTag } from "../../text/tags.ts";
 import { isLocalTime, parseDuration, parsePastTime, parseTime } from "../../text/times.ts";
 import { RequestError } from "../common/problem.ts";
+import { decodeQueryPart } from "./text_decoding.ts";
+import type { Warn } from "./warnings.ts";
 
 /** A JSON Schema. */
 export type Schema = { readonly [keyword: string]: unknown };
@@ -82,7 +84,7 @@ export function time(description: string): Parameter<number> {
   return {
     description,
     schema: { type: "string", examples: ["2027-01-31T18:00:00Z"] },
-    read: (text) => parseTime(withZone(text), Date.now()),
+    read: (text) => readTime(parseTime, text),
   };
 }
 
@@ -91,14 +93,26 @@ export function pastTime(description: string): Parameter<number> {
   return {
     description,
     schema: { type: "string", examples: ["10m", "2027-01-31T18:00:00Z"] },
-    read: (text) => parsePastTime(withZone(text), Date.now()),
+    read: (text) => readTime(parsePastTime, text),
   };
 }
 
-/** Who asks may be in another zone than the node. */
-function withZone(text: string): string {
-  if (!isLocalTime(text)) return text;
-  throw new SyntaxError(`it needs a zone, such as ${text.trim()}Z`);
+/** A time needs a zone, because the caller's may differ from the node's. */
+function readTime(parse: (text: string, nowMs: number) => number, given: string): number {
+  // An unescaped + before the offset arrives as a space.
+  const text = given.replace(/(:\d\d(?:[.,]\d+)?) (\d\d(?::?\d\d)?)$/, "$1+$2");
+  if (isLocalTime(text)) throw new SyntaxError(`it needs a zone, such as ${text.trim()}Z`);
+  try {
+    return parse(text, Date.now());
+  } catch (error) {
+    // The general message suggests times without a zone.
+    if (!(error instanceof SyntaxError && error.message.startsWith("it takes a time,"))) {
+      throw error;
+    }
+    throw new SyntaxError(
+      "it takes a time with a zone, such as 2027-01-31T18:00Z or 2027-01-31T18:00%2B01:00",
+    );
+  }
 }
 
 export function choice<const C extends string>(
@@ -121,7 +135,7 @@ export function yesOrNo(description: string): Parameter<boolean> {
   return {
     description,
     schema: { type: "boolean" },
-    read: (text) => read(text, undefined) === "true",
+    read: (text) => read(text.toLowerCase(), undefined) === "true",
   };
 }
 
@@ -152,11 +166,20 @@ export function tags(description: string): Parameter<Readonly<Record<string, str
  *
  * @throws {RequestError} If a value cannot be read, or a name is unknown.
  */
-export function readQuery<P extends Parameters>(url: string, parameters: P): ValuesOf<P> {
+export function readQuery<P extends Parameters>(
+  url: string,
+  parameters: P,
+  warn: Warn,
+): ValuesOf<P> {
   const start = url.indexOf("?");
   const values: Record<string, unknown> = {};
   if (start === -1) return values as ValuesOf<P>;
-  for (const [name, value] of new URLSearchParams(url.slice(start + 1))) {
+  for (const pair of url.slice(start + 1).split("&")) {
+    if (pair === "") continue;
+    const onLatin1 = (): void => warn("invalid-utf8", `Not UTF-8, so read as Latin-1: ${pair}`);
+    const end = pair.includes("=") ? pair.indexOf("=") : pair.length;
+    const name = decodeQueryPart(pair.slice(0, end), onLatin1);
+    const value = decodeQueryPart(pair.slice(end + 1), onLatin1);
     const parameter = Object.hasOwn(parameters, name) ? parameters[name] : undefined;
     if (parameter === undefined) {
       const names = Object.keys(parameters);
@@ -167,11 +190,20 @@ export function readQuery<P extends Parameters>(url: string, parameters: P): Val
       );
     }
     try {
-      values[name] = parameter.read(value, values[name]);
+      const before = values[name];
+      values[name] = parameter.read(value, before);
+      if (before !== undefined && sizeOf(before) === sizeOf(values[name])) {
+        warn("parameter-ignored", `${name}=${value} replaces an earlier ${name} in the query`);
+      }
     } catch (error) {
       if (!(error instanceof SyntaxError)) throw error;
       throw new RequestError(`Cannot use ${name}=${value}: ${error.message}`);
     }
   }
   return values as ValuesOf<P>;
+}
+
+function sizeOf(value: unknown): number {
+  if (Array.isArray(value)) return value.length;
+  return typeof value === "object" ? Object.keys(value!).length : 1;
 }

@@ -4,18 +4,19 @@
  * @module
  */
 
-import type { PublishMessageOptions } from "../../client/mod.ts";
+import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { receiptJson } from "../common/json_forms.ts";
 import { otherRequests } from "../common/other_requests.ts";
 import { readBytes } from "../common/body.ts";
+import { publishOnce } from "./idempotency.ts";
 import { headersFrom } from "./message_headers.ts";
 import { publishLines } from "./message_stream.ts";
 import { json, jsonAnswer, operation } from "./operation.ts";
 import { choice, duration, headers, text, time, wholeNumber, yesOrNo } from "./parameters.ts";
-import { named } from "./schemas.ts";
+import { anyContent, named } from "./schemas.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 
@@ -40,6 +41,9 @@ const query = {
     ["delivery"],
   ),
   create: yesOrNo("Whether the queue is made if it does not exist. Usual: true."),
+  lines: yesOrNo(
+    "Whether the body is JSON Lines, with one message per line. Default: decided by Content-Type.",
+  ),
 };
 
 /** The options of the client, where parameters have other names. */
@@ -58,26 +62,6 @@ function optionsOf(query: object): PublishMessageOptions {
   return options;
 }
 
-const bytes = { schema: {} };
-
-/**
- * Has a message stored once, however often its request is repeated with the same `Idempotency-Key`.
- *
- * @param options Those of the query: they may say how long the key counts.
- */
-async function withKey(
-  key: string,
-  body: Uint8Array,
-  options: PublishMessageOptions,
-): Promise<PublishMessageOptions> {
-  if (options.unique !== undefined) {
-    throw new RequestError("Cannot use Idempotency-Key and unique together: both name the message");
-  }
-  const digest = await crypto.subtle.digest("SHA-256", body as Uint8Array<ArrayBuffer>);
-  const uniqueDigest = new Uint8Array(digest).toBase64({ alphabet: "base64url" });
-  return { uniqueForMs: httpLimits.keyMsDefault, ...options, unique: key, uniqueDigest };
-}
-
 export const publishMessage = operation({
   id: "publishMessage",
   method: "POST",
@@ -91,19 +75,25 @@ export const publishMessage = operation({
     "A request with the header Idempotency-Key can be repeated for five minutes, or as long as " +
     "unique-for says: the message is stored once, and each repeat gets the first answer.",
   query,
-  takes: { "*/*": bytes, "application/jsonl": { schema: named("Outgoing") } },
+  headers: {
+    "Idempotency-Key": "Stores the message once, however often the request is retried.",
+  },
+  takes: { ...anyContent, "application/jsonl": { schema: named("Outgoing") } },
   answers: {
     200: {
       description: "A line for each line, in the same order",
-      content: { "application/jsonl": { schema: named("Receipt") } },
+      content: { "application/jsonl": { schema: named("LineResult") } },
     },
     201: jsonAnswer("The message is stored", named("Receipt")),
   },
-  async answer({ request, host, client, path, query }) {
+  async answer({ request, host, client, path, query: { lines, ...query }, warn }) {
     const options = optionsOf(query);
     const key = request.headers.get("idempotency-key");
-    if (LINES.test(request.headers.get("content-type") ?? "")) {
-      if (key === null) return publishLines(request, host, path.queue, options);
+    if (lines ?? LINES.test(request.headers.get("content-type") ?? "")) {
+      if (request.headers.has("ce-id")) {
+        warn("header-ignored", "ce-* headers do not apply to JSON Lines: put headers in each line");
+      }
+      if (key === null) return await publishLines(request, host, path.queue, options, warn);
       throw new RequestError(
         "Cannot use one Idempotency-Key for many messages: each line has options.unique and " +
           "options.uniqueForMs",
@@ -112,8 +102,11 @@ export const publishMessage = operation({
     const body = await readBytes(request, host.messageBytesMax);
     const headers = headersFrom(request.headers, options.headers);
     await otherRequests();
-    const all = key === null ? options : await withKey(key, body, options);
-    const receipt = await client.queue(path.queue).publish(body, { ...all, headers });
+    const publish = (all: PublishMessageOptions): Promise<Receipt> =>
+      client.queue(path.queue).publish(body, { ...all, headers });
+    const receipt = key === null
+      ? await publish(options)
+      : await publishOnce(host, key, body, options, publish);
     if (key === null || !receipt.duplicate) return json(receiptJson(path.queue, receipt), 201);
     const first = json(receiptJson(path.queue, { ...receipt, duplicate: false }), 201);
     first.headers.set("idempotent-replayed", "true");

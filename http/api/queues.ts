@@ -5,9 +5,11 @@
  */
 
 import type { QueueReport, SomeQueueSettings } from "../../client/mod.ts";
+import { originOfDead } from "../../queue/format/queue_name.ts";
 import { consumersOf } from "../common/overview.ts";
 import { RequestError } from "../common/problem.ts";
 import { withMoments } from "../common/json_forms.ts";
+import { requireOneOf } from "./dead_letters.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { pastTime, type Schema, tags, yesOrNo } from "./parameters.ts";
 import { count, listOf, moment, named, object, orNull, settingsSchema, text } from "./schemas.ts";
@@ -99,6 +101,7 @@ export const queueOperations = [
     summary: "Make a queue, or change its settings if it exists",
     description: "Settings that are left out stay as they are.",
     json: settings,
+    isBodyOptional: true,
     answers: { 200: jsonAnswer("The queue", named("Queue")) },
     async answer({ client, path, body, wait }) {
       await client.ensureQueue(path.queue, { ...body, ...wait });
@@ -160,6 +163,7 @@ export const queueOperations = [
     path: "/v1/queues/{queue}:purge",
     tag,
     summary: "Remove all messages that nobody holds",
+    rejectsBody: true,
     query: { leased: yesOrNo("Whether those go, too, that somebody holds. Usual: false.") },
     answers: { 200: jsonAnswer("How many", object({ purged: count })) },
     async answer({ client, path, query: { leased }, wait }) {
@@ -175,6 +179,7 @@ export const queueOperations = [
     query: {
       since: pastTime("Only those that were acked since."),
     },
+    required: ["since"],
     answers: {
       200: jsonAnswer(
         "How many come back, a little later",
@@ -200,6 +205,7 @@ export const queueOperations = [
         additionalProperties: false,
       },
     } as JsonOf<{ readonly shards?: readonly number[] }>,
+    isBodyOptional: true,
     answers: { 200: jsonAnswer("What has moved", object({ moved: listOf(named("Moved")) })) },
     async answer({ client, path, body, wait }) {
       return json({ moved: await client.queue(path.queue).move({ ...body, ...wait }) });
@@ -297,6 +303,8 @@ export const queueOperations = [
     },
     async answer({ client, path, wait }) {
       const { count, obstacle } = await client.queue(path.queue).incoming({ limit: 0, ...wait });
+      // Messages can be on their way to a queue that does not exist yet.
+      if (count === 0) await requireOneOf(client, [path.queue, originOfDead(path.queue)], wait);
       return json({ count, obstacle });
     },
   }),

@@ -14,16 +14,17 @@ import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { otherRequests } from "../common/other_requests.ts";
 import { duration, text, texts, wholeNumber, yesOrNo } from "./parameters.ts";
 import { count, listOf, named, object, text as textSchema } from "./schemas.ts";
+import type { Warn } from "./warnings.ts";
 
 const tag = "Messages";
 
 const leaseMax = COMMAND_BOUNDS.looseLeaseMsMax;
 
 /** A message as the answer: its body is that of the answer, and headers say the rest. */
-function messageResponse(message: LeasedMessage): Response {
+function messageResponse(message: LeasedMessage, warn: Warn): Response {
   const { id, leaseId, leaseEndsAtMs, deliveryCount, publishedAt, key } = message;
   const headers = {
-    ...headersTo(message.headers),
+    ...headersTo(message.headers, warn),
     "flowmq-lease": leaseId,
     "flowmq-lease-ends-at": new Date(leaseEndsAtMs).toISOString(),
     // Names and keys may have any letters.
@@ -41,6 +42,13 @@ function leasedJson(message: LeasedMessage): object {
   return { id, leaseId, leaseEndsAt, ...deliveryJson(message) };
 }
 
+/** The operations that each option of a settle applies to. */
+const SETTLE_OPTIONS = [
+  ["delay", ["nack", "release"]],
+  ["reason", ["nack", "reject", "release"]],
+  ["lease", ["extend"]],
+] as const;
+
 const header = (description: string) => ({ description, schema: textSchema });
 
 export const receivingOperations = [
@@ -51,9 +59,10 @@ export const receivingOperations = [
     tag,
     summary: "Receive messages, which nobody else gets until their leases end",
     description:
-      "Without max, the answer is one message: its body, byte by byte, with the headers " +
-      "that it was published with. Others are in FlowMQ-Headers, as JSON, if they are not too long. " +
-      "With max, the answer is a list in JSON.",
+      "With max, the response is a JSON list. Callers such as curl can omit max to get " +
+      "the raw body of one message, with its metadata in the FlowMQ-* headers, or status 204.",
+    // OpenAPI cannot make a response type depend on a parameter, so generated clients use the list.
+    required: ["max"],
     query: {
       max: wholeNumber("The most to receive.", { minimum: 1, maximum: httpLimits.messagesMax }),
       wait: duration(
@@ -83,20 +92,19 @@ export const receivingOperations = [
           "FlowMQ-Headers": header("Headers of the message that HTTP does not know, as JSON."),
         },
         content: {
-          "*/*": { schema: {} },
           "application/json": { schema: object({ messages: listOf(named("Leased")) }) },
         },
       },
       204: { description: "There is no message, and max was not given" },
     },
-    async answer({ client, path, query, wait }) {
+    async answer({ client, path, query, wait, warn }) {
       const { max, wait: waitMs, lease: leaseMs, shared, "key-runs": keyRuns } = query;
       const options = { max, waitMs, leaseMs, shared, keyRuns, ...wait };
       await otherRequests();
       const messages = await client.queue(path.queue).receive(options);
       if (max !== undefined) return json({ messages: messages.map(leasedJson) });
       const [message] = messages;
-      return message === undefined ? done() : messageResponse(message);
+      return message === undefined ? done() : messageResponse(message, warn);
     },
   }),
   operation({
@@ -140,6 +148,7 @@ export const receivingOperations = [
         },
       },
     } as JsonOf<LeaseSettle[]>,
+    isBodyOptional: true,
     answers: {
       200: jsonAnswer(
         "What has become of them, in the order of the query, then of the JSON",
@@ -165,8 +174,12 @@ export const receivingOperations = [
         content: { "application/problem+json": { schema: named("Problem") } },
       },
     },
-    async answer({ client, path, query, body, wait }) {
+    async answer({ client, path, query, body, wait, warn }) {
       const { delay: delayMs, reason, lease: leaseMs } = query;
+      for (const [name, operations] of SETTLE_OPTIONS) {
+        if (query[name] === undefined || operations.some((one) => one in query)) continue;
+        warn("parameter-ignored", `${name} applies only to ${operations.join(", ")} in the query`);
+      }
       const settles: LeaseSettle[] = [
         ...(query.ack ?? []).map((leaseId) => ({ leaseId, operation: "ack" as const })),
         ...(query.nack ?? []).map((leaseId) => {
@@ -188,7 +201,11 @@ export const receivingOperations = [
       }
       await otherRequests();
       const results = await client.queue(path.queue).settle(settles, wait);
-      if (results.some(({ status }) => status === "ok")) return json({ results });
+      const lost = results.filter(({ status }) => status !== "ok").length;
+      if (lost < results.length) {
+        if (lost > 0) warn("partial-failure", `${lost} of ${results.length} leases were lost`);
+        return json({ results });
+      }
       return refusal(
         409,
         "leaseLost",

@@ -12,7 +12,7 @@ import { headersFrom, headersTo } from "./message_headers.ts";
 import { operation } from "./operation.ts";
 import { otherRequests } from "../common/other_requests.ts";
 import { headers, text, wholeNumber, yesOrNo } from "./parameters.ts";
-import { named } from "./schemas.ts";
+import { anyContent, named } from "./schemas.ts";
 
 const problem = { "application/problem+json": { schema: named("Problem") } };
 
@@ -35,13 +35,13 @@ export const makeRequest = operation({
     }),
     create: yesOrNo("Whether the queue is made if it does not exist. Usual: true."),
   },
-  takes: { "*/*": { schema: {} } },
+  takes: anyContent,
   answers: {
     200: { description: "The answer, byte by byte", content: { "*/*": { schema: {} } } },
     502: { description: "No worker could carry it out", content: problem },
     504: { description: "There was no answer in time", content: problem },
   },
-  async answer({ request, host, client, path, query, wait }) {
+  async answer({ request, host, client, path, query, wait, warn }) {
     const body = await readBytes(request, host.messageBytesMax);
     const { header, key, priority, create } = query;
     const headers = headersFrom(request.headers, header);
@@ -50,7 +50,9 @@ export const makeRequest = operation({
     try {
       const answer = await client.queue(path.queue).request(body, options);
       const { "flowmq-request-id": _, ...rest } = answer.headers;
-      return new Response(answer.body as Uint8Array<ArrayBuffer>, { headers: headersTo(rest) });
+      return new Response(answer.body as Uint8Array<ArrayBuffer>, {
+        headers: headersTo(rest, warn),
+      });
     } catch (error) {
       if (!(error instanceof RequestTimeoutError)) throw error;
       return refusal(504, "requestTimeout", error.message);

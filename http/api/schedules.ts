@@ -9,6 +9,7 @@ import { RequestError } from "../common/problem.ts";
 import { scheduleJson } from "../common/json_forms.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { listOf, named, object, text } from "./schemas.ts";
+import type { Warn } from "./warnings.ts";
 
 const tag = "Schedules";
 
@@ -49,7 +50,10 @@ const added = {
 } as JsonOf<Asked & { readonly id?: string }>;
 
 /** The options of a schedule, as the client takes them. */
-function optionsOf<T extends Asked>({ bodyBase64, ...options }: T) {
+function optionsOf<T extends Asked>({ bodyBase64, ...options }: T, warn: Warn) {
+  if (bodyBase64 !== undefined && options.body !== undefined) {
+    warn("field-ignored", "body is ignored because bodyBase64 is set");
+  }
   return { ...options, body: bodyBase64 === undefined ? options.body : decoded(bodyBase64) };
 }
 
@@ -90,9 +94,9 @@ export const scheduleOperations = [
       200: jsonAnswer("It was there before", named("Schedule")),
       201: jsonAnswer("It is new", named("Schedule")),
     },
-    async answer({ client, path, body, wait }) {
+    async answer({ client, path, body, wait, warn }) {
       const { schedules } = client.queue(path.queue);
-      const { schedule, created } = await schedules.add({ ...optionsOf(body), ...wait });
+      const { schedule, created } = await schedules.add({ ...optionsOf(body, warn), ...wait });
       return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },
   }),
@@ -108,9 +112,9 @@ export const scheduleOperations = [
       200: jsonAnswer("It was there before, and is so now", named("Schedule")),
       201: jsonAnswer("It is new", named("Schedule")),
     },
-    async answer({ client, path, body, wait }) {
+    async answer({ client, path, body, wait, warn }) {
       const { schedules } = client.queue(path.queue);
-      const options = { ...optionsOf(body), ...wait };
+      const options = { ...optionsOf(body, warn), ...wait };
       const { schedule, created } = await schedules.ensure(path.schedule, options);
       return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },

@@ -39,6 +39,13 @@ export function named(name: keyof typeof SCHEMAS): Schema {
   return { $ref: `#/components/schemas/${name}` };
 }
 
+/** A message body. Generators need concrete media types besides the wildcard. */
+export const anyContent = {
+  "application/octet-stream": { schema: { type: "string", format: "binary" } },
+  "application/json": { schema: {} },
+  "*/*": { schema: {} },
+};
+
 const headers: Schema = { type: "object", additionalProperties: text };
 
 /** Requests are checked by it, too, so it refers to nothing outside. */
@@ -174,6 +181,19 @@ export const SCHEMAS = {
     index: count,
     duplicate: { ...yes, description: "It was there before: this is the receipt of then." },
   }, "A message that is on the disks of a majority of the nodes."),
+  LineResult: object({
+    "id?": text,
+    "partition?": count,
+    "offset?": count,
+    "term?": count,
+    "index?": count,
+    "duplicate?": yes,
+    "error?": { $ref: "#/components/schemas/Problem" },
+    "omitted?": object(
+      { lines: count, stored: count },
+      "Replaces the results of this many lines, because too many results were unread.",
+    ),
+  }, "The result of one line: the fields of a receipt, or error, or omitted."),
   Leased: object({ id: text, leaseId: text, leaseEndsAt: moment, ...messageFields }),
   Message: object({
     id: text,

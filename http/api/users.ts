@@ -153,6 +153,7 @@ export const userOperations = [
     json: {
       schema: { type: "object", properties: tokenFields, additionalProperties: false },
     } as JsonOf<TokenWanted>,
+    isBodyOptional: true,
     answers: { 201: jsonAnswer("The user, and the token", withToken) },
     async answer({ client, path, body, wait }) {
       const options = { ...tokenOptions(body), ...wait };

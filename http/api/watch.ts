@@ -9,12 +9,15 @@ import type { Client } from "../../client/mod.ts";
 import type { HttpHost } from "../common/host.ts";
 import { type Overview, Overviews } from "../common/overview.ts";
 import { describeProblem } from "../common/problem.ts";
-import { operation } from "./operation.ts";
+import { operation, streamedResponse } from "./operation.ts";
 import { duration } from "./parameters.ts";
 import { count, listOf, moment, named, object, orNull, text, yes } from "./schemas.ts";
 
 /** How often there are events, unless somebody wants them less often, in milliseconds. */
 const EVERY_MS = 1_000;
+
+/** A longer timer overflows, and fires at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** Those who watch with the same token see the same. */
 const overviewsOf = new WeakMap<Client, Overviews>();
@@ -112,10 +115,10 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
   }
 
   async #pause(): Promise<void> {
-    if (this.#pauseMs > 0) {
+    for (let leftMs = this.#pauseMs; leftMs > 0 && !this.#isOver; leftMs -= TIMER_MS_MAX) {
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#endPause = resolve;
-      const timer = setTimeout(resolve, this.#pauseMs);
+      const timer = setTimeout(resolve, Math.min(leftMs, TIMER_MS_MAX));
       await promise;
       clearTimeout(timer);
     }
@@ -182,20 +185,12 @@ export const watch = operation({
       content: { "application/jsonl": { schema: event }, "text/event-stream": { schema: event } },
     },
   },
-  answer({ request, host, query: { every = EVERY_MS } }) {
+  answer({ request, host, query, warn }) {
+    const { every = EVERY_MS } = query;
+    if ("timeout" in query) warn("parameter-ignored", "timeout has no effect on a watch");
     const isForBrowser = request.headers.get("accept")?.includes("text/event-stream") === true;
     const everyMs = Math.max(EVERY_MS, every);
-    // Without a reader nothing is asked ahead.
-    const events = new ReadableStream(new Watch(request, host, everyMs, isForBrowser), {
-      highWaterMark: 0,
-    });
-    return Promise.resolve(
-      new Response(events, {
-        headers: {
-          "content-type": isForBrowser ? "text/event-stream" : "application/jsonl",
-          "cache-control": "no-store",
-        },
-      }),
-    );
+    const type = isForBrowser ? "text/event-stream" : "application/jsonl";
+    return Promise.resolve(streamedResponse(type, new Watch(request, host, everyMs, isForBrowser)));
   },
 });

@@ -9,11 +9,25 @@
 
 let waiting: Promise<void> | undefined;
 
-/** See the module comment. */
+/** How long all loops over request data may run, together, in one turn of the event loop. */
+const TURN_MS = 5;
+
+let turnStartMs: number | undefined;
+
+/** Whether a loop must await {@linkcode otherRequests}, so that Raft and other requests can run. */
+export function isTurnUsedUp(): boolean {
+  if (turnStartMs !== undefined) return performance.now() - turnStartMs > TURN_MS;
+  turnStartMs = performance.now();
+  void otherRequests();
+  return false;
+}
+
+/** Resolves in the next turn of the event loop. */
 export function otherRequests(): Promise<void> {
   return waiting ??= new Promise((resolve) => {
     setImmediate(() => {
       waiting = undefined;
+      turnStartMs = undefined;
       resolve();
     });
   });

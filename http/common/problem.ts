@@ -17,10 +17,15 @@ const TITLES: Readonly<Record<number, string>> = {
   403: "Forbidden",
   404: "Not Found",
   405: "Method Not Allowed",
+  408: "Request Timeout",
   409: "Conflict",
   413: "Content Too Large",
+  415: "Unsupported Media Type",
   422: "Unprocessable Content",
+  426: "Upgrade Required",
   429: "Too Many Requests",
+  431: "Request Header Fields Too Large",
+  499: "Client Closed Request",
   500: "Internal Server Error",
   502: "Bad Gateway",
   503: "Service Unavailable",
@@ -109,6 +114,11 @@ export class RequestError extends Error {
 export function describeProblem(error: unknown, request: Request, log: Logger): Problem {
   const known = knownProblem(error);
   if (known !== undefined) return known;
+  // Deno reports a broken upload before it aborts the signal.
+  if (request.signal.aborted || error instanceof Deno.errors.BadResource) {
+    log.debug("An HTTP client disconnected", { path: pathOf(request), reason: messageOf(error) });
+    return DISCONNECTED;
+  }
   log.error("A request over HTTP has met a bug", {
     request: `${request.method} ${pathOf(request)}`,
     error: messageOf(error),
@@ -127,13 +137,24 @@ function knownProblem(error: unknown): Problem | undefined {
   const name = errorName(error.code) ?? "internal";
   const status = STATUS[name];
   if (status === undefined) return undefined;
-  const described = problem(status, name, error.message);
+  const described = problem(status, name, detailOf(name, error.message));
   return error.maybeApplied ? { ...described, maybeApplied: true } : described;
+}
+
+/** The cluster's authentication errors name a command-line flag, which does not help an HTTP caller. */
+function detailOf(name: ErrorName, message: string): string {
+  if (STATUS[name] !== 401 || !message.includes("FLOWMQ_TOKEN")) return message;
+  return name === "loginRequired"
+    ? "This cluster requires a token. Send it in the header Authorization: Bearer TOKEN"
+    : "The token is unknown, expired or revoked. Send a valid one in the header Authorization: Bearer TOKEN";
 }
 
 function problem(status: number, name: ErrorName, detail: string): Problem {
   return { title: TITLES[status]!, status, detail, code: ErrorCode[name], name };
 }
+
+/** Never reaches the client. The status is the one that nginx logs. */
+const DISCONNECTED: Problem = problem(499, "connectionLost", "The client closed the connection");
 
 const BUG: Problem = problem(
   500,
@@ -146,13 +167,15 @@ export function problemResponse(
   described: Problem,
   headers: Record<string, string> = {},
 ): Response {
-  const { status } = described;
+  const { status, name } = described;
+  // RFC 6750, section 3.1: no error code if the request had no token.
+  const challenge = name === "loginFailed" ? 'Bearer error="invalid_token"' : "Bearer";
   return new Response(`${JSON.stringify(described)}\n`, {
     status,
     headers: {
       "content-type": "application/problem+json",
       ...(status === 429 || status === 503 ? { "retry-after": `${RETRY_AFTER_S}` } : {}),
-      ...(status === 401 ? { "www-authenticate": "Bearer" } : {}),
+      ...(status === 401 ? { "www-authenticate": challenge } : {}),
       ...headers,
     },
   });

@@ -23,6 +23,12 @@ const fields: readonly (keyof DeliveryJson)[] = [
   "options",
   "publishedAt",
 ];
+/** Printed fields that describe the old message or its delivery, and are not content. */
+const metadata: ReadonlySet<string> = new Set([
+  ...["id", "queue", "partition", "offset", "term", "index", "state", "deliveryCount"],
+  ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block"],
+  ...["message", "reason", "deliveries", "died", "published", "detail"],
+]);
 const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] = [
   "delayMs",
   "atMs",
@@ -37,13 +43,26 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
 /**
  * Reads a message, printed by `flowmq sub --json` or written by hand. A field that would be lost is refused.
  *
+ * @param onIgnored Called for an unknown field of a record that has an `offset`, and so passes as a printed message.
  * @throws {SyntaxError} If it is no message.
  */
-export function publishedMessage(object: unknown): SourceMessage {
+export function publishedMessage(
+  object: unknown,
+  onIgnored?: (field: string) => void,
+): SourceMessage {
   if (!isObject(object)) throw new SyntaxError("it is no JSON object");
   // Our own lines have an offset, and fields to be ignored. By hand, an unknown field is a mistake.
   if (!("offset" in object)) refuseOthers("field", object, fields);
+  else if (onIgnored !== undefined) {
+    const known: readonly string[] = fields;
+    const other = Object.keys(object).find((name) => !metadata.has(name) && !known.includes(name));
+    if (other !== undefined) onIgnored(other);
+  }
   const { key, headers = {}, options = {}, publishedAt = "" } = object as Partial<DeliveryJson>;
+  // PHP encodes an empty map as [].
+  if (!isObject(headers) && !["null", "[]", '""'].includes(JSON.stringify(headers))) {
+    throw new SyntaxError('headers must be a JSON object, such as {"name":"value"}');
+  }
   if (!isObject(options)) throw new SyntaxError("options is no JSON object");
   refuseOthers("option", options, optionNames);
   return {

@@ -1,0 +1,63 @@
+/**
+ * Publishes with an `Idempotency-Key`: the key becomes the deduplication key, and a fingerprint of the request its digest.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { hasCode } from "../../client/common/errors.ts";
+import { ErrorCode, type PublishMessageOptions, type Receipt } from "../../client/mod.ts";
+import type { HttpHost } from "../common/host.ts";
+import { httpLimits } from "../common/limits.ts";
+import { RequestError } from "../common/problem.ts";
+
+const upgraded = new WeakSet<HttpHost>();
+
+/** A retry may reach a node of 0.3.0, which hashes only the body and keeps quotes, until feature level 3. */
+function isUpgraded(host: HttpHost): boolean {
+  if (upgraded.has(host)) return true;
+  if (!host.node.status().shards.some(({ featureLevel = 0 }) => featureLevel >= 3)) return false;
+  upgraded.add(host);
+  return true;
+}
+
+/**
+ * Publishes a message at most once per key.
+ *
+ * @param options Those of the query. HTTP headers are not in the fingerprint, because trace ids change with each retry.
+ */
+export async function publishOnce(
+  host: HttpHost,
+  header: string,
+  body: Uint8Array,
+  options: PublishMessageOptions,
+  publish: (options: PublishMessageOptions) => Promise<Receipt>,
+): Promise<Receipt> {
+  if (options.unique !== undefined) {
+    throw new RequestError("Cannot use Idempotency-Key and unique together: remove one of them");
+  }
+  const attempt = (unique: string, uniqueDigest: string): Promise<Receipt> =>
+    publish({ uniqueForMs: httpLimits.keyMsDefault, ...options, unique, uniqueDigest });
+  const bodyDigest = digestOf(body);
+  if (!isUpgraded(host)) return await attempt(header, bodyDigest);
+  const unique = unquoted(header);
+  const { key, delayMs, at, ttlMs, priority = 0, headers = {} } = options;
+  const sorted = Object.entries(headers).sort(([a], [b]) => a < b ? -1 : 1);
+  const fingerprint = JSON.stringify([bodyDigest, key, delayMs, at, ttlMs, priority, sorted]);
+  try {
+    return await attempt(unique, digestOf(fingerprint));
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.uniqueConflict)) throw error;
+    // The first request may be older than the upgrade.
+    return await attempt(unique, bodyDigest);
+  }
+}
+
+function digestOf(data: Uint8Array | string): string {
+  return createHash("sha256").update(data).digest("base64url");
+}
+
+/** The IETF draft writes the key as a quoted string, and most clients send it bare. */
+function unquoted(header: string): string {
+  return /^"((?:[^"\\]|\\["\\])+)"$/.exec(header)?.[1]?.replace(/\\(.)/g, "$1") ?? header;
+}

@@ -1,0 +1,72 @@
+/**
+ * The results of a bulk publish that the sender has not read yet.
+ *
+ * Many HTTP clients read the response only after they have sent the whole request, so backpressure would deadlock them.
+ * Results are similar to each other and are kept compressed. Past a limit they are only counted.
+ *
+ * @module
+ */
+
+import { deflateRawSync, inflateRawSync } from "node:zlib";
+
+/** Compressed bytes. A receipt takes about six. */
+const RESULTS_BYTES_MAX = 4 * 1024 * 1024;
+
+/** Characters that are compressed together, and later sent as one chunk. */
+const BLOCK_LENGTH = 64 * 1024;
+
+const encoder = new TextEncoder();
+
+/** A bounded FIFO of result lines. */
+export class LineResults {
+  readonly #bytesMax: number;
+  readonly #blocks: Uint8Array[] = [];
+  #bytes = 0;
+  #tail = "";
+  #omitted: { lines: number; stored: number } | undefined;
+
+  constructor(bytesMax: number = RESULTS_BYTES_MAX) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /** Leaves a reader time to start before results are omitted. */
+  get isNearlyFull(): boolean {
+    return this.#bytes >= this.#bytesMax * 0.75;
+  }
+
+  add(result: object, isStored: boolean): void {
+    if (this.#bytes >= this.#bytesMax) {
+      this.#omitted ??= { lines: 0, stored: 0 };
+      this.#omitted.lines++;
+      if (isStored) this.#omitted.stored++;
+      return;
+    }
+    this.#endOmission();
+    this.#tail += `${JSON.stringify(result)}\n`;
+    if (this.#tail.length < BLOCK_LENGTH) return;
+    // The copy releases zlib's larger output buffer.
+    const block = new Uint8Array(deflateRawSync(this.#tail));
+    this.#blocks.push(block);
+    this.#bytes += block.length;
+    this.#tail = "";
+  }
+
+  /** Removes the oldest lines; `undefined` if there are none. */
+  take(): Uint8Array | undefined {
+    const block = this.#blocks.shift();
+    if (block !== undefined) {
+      this.#bytes -= block.length;
+      return inflateRawSync(block);
+    }
+    this.#endOmission();
+    const tail = this.#tail;
+    this.#tail = "";
+    return tail === "" ? undefined : encoder.encode(tail);
+  }
+
+  #endOmission(): void {
+    if (this.#omitted === undefined) return;
+    this.#tail += `${JSON.stringify({ omitted: this.#omitted })}\n`;
+    this.#omitted = undefined;
+  }
+}

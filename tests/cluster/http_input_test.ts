@@ -1,0 +1,249 @@
+/** The HTTP API honors its input, rejects it, or warns. A 2xx status never hides that nothing happened. */
+
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { createHash } from "node:crypto";
+import { silentLogger } from "../../broker/mod.ts";
+import { until, within } from "../waiting.ts";
+import { type Asked, HttpNode } from "./http_port.ts";
+
+const Q = "/v1/queues/jobs";
+const LINES = { "content-type": "application/x-ndjson" };
+
+/** Sends a request, and returns its status, its warning codes and its body. */
+async function send(node: HttpNode, what: string, asked?: Asked) {
+  const response = await node.ask(what, asked);
+  const { status, headers } = response;
+  const codes = headers.get("flowmq-warning")?.match(/[\w-]+(?=;detail=")/g) ?? [];
+  return { outcome: [status, ...codes].join(" "), headers, text: await response.text() };
+}
+
+async function outcomeOf(node: HttpNode, what: string, asked?: Asked): Promise<string> {
+  return (await send(node, what, asked)).outcome;
+}
+
+async function tokenFor(node: HttpNode, allow: string[]): Promise<Record<string, string>> {
+  await using client = await node.cluster.connect();
+  await client.users.add("root", ["admin"]);
+  return { authorization: `Bearer ${(await client.users.add("user", allow)).token}` };
+}
+
+Deno.test("a bulk publish that stores nothing gets an error status", async () => {
+  await using node = await HttpNode.start();
+  const publish = (body: Asked["body"], query = "", headers = {}) =>
+    send(node, `POST ${Q}/messages${query}`, { body, headers: { ...LINES, ...headers } });
+  const good = '{"body":"a"}\n';
+  const foreign = '{"level":"info"}\n';
+  assertEquals((await publish(good, "?create=false")).outcome, "404");
+  assertMatch((await publish(foreign)).text, /"status":400.*No line was stored.*lines=false/);
+  assertEquals((await publish(new Blob([foreign]).stream())).outcome, "400");
+  assertEquals((await publish('{"body":"a","headers":"abc"}')).outcome, "400");
+  const gzip = Uint8Array.of(0x1f, 0x8b, 8);
+  assertEquals((await publish(gzip, "", { "content-encoding": "gzip" })).outcome, "415");
+  assertEquals((await publish(foreign, "?lines=false")).outcome, "201");
+  assertEquals((await publish("")).outcome, "200");
+  assertEquals((await publish('{"body":"a","headers":[]}')).outcome, "200");
+  assertEquals((await publish(foreign.repeat(3_000) + good)).outcome, "200 partial-failure");
+  assertEquals((await publish('{"offset":1,"body":"a","level":2}')).outcome, "200 field-ignored");
+  const { messages } = await node.json(`GET ${Q}/messages?max=1`) as { messages: object[] };
+  assertEquals((await publish(JSON.stringify(messages[0]))).outcome, "200");
+  assertEquals((await publish(good, "", await tokenFor(node, ["consume"]))).outcome, "403");
+  assertEquals(node.errors, []);
+});
+
+Deno.test("an interactive publisher gets the response before it sends a line", async () => {
+  await using node = await HttpNode.start();
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+  const writer = writable.getWriter();
+  const asked = node.ask(`POST ${Q}/messages`, { body: readable, headers: LINES });
+  const response = await within("the response starts", asked);
+  await writer.write(Buffer.from('{"body":"a"}\n'));
+  await writer.close();
+  assertEquals((await response.json()).id, "jobs/0/0");
+});
+
+Deno.test("rejected lines do not starve the event loop", async () => {
+  await using node = await HttpNode.start();
+  await send(node, `POST ${Q}/messages`, { body: "1", headers: LINES });
+  const startMs = performance.now();
+  let lastMs = startMs;
+  let longestMs = 0;
+  const tick = (): void => {
+    longestMs = Math.max(longestMs, performance.now() - lastMs);
+    lastMs = performance.now();
+  };
+  const timer = setInterval(tick, 1);
+  const body = "1\n".repeat(30_000);
+  const outcome = await outcomeOf(node, `POST ${Q}/messages`, { body, headers: LINES });
+  clearInterval(timer);
+  tick();
+  assertEquals(outcome, "400");
+  // Relative, so that it holds on a slow machine.
+  assert(longestMs < (lastMs - startMs) / 3, `stalled ${longestMs} of ${lastMs - startMs} ms`);
+});
+
+Deno.test("invalid UTF-8 is read as Latin-1 with a warning, and keeps keys distinct", async () => {
+  const logged: unknown[] = [];
+  const log = { ...silentLogger, warn: (message: string) => void logged.push(message) };
+  await using node = await HttpNode.start({}, { log });
+  for (const name of ["M%FCller", "M%F6ller"]) {
+    const { outcome, text } = await send(node, `POST ${Q}/messages?unique=${name}`, { body: "x" });
+    assertEquals([outcome, JSON.parse(text).duplicate], ["201 invalid-utf8", false]);
+  }
+  const body = new Uint8Array(Buffer.from('{"tags":{"city":"Köln"}}', "latin1"));
+  const { outcome, text } = await send(node, `PUT ${Q}`, { body });
+  assertEquals([outcome, JSON.parse(text).settings.tags], ["200 invalid-utf8", { city: "Köln" }]);
+  assertStringIncludes((await send(node, "GET /v1/queues/M%FCller")).text, "percent-encoded UTF-8");
+  assertEquals(logged.length, 1);
+});
+
+Deno.test("ignored input causes a warning, and stops a purge", async () => {
+  await using node = await HttpNode.start();
+  const cases: [what: string, outcome: string, asked?: Asked][] = [
+    [`POST ${Q}/messages?create=True&header=a:1&header=b:2`, "201"],
+    [`POST ${Q}/messages?priority=1&priority=2`, "201 parameter-ignored"],
+    [`POST ${Q}/messages?header=a:1&header=a:2`, "201 parameter-ignored"],
+    [`POST ${Q}/messages:receive`, "200", { body: {} }],
+    [`POST ${Q}/messages:receive`, "200 body-ignored", { body: { max: 10 } }],
+    [`POST ${Q}:purge`, "400", { body: { key: "a" } }],
+    [`POST ${Q}/dead-letters:purge`, "400", { body: { ids: ["jobs/0/0"] } }],
+    [`POST ${Q}:resume`, "204 header-ignored", { headers: { "idempotency-key": "k" } }],
+    [`PUT ${Q}/schedules/s`, "201 field-ignored", {
+      body: { everyMs: 60_000, body: "a", bodyBase64: "Yg==" },
+    }],
+  ];
+  for (const [what, outcome, asked] of cases) {
+    assertEquals(await outcomeOf(node, what, asked), outcome, what);
+  }
+  const lease = (await send(node, `POST ${Q}/messages:receive`)).headers.get("flowmq-lease");
+  const settle = `POST ${Q}/messages:settle?ack=${lease}`;
+  assertEquals(await outcomeOf(node, `${settle}&delay=1s`), "200 parameter-ignored");
+
+  const day = new Date(Date.now() + 3 * 86_400_000).toISOString().slice(0, 10);
+  assertEquals(await outcomeOf(node, `POST ${Q}/messages?at=${day}T10:00:00+01:00`), "201");
+  const { text } = await send(node, `GET ${Q}/messages?state=delayed`);
+  assertStringIncludes(text, `"atMs":${Date.parse(`${day}T09:00Z`)}`);
+  assertStringIncludes((await send(node, `POST ${Q}/messages?at=soon`)).text, "with a zone");
+});
+
+Deno.test("message headers survive HTTP, or a warning names them", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const receive = `POST ${Q}/messages:receive`;
+  for (const subject of ["Köln", Buffer.from("Köln").toString("latin1")]) {
+    await send(node, `POST ${Q}/messages`, { body: "x", headers: { "ce-subject": subject } });
+    const { headers } = await send(node, receive);
+    assertEquals(headers.get("ce-subject"), "K%C3%B6ln");
+    assertEquals(JSON.parse(headers.get("flowmq-headers")!), { "ce-subject": "Köln" });
+  }
+  await client.queue("jobs").publish("x", { headers: { large: "x".repeat(9_000), small: "y" } });
+  const { outcome, headers } = await send(node, receive);
+  assertEquals([outcome, headers.get("flowmq-headers")], ["200 headers-omitted", '{"small":"y"}']);
+  assertStringIncludes(headers.get("flowmq-warning")!, "HTTP headers: large");
+});
+
+Deno.test("an Idempotency-Key covers the options, may be quoted, and outlasts the upgrade", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await until("the shard is at level 3", () => {
+    return node.cluster.nodes.get(1)!.status().shards[0]!.featureLevel! >= 3;
+  });
+  const publish = async (key: string, query = "") => {
+    const asked = { body: "x", headers: { "idempotency-key": key } };
+    const { outcome, headers } = await send(node, `POST ${Q}/messages${query}`, asked);
+    return headers.has("idempotent-replayed") ? "replayed" : outcome;
+  };
+  assertEquals(await publish("k"), "201");
+  assertEquals(await publish('"k"', "?timeout=20s"), "replayed");
+  for (const other of ["?delay=1s", "?priority=1", "?key=a", "?header=a:b"]) {
+    assertEquals(await publish("k", other), "422", other);
+  }
+  // As 0.3.0 stored it.
+  const uniqueDigest = createHash("sha256").update("x").digest("base64url");
+  await client.queue("jobs").publish("x", { unique: "old", uniqueForMs: 60_000, uniqueDigest });
+  assertEquals(await publish("old", "?priority=1"), "replayed");
+});
+
+Deno.test("missing queues and nodes are 404, and dead letters outlive their queue", async () => {
+  await using node = await HttpNode.start();
+  const routes = [
+    `GET ${Q}/dead-letters`,
+    `POST ${Q}/dead-letters:redrive`,
+    `POST ${Q}/dead-letters:purge`,
+    `GET ${Q}/redrives`,
+  ];
+  for (const what of [...routes, `GET ${Q}/incoming`]) {
+    assertEquals(await outcomeOf(node, what), "404", what);
+  }
+  await send(node, `PUT ${Q}.dead`);
+  for (const what of routes) assertEquals(await outcomeOf(node, what), "200", what);
+  assertEquals(await outcomeOf(node, "PATCH /v1/nodes/9", { body: { isDrained: true } }), "404");
+  const { outcome, headers } = await send(node, "POST /openapi.json");
+  assertEquals([outcome, headers.get("allow")], ["405", "GET, HEAD"]);
+  assertEquals((await send(node, "GET /v1/queues")).headers.get("cache-control"), "no-store");
+});
+
+Deno.test("a 401 names the Authorization header, and a redrive needs the publish permission", async () => {
+  await using node = await HttpNode.start();
+  for (const queue of [Q, `${Q}.dead`]) await send(node, `PUT ${queue}`);
+  const headers = await tokenFor(node, ["consume"]);
+  assertEquals(await outcomeOf(node, `POST ${Q}/redrives`, { headers }), "403");
+  const missing = await send(node, "GET /v1/queues");
+  const wrong = await send(node, "GET /v1/queues", { headers: { authorization: "Bearer wrong" } });
+  assertEquals(missing.headers.get("www-authenticate"), "Bearer");
+  assertEquals(wrong.headers.get("www-authenticate"), 'Bearer error="invalid_token"');
+  for (const { text } of [missing, wrong]) assertStringIncludes(text, "Authorization: Bearer");
+});
+
+Deno.test("without a quorum, every route about a queue fails within its timeout", async () => {
+  await using node = await HttpNode.start({}, {}, 3);
+  await send(node, `POST ${Q}/messages`);
+  const { paths } = await node.json("GET /openapi.json") as { paths: Record<string, object> };
+  await Promise.all([2, 3].map((id) => node.cluster.stopNode(id)));
+  const routes = Object.entries(paths).filter(([path]) => path.includes("{queue}"))
+    .flatMap(([path, methods]) => {
+      const filled = path.replace("{queue}", "jobs").replace(/\{\w+\}/g, "0");
+      return Object.keys(methods).map((method) => `${method.toUpperCase()} ${filled}`);
+    });
+  const offences = await Promise.all(routes.map(async (what) => {
+    const signal = AbortSignal.timeout(8_000);
+    const outcome = await outcomeOf(node, `${what}?timeout=300ms`, { signal }).catch(String);
+    // An explanation reports the outage, and some routes need more input.
+    return what.endsWith("explanation") || /^(400|503|504)$/.test(outcome) ? [] : [what, outcome];
+  }));
+  assertEquals(offences.flat(), []);
+});
+
+Deno.test("a watch with a very long interval sends one event", async () => {
+  await using node = await HttpNode.start();
+  const reader = (await node.ask("GET /v1/watch?every=30d")).body!.getReader();
+  await reader.read();
+  const timer = setTimeout(() => reader.cancel(), 300);
+  const { done } = await reader.read();
+  clearTimeout(timer);
+  assert(done);
+});
+
+Deno.test("a client that leaves a long poll or an upload is not logged as an error", async () => {
+  let disconnects = 0;
+  const errors: unknown[] = [];
+  const log = {
+    ...silentLogger,
+    debug: (message: string) => void (disconnects += message.includes("disconnected") ? 1 : 0),
+    error: (...entry: unknown[]) => void errors.push(entry),
+  };
+  await using node = await HttpNode.start({}, { log });
+  await send(node, `PUT ${Q}`);
+  const sqs = { "x-amz-target": "AmazonSQS.ReceiveMessage" };
+  await send(node, "POST /", { headers: sqs, body: { QueueUrl: "jobs" } });
+  const signal = AbortSignal.timeout(700);
+  const half = new ReadableStream({ start: (stream) => stream.enqueue(Uint8Array.of(1)) });
+  await Promise.allSettled([
+    node.ask(`POST ${Q}/messages:receive?wait=20s`, { signal }),
+    node.ask("POST /", { headers: sqs, body: { QueueUrl: "jobs", WaitTimeSeconds: 20 }, signal }),
+    node.ask(`POST ${Q}/messages`, { body: half, signal }),
+  ]);
+  await until("the node has noticed", () => disconnects + errors.length >= 2);
+  await send(node, `GET ${Q}`);
+  assertEquals(errors, []);
+});
