@@ -58,7 +58,7 @@ Deno.test({
 async function startPrometheus(targets: readonly string[]) {
   const directory = await Deno.makeTempDir({ prefix: "flowmq-prometheus-" });
   const settings = (await Deno.readTextFile(`${folder}/prometheus.yml`))
-    .replaceAll(/targets: .*/g, `targets: ${JSON.stringify(targets)}`)
+    .replaceAll(/10\.0\.0\.(\d):7401/g, (_, node) => targets[node - 1]!)
     .replace(/scrape_interval: .*/, "scrape_interval: 1s\n  evaluation_interval: 1s");
   await Deno.writeTextFile(`${directory}/prometheus.yml`, settings);
   await Deno.copyFile(`${folder}/alerts.yml`, `${directory}/alerts.yml`);
@@ -97,6 +97,7 @@ Deno.test({
       const listen = { hostname: node.clientAddress.hostname, port: 0 };
       const port = serveHttp(node, denoNodeRuntime(), { listen, log: silentLogger });
       ports.defer(() => port.close());
+      node.tellHttpPort(port.address.port);
       return formatAddress(port.address);
     });
     await using prometheus = await startPrometheus(targets);

@@ -1,13 +1,17 @@
-# A cluster that grows and shrinks by its number of replicas: kubectl scale statefulset flowmq --replicas 5
+# A FlowMQ cluster that grows and shrinks with its replica count. Requires Kubernetes 1.27 or later.
+# See "Kubernetes" in docs/OPERATING.md. For the first start:
 #
-#   - The first three pods begin the cluster, and all later ones join it. Never begin with fewer than three.
-#   - A pod that is not wanted any more takes its node out of the cluster before it stops. All others keep their place,
-#     whatever restarts them, and at 0 replicas the cluster rests.
-#   - Programs in the same namespace connect to flowmq:7400.
+#   kubectl create configmap flowmq-bootstrap --from-literal allow=true
+#   kubectl apply -f flowmq.yaml
+#   kubectl wait statefulset flowmq --for jsonpath='{.status.readyReplicas}'=3 --timeout 10m
+#   kubectl delete configmap flowmq-bootstrap
 #
-# Whoever reaches the pods may do everything. To change that, make certificates and a login before the first start:
+# Clients in the same namespace connect to flowmq-client:7400, or to port 7401 for HTTP and SQS.
 #
-#   flowmq secure init --nodes '*.flowmq.default.svc'
+# By default there is no authentication. To enable it and TLS, add `scheme: HTTPS` to the three probes, and run this
+# before the first start, with your namespace in place of `default`:
+#
+#   flowmq secure init --nodes '*.flowmq.default.svc+flowmq+flowmq-client+flowmq-client.default.svc+flowmq-client.default.svc.cluster.local'
 #   kubectl create secret generic flowmq-secure --from-file 'flowmq-secure/*.flowmq.default.svc'
 apiVersion: v1
 kind: Service
@@ -24,12 +28,26 @@ spec:
     - { name: http, port: 7401 }
     - { name: nodes, port: 7402 }
 ---
+# For clients: routes only to pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: flowmq-client
+  labels: { app: flowmq }
+spec:
+  selector: { app: flowmq }
+  ports:
+    - { name: clients, port: 7400 }
+    - { name: http, port: 7401 }
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: flowmq
 spec:
   maxUnavailable: 1
+  # A pod that is not ready must not block the drain of its machine.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: { app: flowmq }
 ---
@@ -71,10 +89,21 @@ data:
     set_name=${POD_NAME%-*} ordinal=${POD_NAME##*-}
     host_of() { echo "$set_name-$1.$set_name.$POD_NAMESPACE.svc"; }
 
-    # A node that was removed never comes back: its pod joins with a new one, and not as one of the first three.
+    # A removed node cannot return, so its pod joins as a new node. The old data is kept: after a mistaken recovery,
+    # it may be the only copy of some messages.
     if grep -qs '"standing":"removed"' /data/node/meta; then
-      rm -rf /data/node
-      touch /data/joins
+      kept=$(mktemp -d /data/removed-XXXXXX)
+      mv /data/node "$kept"
+      echo "This node was removed from the cluster. Its data is now in $kept; delete that when it is not needed." >&2
+    fi
+    # An empty volume may replace a lost one, so it starts a new cluster only with the operator's permission.
+    if [ ! -e /data/node/meta ]; then
+      if [ "$ordinal" -lt 3 ] && [ "${ALLOW_BOOTSTRAP:-}" = true ] && [ -z "$(find /data -maxdepth 1 -name 'removed-*')" ]; then
+        rm -f /data/joins
+      else
+        touch /data/joins
+        echo "The volume is empty, so this pod joins the existing cluster. To start a new one, see flowmq.yaml." >&2
+      fi
     fi
     if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
     if [ "$ordinal" -lt 3 ] && [ ! -e /data/joins ]; then
@@ -106,6 +135,8 @@ spec:
       labels: { app: flowmq }
     spec:
       serviceAccountName: flowmq
+      # Service links would add variables that start with FLOWMQ_, like FlowMQ's own settings.
+      enableServiceLinks: false
       # A node that leaves waits until others have its shards. All others stop in seconds.
       terminationGracePeriodSeconds: 3600
       securityContext:
@@ -113,14 +144,21 @@ spec:
         runAsUser: 7400
         runAsGroup: 7400
         fsGroup: 7400
-      affinity:
-        podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: { app: flowmq }
+        fsGroupChangePolicy: OnRootMismatch
+      topologySpreadConstraints:
+        # Enforced: pods share a machine only if there are fewer machines than pods.
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: { app: flowmq }
+        # DoNotSchedule would exclude machines without a zone label. Use it if all of yours have one.
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: { app: flowmq }
       containers:
         - name: flowmq
           # The image of a release: docs/INSTALL.md, "A container".
@@ -131,6 +169,10 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: POD_NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: ALLOW_BOOTSTRAP
+              valueFrom: { configMapKeyRef: { name: flowmq-bootstrap, key: allow, optional: true } }
+            # Overrides the image's /data, so that commands run with kubectl exec find the data.
+            - { name: FLOWMQ_DATA, value: /data/node }
           ports:
             - { name: clients, containerPort: 7400 }
             - { name: http, containerPort: 7401 }
@@ -138,16 +180,27 @@ spec:
           lifecycle:
             preStop:
               exec: { command: [sh, /scripts/stop.sh] }
-          # With certificates, both also take scheme: HTTPS.
-          readinessProbe:
-            httpGet: { path: /readyz, port: http }
+          # /livez may take 5 s. Without a grace period of its own, a failed probe would wait the pod's full hour.
+          startupProbe:
+            httpGet: { path: /livez, port: http }
+            periodSeconds: 10
+            timeoutSeconds: 10
+            failureThreshold: 90
+            terminationGracePeriodSeconds: 30
           livenessProbe:
             httpGet: { path: /livez, port: http }
-            initialDelaySeconds: 60
             periodSeconds: 20
+            timeoutSeconds: 10
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          # Watch flowmq_memory_bytes, and raise the limit for many queues or connections.
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
+            requests: { cpu: 500m, memory: 1Gi }
+            limits: { memory: 2Gi }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: scripts, mountPath: /scripts }

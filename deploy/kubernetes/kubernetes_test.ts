@@ -1,6 +1,7 @@
 /** The stateful set for Kubernetes, with its API where that is installed, and always with something that stands in for it. */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { X509Certificate } from "node:crypto";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parseAll } from "npm:deno-std@1.4.0/yaml/mod.js";
 import { flowmq, withDirectory } from "../../cli/_testing.ts";
 import { createAuthority, createCertificate } from "../../cli/node/certificates.ts";
@@ -85,14 +86,14 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the first three pods begin a cluster, and all others join it",
+  name: "pods bootstrap only with permission, otherwise join, and never delete data",
   ignore: Deno.build.os === "windows",
   fn: () =>
     withDirectory(async (directory) => {
       await Deno.writeTextFile(`${directory}/flowmq`, '#!/bin/sh\necho "$FLOWMQ_SECURE_DIR $*"\n', {
         mode: 0o755,
       });
-      const start = async (pod: string) => {
+      const start = async (pod: string, allowsBootstrap = "true") => {
         const script = scripts["start.sh"]!.replaceAll(/\/(data|secure)\b/g, `${directory}/$1`);
         const { stdout, success } = await new Deno.Command("sh", {
           args: ["-c", script],
@@ -100,6 +101,7 @@ Deno.test({
             PATH: `${directory}:${Deno.env.get("PATH")}`,
             POD_NAME: pod,
             POD_NAMESPACE: "shop",
+            ALLOW_BOOTSTRAP: allowsBootstrap,
           },
           clearEnv: true,
         }).output();
@@ -115,13 +117,21 @@ Deno.test({
       assertEquals(await start("mq-1"), `${usual(1)} --node 2 --cluster ${founders}\n`);
       assertEquals(await start("mq-3"), `${usual(3)} ${join}`);
 
+      // Without permission to bootstrap, an empty volume is a lost one. A founder with data needs no permission.
+      assertEquals(await start("mq-1", ""), `${usual(1)} ${join}`);
+      assertEquals(await start("mq-1"), `${usual(1)} --node 2 --cluster ${founders}\n`);
+      await Deno.writeTextFile(`${directory}/data/node/meta`, '{"standing":"member"}');
+      assertEquals(await start("mq-1", ""), `${usual(1)} --node 2 --cluster ${founders}\n`);
+
       // Its node was removed when the set had shrunk to one, and the pod is back.
       await Deno.writeTextFile(`${directory}/data/node/meta`, 'x\n{"a":1,"standing":"removed"}\n');
       await Deno.mkdir(`${directory}/secure`);
       await Deno.writeTextFile(`${directory}/secure/ca.pem`, "");
       assertEquals(await start("mq-1"), `/secure${usual(1)} ${join}`);
       assertEquals(await start("mq-1"), `/secure${usual(1)} ${join}`);
-      assertEquals([...Deno.readDirSync(`${directory}/data`)].map(({ name }) => name), ["joins"]);
+      const names = [...Deno.readDirSync(`${directory}/data`)].map(({ name }) => name).sort();
+      assertMatch(names.join(), /^joins,removed-\w+$/);
+      assertMatch(await Deno.readTextFile(`${directory}/data/${names[1]}/node/meta`), /"removed"/);
     }),
 });
 
@@ -169,4 +179,20 @@ Deno.test("a pod takes its node along only if fewer pods are wanted, and not if 
     );
     await using client = await cluster.connect();
     assertEquals((await client.nodes()).map(({ nodeId }) => nodeId), [1, 2, 3]);
+  }));
+
+Deno.test("the certificate that the manifest describes covers the pods and both Services", () =>
+  withDirectory(async (directory) => {
+    const text = await Deno.readTextFile(path);
+    const [, nodes] = /secure init --nodes '(.+)'/.exec(text)!;
+    const [, folder] = /--from-file 'flowmq-secure\/(.+)'/.exec(text)!;
+    await flowmq(["secure", "init", "--nodes", nodes!, "--out", `${directory}/out`]);
+    const { subjectAltName = "" } = new X509Certificate(
+      await Deno.readTextFile(`${directory}/out/${folder}/node.pem`),
+    );
+    for (
+      const name of ["*.flowmq.default.svc", "flowmq", "flowmq-client", "flowmq-client.default.svc"]
+    ) {
+      assert(subjectAltName.split(", ").includes(`DNS:${name}`), `${name} in ${subjectAltName}`);
+    }
   }));

@@ -1,39 +1,104 @@
-# What somebody has to know about a cluster that Prometheus scrapes as the job `flowmq`.
-# Try a change: promtool test rules alerts_test.yml
+# Alerts for a cluster of any size that Prometheus scrapes as the job `flowmq`.
+# Test a change with: promtool test rules alerts_test.yml
 groups:
   - name: flowmq
     rules:
-      - alert: FlowMQNodeDown
-        expr: up{job="flowmq"} == 0
+      - alert: FlowMQClusterUnreachable
+        expr: absent(up{job="flowmq"} == 1)
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "A cluster of three goes on without one node, and not without two."
+          summary: "Prometheus cannot scrape any FlowMQ node"
+          description: "The cluster is down, or the targets or credentials are wrong. No other FlowMQ alert can fire."
+
+      # Based on the other nodes, so it covers nodes that are not scraped and ignores removed ones.
+      - alert: FlowMQNodeDown
+        expr: max by (job, peer) (flowmq_peer_connected) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Node {{ $labels.peer }} is unreachable from the other nodes"
+          description: "Restart or replace it. If it is gone for good, run flowmq cluster remove {{ $labels.peer }}."
+
+      - alert: FlowMQNodesDisconnected
+        expr: >-
+          min by (job, peer) (flowmq_peer_connected and on (job, instance) flowmq_ready == 1) == 0
+          and max by (job, peer) (flowmq_peer_connected) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Only some nodes are connected to node {{ $labels.peer }}"
+          description: "flowmq cluster status shows which connection fails."
+
+      - alert: FlowMQTargetDown
+        expr: up{job="flowmq"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          description: "If the node was removed from the cluster, remove the target."
+
+      - alert: FlowMQNodeNotScraped
+        expr: >-
+          max by (job, peer) (flowmq_peer_connected) == 1
+          unless on (job, peer) label_replace(flowmq_build_info, "peer", "$1", "node", "(.+)")
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Node {{ $labels.peer }} is running, but is not scraped"
+          description: "Message totals omit the shards that it leads. Add the target, or use /metrics/targets."
 
       - alert: FlowMQNodeNotReady
         expr: flowmq_ready == 0
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} takes no part in some shard"
-          description: "/readyz?verbose of the node, and flowmq cluster status, say why."
+          summary: "{{ $labels.instance }} is not ready"
+          description: "/readyz?verbose on the node and flowmq cluster status show the cause."
 
       - alert: FlowMQShardWithoutLeader
-        expr: sum by (job, shard) (flowmq_shard_is_leader) == 0
+        expr: max by (job, shard) (flowmq_shard_has_leader) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Shard {{ $labels.shard }} has no leader"
-          description: "Its queues stand still until a majority of the nodes is there and connected."
+          description: "Its queues are unavailable until a majority of the nodes is running and connected."
+
+      # Clusters of one or two nodes never have any. A node that is cut off reports 0 and is not ready.
+      - alert: FlowMQNoFaultTolerance
+        expr: >-
+          min by (job) (flowmq_fault_tolerance and on (job, instance) flowmq_ready == 1) == 0
+          and max by (job) (flowmq_voters) >= 3
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "One more node failure will stop the cluster"
+          description: "Do not stop any node. flowmq cluster status shows which nodes are down or catching up."
+
+      - alert: FlowMQMembershipChangeStuck
+        expr: max by (job, state) (flowmq_members{state=~"joining|leaving"}) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "A node has been {{ $labels.state }} for an hour"
+          description: "flowmq cluster status shows the node."
+
+      # `for` is longer than the window, so that a rolling restart does not fire it.
+      - alert: FlowMQFrequentLeaderChanges
+        expr: max by (job, shard) (increase(flowmq_leader_changes_total[15m])) > 4
+        for: 20m
+        labels: { severity: warning }
+        annotations:
+          summary: "The leader of shard {{ $labels.shard }} keeps changing"
+          description: "Check the network, disk latency and CPU of the nodes."
 
       - alert: FlowMQFollowerBehind
         expr: flowmq_follower_lag_entries > 10000
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Node {{ $labels.follower }} lacks {{ $value }} entries of shard {{ $labels.shard }}"
-          description: "Stop no other node before it has caught up."
+          summary: "Node {{ $labels.follower }} is {{ $value }} entries behind in shard {{ $labels.shard }}"
+          description: "Do not stop another node until it has caught up."
 
       - alert: FlowMQDiskLow
         expr: flowmq_disk_low == 1
@@ -41,15 +106,15 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The disk of {{ $labels.instance }} is nearly full"
-          description: "Publishes are refused once the disks of a majority are."
+          description: "Publishes are rejected once the disks of a majority are nearly full."
 
       - alert: FlowMQDiskFillsUp
         expr: predict_linear(flowmq_disk_free_bytes[3h], 86400) < 0
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full within a day"
-          description: "{{ $value | humanize1024 }}B will be missing by then, if it goes on like this."
+          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          description: "At the current rate, its free space will be {{ $value | humanize1024 }}B."
 
       - alert: FlowMQDiskSlow
         expr: >-
@@ -57,30 +122,52 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} for a write"
+          summary: "A write on {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           description: "Every publish waits for the disks of a majority."
+
+      - alert: FlowMQPublishesRejected
+        expr: sum by (job, reason) (rate(flowmq_publishes_rejected_total[5m])) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Publishes are being rejected with {{ $labels.reason }}"
+          description: "The errors that publishers receive name the queue or node."
 
       - alert: FlowMQMessagesWait
         expr: max by (job) (flowmq_oldest_message_age_seconds) > 900
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A message has waited for {{ $value | humanizeDuration }}"
-          description: "flowmq queue ls shows where messages wait, flowmq explain QUEUE why."
+          summary: "A message has waited {{ $value | humanizeDuration }} for a consumer"
+          description: "flowmq queue ls shows the queue, and flowmq explain QUEUE the cause."
 
       - alert: FlowMQDeadLetters
         expr: sum by (job) (increase(flowmq_messages_dead_lettered_total[15m])) > 0
         labels: { severity: warning }
         annotations:
-          summary: "Messages have failed for good"
-          description: "flowmq queue dlq ls QUEUE shows them, and why; redrive brings them back."
+          summary: "Messages were dead-lettered"
+          description: "flowmq queue dlq ls QUEUE lists them with the cause. A redrive requeues them."
+
+      - alert: FlowMQMessagesExpired
+        expr: sum by (job) (increase(flowmq_messages_expired_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Messages expired before a consumer acked them"
+          description: "Add consumers, or raise the TTL."
+
+      - alert: FlowMQMessagesDropped
+        expr: sum by (job) (increase(flowmq_messages_dropped_total[15m])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "A full queue dropped messages"
+          description: "Add consumers, or raise the limit of the queue."
 
       - alert: FlowMQCertificateEnds
         expr: (flowmq_certificate_end_timestamp_seconds - time()) / 86400 < 14
         labels: { severity: warning }
         annotations:
-          summary: "A certificate of {{ $labels.instance }} ends in {{ $value | humanize }} days"
-          description: "flowmq secure renew makes new ones."
+          summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanize }} days"
+          description: "Renew it with flowmq secure renew."
 
       - alert: FlowMQClockWrong
         expr: abs(flowmq_clock_ahead_seconds) > 1
@@ -88,4 +175,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The clock of {{ $labels.instance }} is wrong"
-          description: "Schedules follow what most nodes say."
+          description: "Schedules follow the clocks of the majority."

@@ -5,61 +5,333 @@ rule_files:
 evaluation_interval: 1m
 
 tests:
-  - name: a cluster that is well
+  - name: a healthy single node
     interval: 1m
     input_series:
-      - { series: 'up{job="flowmq", instance="a"}', values: "1x240" }
-      - { series: 'flowmq_ready{job="flowmq", instance="a"}', values: "1x240" }
-      - { series: 'flowmq_shard_is_leader{job="flowmq", instance="a", shard="0"}', values: "1x240" }
-      - { series: 'flowmq_shard_is_leader{job="flowmq", instance="b", shard="0"}', values: "0x240" }
-      - { series: 'flowmq_follower_lag_entries{shard="0", follower="2"}', values: "9x240" }
-      - { series: 'flowmq_disk_low{instance="a"}', values: "0x240" }
-      - { series: 'flowmq_disk_free_bytes{instance="a"}', values: "500000000000-1000000x240" }
-      - { series: 'flowmq_log_sync_seconds_sum{instance="a"}', values: "0+6x240" }
-      - { series: 'flowmq_log_sync_seconds_count{instance="a"}', values: "0+6000x240" }
-      - { series: 'flowmq_oldest_message_age_seconds{job="flowmq"}', values: "3x240" }
-      - { series: 'flowmq_messages_dead_lettered_total{job="flowmq"}', values: "7x240" }
-      - { series: 'flowmq_certificate_end_timestamp_seconds{instance="a"}', values: "31536000x240" }
-      - { series: 'flowmq_clock_ahead_seconds{instance="a"}', values: "-0.01x240" }
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="a", node="1"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="a"}'
+        values: "0x240"
+      - series: 'flowmq_voters{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="a", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_follower_lag_entries{job="flowmq", instance="a"}'
+        values: "9x240"
+      - series: 'flowmq_disk_low{job="flowmq", instance="a"}'
+        values: "0x240"
+      - series: 'flowmq_disk_free_bytes{job="flowmq", instance="a"}'
+        values: "500000000000-1000000x240"
+      - series: 'flowmq_log_sync_seconds_sum{job="flowmq", instance="a"}'
+        values: "0+6x240"
+      - series: 'flowmq_log_sync_seconds_count{job="flowmq", instance="a"}'
+        values: "0+6000x240"
+      - series: 'flowmq_oldest_message_age_seconds{job="flowmq", instance="a"}'
+        values: "3x240"
+      - series: 'flowmq_messages_dead_lettered_total{job="flowmq", instance="a"}'
+        values: "7x240"
+      - series: 'flowmq_messages_expired_total{job="flowmq", instance="a"}'
+        values: "7x240"
+      - series: 'flowmq_messages_dropped_total{job="flowmq", instance="a"}'
+        values: "7x240"
+      - series: 'flowmq_publishes_rejected_total{job="flowmq", instance="a", reason="queueFull"}'
+        values: "7x240"
+      - series: 'flowmq_members{job="flowmq", instance="a", state="joining"}'
+        values: "0x240"
+      - series: 'flowmq_certificate_end_timestamp_seconds{job="flowmq", instance="a"}'
+        values: "31536000x240"
+      - series: 'flowmq_clock_ahead_seconds{job="flowmq", instance="a"}'
+        values: "-0.01x240"
     promql_expr_test:
-      - { eval_time: 4h, expr: ALERTS, exp_samples: [] }
+      - eval_time: 4h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
 
-  - name: all that can go wrong
+  - name: the leader is a node that is not scraped
     interval: 1m
     input_series:
-      - { series: 'up{job="flowmq", instance="a"}', values: "0x240" }
-      - { series: 'flowmq_ready{job="flowmq", instance="b"}', values: "0x240" }
-      - { series: 'flowmq_shard_is_leader{job="flowmq", instance="b", shard="0"}', values: "0x240" }
-      - { series: 'flowmq_shard_is_leader{job="flowmq", instance="c", shard="0"}', values: "0x240" }
-      - { series: 'flowmq_follower_lag_entries{shard="0", follower="1"}', values: "20000x240" }
-      - { series: 'flowmq_disk_low{instance="b"}', values: "1x240" }
-      - { series: 'flowmq_disk_free_bytes{instance="b"}', values: "50000000000-100000000x240" }
-      - { series: 'flowmq_log_sync_seconds_sum{instance="b"}', values: "0+30x240" }
-      - { series: 'flowmq_log_sync_seconds_count{instance="b"}', values: "0+60x240" }
-      - { series: 'flowmq_oldest_message_age_seconds{job="flowmq"}', values: "0+60x240" }
-      - { series: 'flowmq_messages_dead_lettered_total{job="flowmq"}', values: "0+1x240" }
-      - { series: 'flowmq_certificate_end_timestamp_seconds{instance="b"}', values: "878400x240" }
-      - { series: 'flowmq_clock_ahead_seconds{instance="b"}', values: "-90x240" }
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="a", node="1"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_voters{job="flowmq", instance="a"}'
+        values: "3x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="a", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="2"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="3"}'
+        values: "1x240"
+      - series: 'flowmq_shard_is_leader{job="flowmq", instance="a", shard="0"}'
+        values: "0x240"
+    promql_expr_test:
+      - eval_time: 4h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQNodeNotScraped"}', value: 2 }
+
+  - name: two of five nodes are down, and were never scraped
+    interval: 1m
+    input_series:
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="a", node="1"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="a"}'
+        values: "0x240"
+      - series: 'flowmq_voters{job="flowmq", instance="a"}'
+        values: "5x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="a", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="4"}'
+        values: "0x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="5"}'
+        values: "0x240"
+    promql_expr_test:
+      - eval_time: 4h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQNodeDown"}', value: 2 }
+          - { labels: '{alertname="FlowMQNoFaultTolerance"}', value: 1 }
+
+  - name: a removed node is still a target
+    interval: 1m
+    input_series:
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="a", node="1"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_voters{job="flowmq", instance="a"}'
+        values: "3x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="a", shard="0"}'
+        values: "1x240"
+      - series: 'up{job="flowmq", instance="b"}'
+        values: "0x240"
+    promql_expr_test:
+      - eval_time: 4h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQTargetDown"}', value: 1 }
+
+  - name: one of five nodes is cut off
+    interval: 1m
+    input_series:
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="a", node="1"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_voters{job="flowmq", instance="a"}'
+        values: "5x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="a", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="2"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="3"}'
+        values: "0x240"
+      - series: 'up{job="flowmq", instance="b"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="b", node="2"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="b"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="b"}'
+        values: "1x240"
+      - series: 'flowmq_voters{job="flowmq", instance="b"}'
+        values: "5x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="b", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="b", peer="1"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="b", peer="3"}'
+        values: "0x240"
+      - series: 'up{job="flowmq", instance="c"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="c", node="3"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="c"}'
+        values: "0x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="c"}'
+        values: "0x240"
+      - series: 'flowmq_voters{job="flowmq", instance="c"}'
+        values: "5x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="c", shard="0"}'
+        values: "0x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="c", peer="1"}'
+        values: "0x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="c", peer="2"}'
+        values: "0x240"
     promql_expr_test:
       - eval_time: 4h
         expr: count by (alertname) (ALERTS{alertstate="firing"})
         exp_samples:
           - { labels: '{alertname="FlowMQNodeDown"}', value: 1 }
           - { labels: '{alertname="FlowMQNodeNotReady"}', value: 1 }
+
+  - name: one connection fails
+    interval: 1m
+    input_series:
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="a", node="1"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_voters{job="flowmq", instance="a"}'
+        values: "5x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="a", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="2"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="3"}'
+        values: "0x240"
+      - series: 'up{job="flowmq", instance="b"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="b", node="2"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="b"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="b"}'
+        values: "1x240"
+      - series: 'flowmq_voters{job="flowmq", instance="b"}'
+        values: "5x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="b", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="b", peer="1"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="b", peer="3"}'
+        values: "1x240"
+      - series: 'up{job="flowmq", instance="c"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="c", node="3"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="c"}'
+        values: "1x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="c"}'
+        values: "1x240"
+      - series: 'flowmq_voters{job="flowmq", instance="c"}'
+        values: "5x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="c", shard="0"}'
+        values: "1x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="c", peer="1"}'
+        values: "0x240"
+      - series: 'flowmq_peer_connected{job="flowmq", instance="c", peer="2"}'
+        values: "1x240"
+    promql_expr_test:
+      - eval_time: 4h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQNodesDisconnected"}', value: 2 }
+
+  - name: there are no targets
+    interval: 1m
+    input_series:
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "1x5"
+    promql_expr_test:
+      - eval_time: 4h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQClusterUnreachable"}', value: 1 }
+
+  - name: a rolling restart moves leaders
+    interval: 1m
+    input_series:
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_leader_changes_total{job="flowmq", instance="a", shard="0"}'
+        values: "0x10 2 4 6 8x30"
+    promql_expr_test:
+      - eval_time: 24m
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples: []
+
+  - name: everything else fails
+    interval: 1m
+    input_series:
+      - series: 'up{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_build_info{job="flowmq", instance="a", node="1"}'
+        values: "1x240"
+      - series: 'flowmq_ready{job="flowmq", instance="a"}'
+        values: "0x240"
+      - series: 'flowmq_fault_tolerance{job="flowmq", instance="a"}'
+        values: "0x240"
+      - series: 'flowmq_voters{job="flowmq", instance="a"}'
+        values: "3x240"
+      - series: 'flowmq_shard_has_leader{job="flowmq", instance="a", shard="0"}'
+        values: "0x240"
+      - series: 'flowmq_members{job="flowmq", instance="a", state="joining"}'
+        values: "1x240"
+      - series: 'flowmq_leader_changes_total{job="flowmq", instance="a", shard="0"}'
+        values: "0+1x240"
+      - series: 'flowmq_follower_lag_entries{job="flowmq", instance="a"}'
+        values: "20000x240"
+      - series: 'flowmq_disk_low{job="flowmq", instance="a"}'
+        values: "1x240"
+      - series: 'flowmq_disk_free_bytes{job="flowmq", instance="a"}'
+        values: "50000000000-100000000x240"
+      - series: 'flowmq_log_sync_seconds_sum{job="flowmq", instance="a"}'
+        values: "0+30x240"
+      - series: 'flowmq_log_sync_seconds_count{job="flowmq", instance="a"}'
+        values: "0+60x240"
+      - series: 'flowmq_oldest_message_age_seconds{job="flowmq", instance="a"}'
+        values: "0+60x240"
+      - series: 'flowmq_messages_dead_lettered_total{job="flowmq", instance="a"}'
+        values: "0+1x240"
+      - series: 'flowmq_messages_expired_total{job="flowmq", instance="a"}'
+        values: "0+1x240"
+      - series: 'flowmq_messages_dropped_total{job="flowmq", instance="a"}'
+        values: "0+1x240"
+      - series: 'flowmq_publishes_rejected_total{job="flowmq", instance="a", reason="queueFull"}'
+        values: "0+1x240"
+      - series: 'flowmq_certificate_end_timestamp_seconds{job="flowmq", instance="a"}'
+        values: "878400x240"
+      - series: 'flowmq_clock_ahead_seconds{job="flowmq", instance="a"}'
+        values: "-90x240"
+    promql_expr_test:
+      - eval_time: 4h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQNodeNotReady"}', value: 1 }
           - { labels: '{alertname="FlowMQShardWithoutLeader"}', value: 1 }
+          - { labels: '{alertname="FlowMQMembershipChangeStuck"}', value: 1 }
+          - { labels: '{alertname="FlowMQFrequentLeaderChanges"}', value: 1 }
           - { labels: '{alertname="FlowMQFollowerBehind"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskLow"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskFillsUp"}', value: 1 }
           - { labels: '{alertname="FlowMQDiskSlow"}', value: 1 }
+          - { labels: '{alertname="FlowMQPublishesRejected"}', value: 1 }
           - { labels: '{alertname="FlowMQMessagesWait"}', value: 1 }
           - { labels: '{alertname="FlowMQDeadLetters"}', value: 1 }
+          - { labels: '{alertname="FlowMQMessagesExpired"}', value: 1 }
+          - { labels: '{alertname="FlowMQMessagesDropped"}', value: 1 }
           - { labels: '{alertname="FlowMQCertificateEnds"}', value: 1 }
           - { labels: '{alertname="FlowMQClockWrong"}', value: 1 }
     alert_rule_test:
       - eval_time: 4h
         alertname: FlowMQCertificateEnds
         exp_alerts:
-          - exp_labels: { severity: warning, instance: b }
+          - exp_labels: { severity: warning, job: flowmq, instance: a }
             exp_annotations:
-              summary: A certificate of b ends in 10 days
-              description: flowmq secure renew makes new ones.
+              summary: A certificate of a expires in 10 days
+              description: Renew it with flowmq secure renew.

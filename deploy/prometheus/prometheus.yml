@@ -1,4 +1,4 @@
-# How Prometheus reads a cluster of three. Put it beside alerts.yml.
+# Scrapes a FlowMQ cluster of any size. Put this file beside alerts.yml.
 global:
   scrape_interval: 15s
 
@@ -7,18 +7,19 @@ rule_files:
 
 scrape_configs:
   - job_name: flowmq
-    static_configs:
-      - targets: [10.0.0.1:7401, 10.0.0.2:7401, 10.0.0.3:7401]
-    # A cluster with users: flowmq user add prometheus --allow monitor
+    # Any node lists all nodes. Name several, so that discovery survives the loss of one.
+    http_sd_configs: &nodes
+      - url: http://10.0.0.1:7401/metrics/targets
+      - url: http://10.0.0.2:7401/metrics/targets
+      - url: http://10.0.0.3:7401/metrics/targets
+    # With users (flowmq user add prometheus --allow monitor), add this to both jobs and to each URL:
     # authorization: { credentials_file: /etc/prometheus/flowmq-token }
-    # A cluster that encrypts:
-    # scheme: https
+    # With TLS, use https in the URLs, add `scheme: https` to both jobs, and add this in the same places:
     # tls_config: { ca_file: /etc/prometheus/flowmq-ca.pem }
 
-  # The queues that matter, one by one. The dashboard expects a name that begins like that of the job above.
+  # Per-queue metrics. The Grafana dashboard expects this job's name to start with the name of the job above.
   - job_name: flowmq-queues
     metrics_path: /metrics/detailed
     params:
       queue: ["orders", "mail.*"]
-    static_configs:
-      - targets: [10.0.0.1:7401, 10.0.0.2:7401, 10.0.0.3:7401]
+    http_sd_configs: *nodes
