@@ -395,6 +395,7 @@ export class ShardRequests {
     const host = this.#host;
     const denial = shard.permits.denial(link, request);
     if (denial !== undefined) {
+      if (request.kind === "publish") shard.counters.publishRejected(denial.name);
       if (!isForQueue(request) || !shard.permits.sees(link, request.name)) {
         return deny(link, frame, shard, denial);
       }
@@ -450,16 +451,21 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   if (refuseWithoutRoom(link, frame, shard, host)) return;
   const limits = limitsFor(shard, commandPartitionId(frame.payload), host.limits);
   const tooLarge = checkPublishCommand(frame.payload, limits);
-  if (tooLarge >= 0) return refuseTooLarge(link, frame, tooLarge, limits);
+  if (tooLarge >= 0) {
+    shard.counters.publishRejected("messageTooLarge");
+    return refuseTooLarge(link, frame, tooLarge, limits);
+  }
   if (hasUniqueTimes(frame.payload) && shard.machine.level < 2) {
     return refuseUnknown(link, frame, shard);
   }
   const refusal = earlyRefusal(frame.payload, shard);
-  if (refusal !== undefined) return refuseReply(link, frame, refusal);
+  if (refusal !== undefined) return rejectPublish(link, frame, shard, refusal);
+  const startMs = host.clock.monotonic();
   shard.propose(frame.payload, (outcome) => {
     if (outcome.kind !== "applied") return refuseOutcome(link, frame, outcome);
     const { reply } = outcome;
-    if (reply.kind !== "published") return refuseReply(link, frame, reply);
+    if (reply.kind !== "published") return rejectPublish(link, frame, shard, reply);
+    shard.counters.publishLatency.observe(host.clock.monotonic() - startMs);
     const { firstOffset, count, term, index, duplicate, repeats } = reply;
     const partitionId = commandPartitionId(frame.payload);
     const publishedAtMs = shard.dateOf(reply.publishedAtMs);
@@ -476,6 +482,11 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     };
     link.send(encodePublished(published, frame.shard, frame.correlationId));
   });
+}
+
+function rejectPublish(link: ClientLink, frame: Frame, shard: Shard, reply: Reply): void {
+  if (reply.kind === "refused") shard.counters.publishRejected(reply.reason);
+  refuseReply(link, frame, reply);
 }
 
 /** How large the messages of a partition may be: its queue may take less than the node. */
@@ -513,12 +524,15 @@ function refuseWithoutRoom(
   { room }: ServingHost,
 ): boolean {
   if (shard.full) {
+    shard.counters.publishRejected("overloaded");
     refuseFull(link, frame);
     return true;
   }
   const lacking = room.missing(shard.configuration);
-  if (lacking.length > 0) refuseForRoom(link, frame, lacking);
-  return lacking.length > 0;
+  if (lacking.length === 0) return false;
+  shard.counters.publishRejected("diskFull");
+  refuseForRoom(link, frame, lacking);
+  return true;
 }
 
 /**

@@ -39,7 +39,9 @@ export interface ClusterMeasures {
   /** Absent below feature level 2. */
   readonly members: MemberList | undefined;
   readonly pausedQueues: number;
-  readonly restoringQueues: number;
+  /** Restores in progress. */
+  readonly restores: number;
+  readonly lastBackups: ShardMachine["lastBackups"];
 }
 
 /** A partition, on any node. */
@@ -81,12 +83,9 @@ export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
 }
 
 function measureCluster(machine: ShardMachine): ClusterMeasures {
-  let [pausedQueues, restoringQueues] = [0, 0];
-  for (const { paused, restoration } of machine.catalog!.list()) {
-    if (restoration !== undefined) restoringQueues++;
-    else if (paused) pausedQueues++;
-  }
-  return { members: machine.members, pausedQueues, restoringQueues };
+  const { members, lastBackups, catalog } = machine;
+  const pausedQueues = catalog!.list().reduce((count, { paused }) => count + Number(paused), 0);
+  return { members, lastBackups, pausedQueues, restores: catalog!.restorations.size };
 }
 
 function measurePartition(shard: Shard, partitionId: number): PartitionMeasures | undefined {

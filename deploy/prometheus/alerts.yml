@@ -162,6 +162,22 @@ groups:
           summary: "A full queue dropped messages"
           description: "Add consumers, or raise the limit of the queue."
 
+      - alert: FlowMQBackupStale
+        expr: time() - max by (job) (flowmq_last_backup_timestamp_seconds{scope="full"}) > 2 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last full backup is {{ $value | humanizeDuration }} old"
+          description: "Check the job that runs flowmq backup."
+
+      - alert: FlowMQClusterSplit
+        expr: max by (job) (flowmq_cluster_split) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A recovery has left two clusters"
+          description: "flowmq cluster status shows both, and how to resolve it."
+
       - alert: FlowMQCertificateEnds
         expr: (flowmq_certificate_end_timestamp_seconds - time()) / 86400 < 14
         labels: { severity: warning }

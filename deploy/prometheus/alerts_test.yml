@@ -335,3 +335,21 @@ tests:
             exp_annotations:
               summary: A certificate of a expires in 10 days
               description: Renew it with flowmq secure renew.
+
+  - name: backups have stopped, and the cluster is split
+    interval: 1m
+    input_series:
+      - { series: 'up{job="flowmq"}', values: "1x60" }
+      - { series: 'flowmq_cluster_split{job="flowmq"}', values: "1x60" }
+      - series: 'flowmq_last_backup_timestamp_seconds{job="flowmq", scope="full"}'
+        values: "-171000x60"
+    promql_expr_test:
+      - eval_time: 25m
+        expr: count by (alertname) (ALERTS)
+        exp_samples:
+          - { labels: '{alertname="FlowMQClusterSplit"}', value: 1 }
+      - eval_time: 1h
+        expr: count by (alertname) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - { labels: '{alertname="FlowMQBackupStale"}', value: 1 }
+          - { labels: '{alertname="FlowMQClusterSplit"}', value: 1 }

@@ -12,13 +12,14 @@ import { gauge, labeled, type Metric } from "./exposition.ts";
 
 const MEMBER_STATES = ["active", "joining", "leaving", "drained"] as const;
 
-/** Builds the metrics about membership, fault tolerance and upgrades. */
+/** Builds the metrics about membership, fault tolerance, upgrades and backups. */
 export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasures[]): Metric[] {
   const first = shards.find(({ id }) => id === 0);
   const cluster = first?.cluster;
   // Below feature level 2 there is no member list, and membership cannot change.
   const states = cluster?.members?.nodes.map(stateOf) ??
     Array.from({ length: 1 + (status.peers?.length ?? 0) }, () => "active");
+  const { fullAtMs, partialAtMs } = cluster?.lastBackups ?? {};
   const levels = status.shards.flatMap(({ featureLevel }) => featureLevel ?? []);
   return [
     gauge(
@@ -47,6 +48,20 @@ export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasure
       status.featureLevelMax,
     ),
     gauge("upgrade_held", "Whether --hold-upgrade defers an upgrade", status.holdsUpgrade === true),
+    gauge("cluster_split", "Whether a recovery has left two clusters", status.split !== undefined),
+    gauge(
+      "restores_in_progress",
+      "Restores from a backup that have not finished",
+      cluster?.restores,
+    ),
+    labeled(
+      "last_backup_timestamp_seconds",
+      "gauge",
+      "Unix time at which the last backup was completed",
+      Object.entries({ full: fullAtMs, partial: partialAtMs }).flatMap(([scope, atMs]) =>
+        atMs === undefined ? [] : [{ value: atMs / 1_000, labels: { scope } }]
+      ),
+    ),
   ];
 }
 

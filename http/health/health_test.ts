@@ -1,4 +1,10 @@
-import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import { type RunningNode, silentLogger } from "../../broker/mod.ts";
 import { type Client, connect } from "../../mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
@@ -8,7 +14,7 @@ import { repositoryRoot } from "../../tests/paths.ts";
 import { until } from "../../tests/waiting.ts";
 import type { NodeStatus } from "../../wire/mod.ts";
 import { type HttpServer, serveHttp } from "../mod.ts";
-import { faultTolerance } from "./cluster_metrics.ts";
+import { clusterMetrics, faultTolerance } from "./cluster_metrics.ts";
 import { nodeMetrics, partitionMetrics } from "./metrics.ts";
 import { allIsWell, liveness } from "./readiness.ts";
 
@@ -360,4 +366,38 @@ Deno.test("paused queues are counted", async () => {
     ),
     [1, 0],
   );
+});
+
+Deno.test("the time of the last backup is reported by scope", async () => {
+  await using cluster = await TestCluster.start(1);
+  const node = cluster.nodes.get(1)!;
+  const [thread] = await node.measure({ alive: true });
+  const samples = (lastBackups: { fullAtMs?: number }) => {
+    const shards = thread!.shards.map((shard) => ({
+      ...shard,
+      cluster: { ...shard.cluster!, lastBackups },
+    }));
+    return clusterMetrics(node.status(), shards).find(({ name }) => name.includes("last_backup"))!
+      .samples;
+  };
+  assertEquals(samples({}), []);
+  assertEquals(samples({ fullAtMs: 5_000 }), [{ value: 5, labels: { scope: "full" } }]);
+});
+
+Deno.test("publishes are timed when confirmed, and counted by reason when rejected", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await using port = new Port(cluster.nodes.get(1)!);
+  await client.createQueue("jobs", { maxMessages: 2, messageBytesMax: 1_024 });
+  const queue = client.queue("jobs");
+  await assertRejects(() => queue.publish("x".repeat(2_000)));
+  for (const body of ["a", "b"]) await queue.publish(body);
+  await assertRejects(() => queue.publish("c", { timeoutMs: 300 }));
+  const metrics = await port.metrics();
+  const rejected = (reason: string) =>
+    metrics.get(`flowmq_publishes_rejected_total{reason="${reason}"}`)!;
+  assertEquals([rejected("messageTooLarge"), rejected("diskFull")], [1, 0]);
+  assert(rejected("queueFull") >= 1);
+  assertEquals(metrics.get("flowmq_publish_duration_seconds_count"), 2);
+  assert(metrics.get("flowmq_publish_duration_seconds_sum")! > 0);
 });

@@ -123,11 +123,6 @@ function queueTotals(shards: readonly ShardMeasures[]): Metric[] {
       counter(name, help, sum(shards, ({ tally }) => tally[field]))
     ),
     gauge("queues_paused", "Queues that are paused", cluster?.pausedQueues),
-    gauge(
-      "queues_restoring",
-      "Queues that are being restored from a backup",
-      cluster?.restoringQueues,
-    ),
   ];
 }
 
