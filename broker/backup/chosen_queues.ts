@@ -5,14 +5,41 @@
  */
 
 import { matches } from "../../queue/tables/access.ts";
-import type { ShardMachine, SnapshotPart } from "../../queue/mod.ts";
+import {
+  deadLetterQueueOf,
+  originOfDead,
+  type QueueInfo,
+  type ShardMachine,
+  type SnapshotPart,
+} from "../../queue/mod.ts";
 
 /** Whether somebody wants a queue. */
 export type QueueChoice = (queue: string) => boolean;
 
-/** Chooses queues by names and patterns, in which `*` stands for any characters. */
-export function choiceOf(patterns: readonly string[]): QueueChoice {
-  return (queue) => patterns.some((pattern) => matches(pattern, queue));
+/**
+ * Chooses queues by names and patterns, in which `*` stands for any characters. A queue's `.dead` queue is chosen with it.
+ *
+ * @param queues Where given, the dead-letter queues in their settings are chosen, too.
+ */
+export function choiceOf(
+  patterns: readonly string[],
+  queues: readonly QueueInfo[] = [],
+): QueueChoice {
+  const isNamed = (queue: string) => patterns.some((pattern) => matches(pattern, queue));
+  const dead = new Set(
+    queues.filter(({ name }) => isNamed(name)).map(({ name, settings }) =>
+      deadLetterQueueOf(name, settings)
+    ),
+  );
+  return (queue) => isNamed(queue) || isNamed(originOfDead(queue)) || dead.has(queue);
+}
+
+/** The names and patterns that match none of the queues. */
+export function unmatchedPatterns(
+  patterns: readonly string[],
+  queues: readonly QueueInfo[],
+): string[] {
+  return patterns.filter((pattern) => !queues.some(({ name }) => matches(pattern, name)));
 }
 
 /** The ids of all partitions in a shard that belong to chosen queues. */
@@ -25,13 +52,19 @@ export function partitionsOf(machine: ShardMachine, isChosen: QueueChoice): Set<
 }
 
 /**
- * Finds a chosen queue that is just changing over to another shard: it is whole in none of the two. Until then it is whole
+ * Finds a chosen queue that is being activated after a restore, or changing over to another shard: it is whole in none of the two. Until then it is whole
  * where it comes from, however long its messages take.
  */
 export function changingOver(
   machine: ShardMachine,
   isChosen: QueueChoice = () => true,
 ): string | undefined {
+  // Other shards may have been captured before the partitions of a committed restore arrived.
+  const { catalog } = machine;
+  const committed = catalog?.list().find(({ name, restoration }) =>
+    restoration !== undefined && !catalog.restorations.has(restoration) && isChosen(name)
+  );
+  if (committed !== undefined) return committed.name;
   for (const id of machine.moving()) {
     const { isClosed, queueName } = machine.moveOf(id)!;
     // Closed ones come first.

@@ -239,6 +239,7 @@ class EntryReader {
     const { offset, state, deliveryCount, entryIndex, position, lease, dueAtMs, block } = view;
     this.#read(entryIndex);
     const uniqueTime = this.#uniqueTimeOf(view, partitionId);
+    const expiresAtMs = this.#shard.machine.partition(partitionId)!.expiryOf(offset);
     return {
       offset,
       state,
@@ -253,6 +254,7 @@ class EntryReader {
           ? { ...block, lease: this.#reportOf(block.lease, partitionId) }
           : block,
       }),
+      ...(expiresAtMs === Infinity ? {} : { expiresAtMs }),
       ...(uniqueTime === undefined ? {} : { uniqueTime }),
       record: this.#data.subarray(
         messageStart(this.#data, position),

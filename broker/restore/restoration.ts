@@ -118,6 +118,15 @@ export class Restorer {
     await cluster.endRestoration(restoration);
   }
 
+  /** Instead of {@linkcode run}: reads the backup to its end, which checks every byte. */
+  async verify(): Promise<void> {
+    for await (const { shard, entries } of this.#backup.entries()) {
+      for (const entry of entries) this.#transfers.notice(shard, entry);
+    }
+    this.#transfers.arrive();
+    this.messages = this.#countMessages();
+  }
+
   #countMessages(): number {
     const { machines } = this.#backup;
     return this.plan.queues.flatMap(({ saved }) => saved.partitions)

@@ -11,11 +11,12 @@ import {
   deadLetterQueueOf,
   isDeadLetterQueue,
   isReplyQueue,
-  originOfDead,
   type QueueInfo,
   type QueueSettings,
+  replacementProblem,
 } from "../../queue/mod.ts";
-import { matches } from "../../queue/tables/access.ts";
+import { queueNameProblem } from "../../queue/format/queue_name.ts";
+import { choiceOf, unmatchedPatterns } from "../backup/chosen_queues.ts";
 import {
   DeadLetterHeader,
   decodeMessage,
@@ -52,6 +53,8 @@ export interface PlannedQueue {
 export class RestorePlan {
   readonly queues: readonly PlannedQueue[];
   readonly pausesSchedules: boolean;
+  /** What is left out, and which restored queues send messages to queues that are not restored. */
+  readonly warnings: readonly string[];
   /** By their names in the backup: the new names of queues that get one. */
   readonly #names: ReadonlyMap<string, string>;
 
@@ -61,9 +64,10 @@ export class RestorePlan {
    */
   constructor(saved: readonly QueueInfo[], { queues, as, isPaused = false }: RestoreChoice) {
     // Nobody waits for answers any more that were on their way when the backup was made.
-    const all = saved.filter(({ name, state }) => state !== "deleting" && !isReplyQueue(name));
-    const isWanted = (queue: string) => queues?.some((one) => matches(one, queue)) ?? true;
-    const missing = queues?.find((one) => !all.some(({ name }) => matches(one, name)));
+    const usable = saved.filter(({ name, state }) => state !== "deleting" && !isReplyQueue(name));
+    const all = usable.filter(({ restoration }) => restoration === undefined);
+    const isWanted = queues === undefined ? () => true : choiceOf(queues, all);
+    const [missing] = unmatchedPatterns(queues ?? [], all);
     if (missing !== undefined) {
       const names = all.slice(0, 10).map(({ name }) => JSON.stringify(name)).join(", ");
       throw new RestoreChoiceError(
@@ -71,7 +75,7 @@ export class RestorePlan {
           (names === "" ? "none" : names + (all.length > 10 ? ` and ${all.length - 10} more` : "")),
       );
     }
-    const chosen = all.filter(({ name }) => isWanted(name) || isWanted(originOfDead(name)));
+    const chosen = all.filter(({ name }) => isWanted(name));
     this.#names = as === undefined ? new Map() : newNames(chosen, as);
     this.pausesSchedules = isPaused;
     this.queues = chosen.map((queue) => ({
@@ -80,6 +84,29 @@ export class RestorePlan {
       settings: this.#settingsOf(queue.settings),
       paused: isPaused || queue.paused,
     }));
+    const restored = new Set(this.queues.map(({ name }) => name));
+    this.warnings = [
+      ...usable.filter(({ name, restoration }) => restoration !== undefined && isWanted(name))
+        .map(({ name }) =>
+          `skipped queue ${JSON.stringify(name)}: it was being restored when the backup was taken`
+        ),
+      ...this.queues.flatMap(({ name, settings: { feeds, deadLetterQueue } }) =>
+        [...feeds.map(({ queue }) => queue), deadLetterQueue]
+          .filter((target) => target !== "" && !restored.has(target))
+          .map((target) =>
+            `queue ${JSON.stringify(name)} sends messages to queue ${
+              JSON.stringify(target)
+            }, which is not part of this restore`
+          )
+      ),
+    ];
+  }
+
+  /** Why the cluster would reject these queues beside its current ones; `undefined` if it would not. */
+  problemBeside(current: readonly QueueInfo[]): string | undefined {
+    const restored = this.queues.map(({ saved, name, settings }) => ({ ...saved, name, settings }));
+    return restored.map(({ name }) => queueNameProblem(name)).find((one) => one !== undefined) ??
+      replacementProblem(current, restored);
   }
 
   /** The name that a queue of the backup gets, `undefined` where it is not restored. */
@@ -121,7 +148,7 @@ export class RestorePlan {
 function newNames(queues: readonly QueueInfo[], as: string): ReadonlyMap<string, string> {
   const [only, ...others] = queues.length === 1
     ? queues
-    : queues.filter(({ name }) => !isDeadLetterQueue(name));
+    : queues.filter(({ name, settings }) => !isDeadLetterQueue(name, settings));
   if (only === undefined || others.length > 0) {
     const names = queues.slice(0, 10).map(({ name }) => JSON.stringify(name)).join(", ");
     throw new RestoreChoiceError(
@@ -130,5 +157,18 @@ function newNames(queues: readonly QueueInfo[], as: string): ReadonlyMap<string,
       }: choose one of them`,
     );
   }
-  return new Map([[only.name, as], [deadLetterQueueOf(only.name), deadLetterQueueOf(as)]]);
+  const dead = deadLetterQueueOf(as);
+  const names = new Map([[only.name, as], [deadLetterQueueOf(only.name), dead]]);
+  // The copy gets its own copy of a shared dead-letter queue.
+  const { deadLetterQueue: shared } = only.settings;
+  const has = (queue: string) => queues.some(({ name }) => name === queue);
+  if (has(shared)) {
+    names.set(
+      shared,
+      has(deadLetterQueueOf(only.name)) && shared !== deadLetterQueueOf(only.name)
+        ? deadLetterQueueOf(dead)
+        : dead,
+    );
+  }
+  return names;
 }

@@ -9,6 +9,7 @@ const TIMES = new Set([
   "atMs",
   "dueAtMs",
   "endsAtMs",
+  "expiresAtMs",
   "heldSinceMs",
   "nowMs",
   "oldestAtMs",

@@ -82,6 +82,7 @@ export class ClusterCapture {
     const endMs = clock.monotonic() + options.timeoutMs;
     for (;;) {
       let obstacle: string;
+      let isUnavailable = false;
       try {
         const capture = await ClusterCapture.#attempt(core, options);
         if (typeof capture !== "string") return capture;
@@ -90,10 +91,14 @@ export class ClusterCapture {
         options.signal.throwIfAborted();
         if (!(error instanceof FlowMQError) || lasting.has(error.code)) throw error;
         if (error.code === ErrorCode.unknownRequest) throw tooOld(error);
-        obstacle = error.message;
+        isUnavailable = error.code !== ErrorCode.invalidArgument;
+        obstacle = obstacleOf(error);
       }
       if (clock.monotonic() > endMs) {
-        throw new CommandError(`cannot begin a backup: ${obstacle}`, ExitCode.refused);
+        throw new CommandError(
+          `cannot begin a backup: ${obstacle}`,
+          isUnavailable ? ExitCode.unreachable : ExitCode.refused,
+        );
       }
       await sleep(clock, pauseMs, options.signal);
     }
@@ -168,6 +173,20 @@ export class ClusterCapture {
       underWay.push(ask());
     }
   }
+}
+
+/** Names the cause of a failed attempt. The errors themselves describe steps of the protocol. */
+function obstacleOf({ code, message }: FlowMQError): string {
+  const advice = "flowmq cluster status shows which nodes are up";
+  if (code === ErrorCode.requestTimeout) {
+    return `a shard has no leader, or no majority of nodes is reachable: ${advice}`;
+  }
+  if (code === ErrorCode.invalidArgument) {
+    return `leaders keep changing, or another backup is starting: ${advice}`;
+  }
+  if (!message.includes("has not come to the mark")) return `${message}: ${advice}`;
+  return "the node to read from is cut off from its leaders, far behind, or low on disk space: " +
+    `choose another with --server; ${advice}`;
 }
 
 function tooOld(cause: FlowMQError): CommandError {

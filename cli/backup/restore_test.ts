@@ -69,7 +69,7 @@ Deno.test("flowmq restore touches no queue that is there, unless it is told to",
     assertEquals(refused.code, ExitCode.refused);
     assertMatch(refused.stderr[0]!, /queue "jobs" is there already, and nothing was done: --as /);
     const copied = await call(["restore", path, "--queue", "jobs", "--as", "copy", "--paused"]);
-    assertEquals(copied.stderr, ["nothing is delivered before flowmq queue resume"]);
+    assertEquals(copied.stderr.slice(1), ["nothing is delivered before flowmq queue resume"]);
     assertEquals((await client.queue("copy").info()).paused, true);
     assertEquals(await textsIn(client, "copy"), texts);
 
@@ -81,12 +81,13 @@ Deno.test("flowmq restore touches no queue that is there, unless it is told to",
     assertMatch(damaged.stderr[0]!, /^flowmq: cannot read .*\.broken as it is cut off/);
     const piped = await call("restore - --as new", cutOff);
     assertMatch(piped.stderr[0]!, /^flowmq: cannot read the backup on stdin as it is cut off/);
+    await until("the staged queue is deleted", async () => (await client.queues()).length === 2);
     assertEquals((await client.queues()).map(({ name }) => name), ["copy", "jobs"]);
     assertEquals(await textsIn(client, "jobs"), ["of today"]);
 
     assertEquals((await call(["restore", path, "--replace"])).code, ExitCode.ok);
     assertEquals(await textsIn(client, "jobs"), texts);
-    assertEquals((await call("restore - --replace")).code, ExitCode.usage);
+    assertEquals((await call("restore - --replace", bytes)).code, ExitCode.ok);
     assertMatch(
       (await call(["restore", path, "--queue", "bills"])).stderr[0]!,
       /^flowmq: there is no queue "bills" in the backup: it has "jobs"$/,
@@ -114,5 +115,57 @@ Deno.test("Ctrl-C leaves nothing of a restoration", () =>
     await until("it has begun", async () => (await client.queues()).length > 0);
     terminal.interrupt();
     assertEquals((await restoring).code, ExitCode.interrupted);
-    assertEquals(await client.queues(), []);
+    await until("the staged queue is deleted", async () => (await client.queues()).length === 0);
+  }));
+
+Deno.test("restore --dry-run changes nothing, and skipped users can be restored later", () =>
+  withBackup(async (call, client, path) => {
+    await client.queue("jobs").publish("today");
+    const { stdout, stderr } = await call(["restore", path, "--replace", "--dry-run"]);
+    assertMatch(stdout, /^would restore 4 messages in 1 queue; .*\n {2}replace jobs/);
+    assertMatch(stderr[0]!, /^skipped 2 users .* --users-only/);
+    assertEquals(await textsIn(client, "jobs"), ["today"]);
+    assertMatch(
+      (await call(["restore", path.replace(/[^/]+$/, "")])).stderr[0]!,
+      /is a directory: name a file/,
+    );
+    assertMatch((await call(["restore", path, "--users-only"])).stdout, /^restored 2 users/);
+  }));
+
+Deno.test("a second restore does not end one that is running", () =>
+  withBackup(async (call, client, path) => {
+    const first = new Restoration(coreOf(client));
+    const queue = { name: "jobs", settings: queueSettings(), paused: false, replace: false };
+    await first.stageQueue({ ...queue, restoration: "r1" });
+    assertMatch((await call("queue ls")).stdout, /jobs +restoring/);
+    const timer = setInterval(() => first.renew("r1").catch(() => {}), 700);
+    const { code } = await call(["restore", path, "--replace"]);
+    clearInterval(timer);
+    assertEquals([code, (await first.list()).restorations.length], [ExitCode.refused, 1]);
+  }));
+
+Deno.test("backup --queue rejects a pattern without a match, and includes dead-letter queues", () =>
+  withBackup(async (call, client, path) => {
+    await client.createQueue("jobs", { deadLetterQueue: "failed" });
+    const backup = ["backup", `${path}.2`, "--queue", "jobs"];
+    assertEquals((await call([...backup, "--queue", "jbos"])).code, ExitCode.notFound);
+    assertMatch((await call(backup)).stdout, / of 2 queues /);
+    const { stdout } = await call([
+      "restore",
+      `${path}.2`,
+      "--queue",
+      "jobs",
+      "--as",
+      "copy",
+      "--json",
+    ]);
+    assertEquals(JSON.parse(stdout).queues, ["copy", "copy.dead"]);
+  }));
+
+Deno.test("import --producer does not skip the lines of another file", () =>
+  withNode(async (call) => {
+    for (const body of ["a", "b", "b"]) {
+      await call("import jobs --producer july", `{"body":"${body}"}\n`);
+    }
+    assertEquals((await call("sub jobs --no-wait")).stdout, "a\nb\n");
   }));

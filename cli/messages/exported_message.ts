@@ -8,10 +8,12 @@ import { bodyOf } from "../../http/common/json_forms.ts";
 import type { MessageOptions, MessageProperties, PeekedMessage } from "../../mod.ts";
 
 /** What is read of a message. */
-export type ExportedMessage = Pick<
-  PeekedMessage,
-  "key" | "headers" | "options" | "body" | "publishedAtMs" | "dueAtMs" | "uniqueTime"
->;
+export type ExportedMessage =
+  & Pick<
+    PeekedMessage,
+    "key" | "headers" | "options" | "body" | "publishedAtMs" | "dueAtMs" | "uniqueTime"
+  >
+  & Partial<Pick<PeekedMessage, "expiresAtMs">>;
 
 /**
  * Writes a message with all that a publish can say. Delay and time to live are what is left of them.
@@ -42,7 +44,10 @@ export type ExportedMessage = Pick<
 export function exportedLine(message: ExportedMessage, nowMs: number): string | undefined {
   const { key, headers, options: { priority, unique, ttlMs }, publishedAtMs } = message;
   const { counts: isUnique = true, ...uniqueTime } = message.uniqueTime ?? {};
-  const leftMs = ttlMs === undefined ? undefined : publishedAtMs + ttlMs - nowMs;
+  // A restore shifts the expiry but not the publish time. Nodes before 0.4.0 report only the latter.
+  const leftMs = ttlMs === undefined
+    ? undefined
+    : (message.expiresAtMs ?? publishedAtMs + ttlMs) - nowMs;
   if (leftMs !== undefined && leftMs <= 0) return undefined;
   const options: MessageProperties = {
     ...(priority === undefined ? {} : { priority }),

@@ -7,7 +7,7 @@
 import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
 import { CommandError } from "./failures.ts";
 import { dirname, exists } from "./paths.ts";
-import { type Output, StreamOutput } from "./terminal.ts";
+import { type Output, StreamOutput, type Terminal } from "./terminal.ts";
 
 /**
  * Writes a file that only its owner can read, and that is not there yet. It gets its name when all of it is on the disk:
@@ -15,9 +15,12 @@ import { type Output, StreamOutput } from "./terminal.ts";
  */
 export async function writeNewFile<T>(
   path: string,
+  terminal: Terminal,
   write: (output: Output) => Promise<T>,
 ): Promise<T> {
   if (exists(path)) throw isThere(path);
+  // SIGHUP would end the process without cleanup. Now a lost terminal interrupts it, and under nohup it continues.
+  using _hangup = { [Symbol.dispose]: terminal.onReload(() => {}) };
   const unfinished = `${path}.unfinished`;
   const opened = open(unfinished);
   try {

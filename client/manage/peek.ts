@@ -72,6 +72,8 @@ export class PeekedMessage extends ReceivedMessage {
   readonly lease: LeaseReport | undefined;
   /** When it becomes ready, in milliseconds since 1970, if it is delayed. */
   readonly dueAtMs: number | undefined;
+  /** When its TTL expires, in milliseconds since the epoch. Nodes before 0.4.0 do not report it. */
+  readonly expiresAtMs: number | undefined;
   /** Of a message with a `unique` text: whether that still counts, and for how long. A node before 0.3.0 does not say. */
   readonly uniqueTime: PeekedRecord["uniqueTime"];
   /** What it waits for, if it is ready but other messages of its key, or the rate of its key or queue, hold it back. */
@@ -94,6 +96,7 @@ export class PeekedMessage extends ReceivedMessage {
     this.publishedAtMs = peeked.publishedAtMs;
     this.lease = peeked.lease;
     this.dueAtMs = peeked.dueAtMs;
+    this.expiresAtMs = peeked.expiresAtMs;
     this.block = peeked.block;
     this.uniqueTime = peeked.uniqueTime;
   }

@@ -56,6 +56,8 @@ export interface QueueReport {
   readonly paused: boolean;
   /** While the queue is getting more partitions: how many it had. Messages with a key may have to wait. */
   readonly growingFrom?: number;
+  /** Set while the queue is being restored from a backup. It cannot be used until then. */
+  readonly restoring?: true;
   /** Messages ever published. */
   readonly published: number;
   /** Messages that were acked. */
@@ -174,11 +176,12 @@ async function reportPage(
 
 /** Joins what is known of a queue with the counts of its partitions. */
 export function reportOf(
-  { name, id, settings, paused, growingFrom }: QueueInfo,
+  { name, id, settings, paused, growingFrom, restoration }: QueueInfo,
   partitions: readonly PartitionReport[],
 ): QueueReport {
   const growth = growingFrom === undefined ? {} : { growingFrom };
-  return { name, id, settings, paused, ...growth, ...sum(partitions) };
+  const restore = restoration === undefined ? {} : { restoring: true } as const;
+  return { name, id, settings, paused, ...growth, ...restore, ...sum(partitions) };
 }
 
 /** Tells what goes on in each partition of a queue. */

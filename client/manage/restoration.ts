@@ -30,6 +30,28 @@ export class Restoration {
     await this.#core.shards.ask("end the restoration", { kind: "endRestoration", restoration });
   }
 
+  async stageQueue(queue: Omit<RequestOf<"stageQueue">, "kind">): Promise<QueueInfo> {
+    const what = `restore queue ${JSON.stringify(queue.name)}`;
+    return (await this.#core.shards.ask(what, { kind: "stageQueue", ...queue })).queue;
+  }
+
+  async commit(restoration: string, queues: number, lastQueueId: number): Promise<void> {
+    const request = { kind: "commitRestoration", restoration, queues, lastQueueId } as const;
+    await this.#core.shards.ask("commit the restore", request);
+  }
+
+  async abort(restoration: string): Promise<void> {
+    await this.#core.shards.ask("abort the restore", { kind: "abortRestoration", restoration });
+  }
+
+  async renew(restoration: string): Promise<void> {
+    await this.#core.shards.ask("renew the restore", { kind: "renewRestoration", restoration });
+  }
+
+  list(): Promise<ReplyTo<"listRestorations">> {
+    return this.#core.shards.ask("list restores", { kind: "listRestorations" });
+  }
+
   async restoreUsers(users: RequestOf<"restoreUsers">["users"]): Promise<void> {
     await this.#core.shards.ask("restore users", { kind: "restoreUsers", users });
   }

@@ -37,8 +37,8 @@ class Catalog extends TestShard {
   }
 }
 
-Deno.test("a queue that is restored is there for nobody before all are", () => {
-  const catalog = new Catalog();
+Deno.test("a queue that is restored is there for nobody before all are, at level 2", () => {
+  const catalog = new Catalog(2);
   assertEquals(catalog.restore("orders", { partitions: 2, deadLetterQueue: "dead" }), "queue");
   assertEquals(catalog.restore("mails"), "queue");
   // The answer was lost.
@@ -94,4 +94,44 @@ Deno.test("a queue that was getting more partitions goes on with that when it is
   assertEquals(catalog.machine.catalog!.find("orders")!.growingFrom, 2);
   drain(2);
   assertEquals(catalog.machine.catalog!.find("orders")!.growingFrom, undefined);
+});
+
+Deno.test("a commit swaps all queues, and activates them after the replaced ones are deleted", () => {
+  const catalog = new Catalog();
+  const queue = { name: "orders", settings: queueSettings(), shardCount: 2 };
+  catalog.apply({ kind: "createQueue", ...queue, acceptExisting: true });
+  catalog.apply({ kind: "partitionDone", partitionId: 1, action: "create" });
+  const stage = (restoration: string) =>
+    catalog.outcome({ kind: "stageQueue", ...queue, paused: false, restoration, replace: true });
+  const commit = (queues: number) =>
+    catalog.outcome({
+      kind: "commitRestoration",
+      restoration: "r1",
+      queues,
+      lastQueueId: 2,
+      shardCount: 2,
+    });
+  const state = () => {
+    catalog.restart();
+    return [catalog.machine.catalog!.find("orders")!.id, catalog.stateOf("orders"), catalog.tasks];
+  };
+  assertEquals([stage("r1"), stage("r2"), commit(2)], ["queue", "queueExists", "invalidArgument"]);
+  assertEquals(state(), [1, "ready", []]);
+  assertEquals([commit(1), commit(1)], ["ok", "ok"]);
+  catalog.apply({ kind: "abortRestoration", restoration: "r1" });
+  assertEquals(state(), [2, "creating", ["delete 1"]]);
+  catalog.apply({ kind: "partitionDone", partitionId: 1, action: "delete" });
+  assertEquals(state(), [2, "creating", ["create 2"]]);
+  catalog.apply({ kind: "partitionDone", partitionId: 2, action: "create", revision: 1 });
+  assertEquals(state(), [2, "ready", []]);
+});
+
+Deno.test("the times of the last full and partial backups survive a restart", () => {
+  const catalog = new Catalog();
+  catalog.apply({ kind: "recordBackup", isPartial: true });
+  assertEquals(Object.keys(catalog.machine.lastBackups), ["partialAtMs"]);
+  catalog.apply({ kind: "recordBackup", isPartial: false });
+  catalog.restart();
+  assertEquals(catalog.machine.lastBackups.fullAtMs, catalog.machine.timestampMs);
+  assertEquals(new Catalog(2).outcome({ kind: "recordBackup", isPartial: false }), "overloaded");
 });

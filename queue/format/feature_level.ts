@@ -25,6 +25,7 @@
  * |       |       | redrives that go on by themselves (`redrive_commands.ts`)                    |
  * | 3     | 0.4.0 | a growing queue keeps the longest deduplication window (`unique_messages.ts`) |
  * |       |       | a failed join blocks no other membership change (`member_table.ts`)          |
+ * |       |       | atomic restores (`restorations.ts`), and the time of the last backup         |
  *
  * From level 1 on, leases and sessions that end at the same time do so in portions: see `dueAtOnce` in
  * `limits.ts`.

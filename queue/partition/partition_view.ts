@@ -97,6 +97,11 @@ export class PartitionView {
     return this.#tables.uniques.timeOf(offset, text, this.identity.number, this.#nowMs);
   }
 
+  /** When a message expires, by the time of the log; `Infinity` for never. */
+  expiryOf(offset: number): number {
+    return this.#tables.ranges.expiries.at(offset);
+  }
+
   /** The texts that are unique for a time. They stay as they are, whatever happens. */
   texts(): Iterable<RememberedText> {
     return this.#partition.capture(this.#nowMs).uniques.remembered?.entries() ?? [];

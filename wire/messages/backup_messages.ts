@@ -37,8 +37,6 @@ export const backupReplies = {
     "shards?": uint,
     /** Of shard 0: how many queues were chosen. */
     "queues?": uint,
-    /** Of shard 0: the names and patterns that match no queue. Nodes before 0.4.0 do not check. */
-    "unmatched?": [text],
     /** A queue that is changing over to another shard, or whose restore is being committed: the state lacks something of it. */
     "unsettled?": text,
   }],

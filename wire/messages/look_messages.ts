@@ -90,6 +90,8 @@ export interface PeekedRecord {
   readonly lease?: LeaseReport;
   /** When it is due, if it is delayed. */
   readonly dueAtMs?: number;
+  /** When its TTL expires, if it has one. Nodes before 0.4.0 do not report it. */
+  readonly expiresAtMs?: number;
   /** What it waits for, if it is ready but others of its key, or a rate, hold it back. */
   readonly block?: KeyBlockReport;
   /** Of a message with a unique text: whether that still counts, and for how long. Older nodes do not say. */
@@ -217,6 +219,7 @@ const peekedRecord = {
   "lease?": lease,
   "dueAtMs?": uint,
   "block?": keyBlock,
+  "expiresAtMs?": uint,
   "uniqueTime?": uniqueTime,
   /** As in `publish_batch.ts`. */
   record: bytes,

@@ -7,12 +7,14 @@
 import type { Client } from "../../../mod.ts";
 import { coreOf } from "../../../client/client.ts";
 import { FlowMQError } from "../../../client/common/errors.ts";
+import { messageOf } from "../../../runtime/thrown.ts";
 import { isRetryable } from "../../../wire/mod.ts";
 import { ClusterCapture } from "../../backup/cluster_capture.ts";
 import { textsFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { tell } from "../../terminal/answer.ts";
-import { UsageError } from "../../terminal/failures.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { formatBytes, formatMany, formatMs } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
@@ -35,6 +37,8 @@ interface Written {
   readonly queues: number;
   readonly messages: number;
   readonly heldMs: number;
+  /** The feature level of the cluster. */
+  readonly level: number;
 }
 
 export const backup = clusterCommand({
@@ -42,9 +46,9 @@ export const backup = clusterCommand({
   summary: "Write the whole cluster, or some queues, to one file",
   synonyms: ["backup create", "cluster backup", "snapshot", "dump"],
   description: [
-    "The cluster goes on working. The file has everything as it was at one moment: queues with their " +
+    "The cluster goes on working. The file has everything that was confirmed before the backup began: queues with their " +
     "settings and messages, schedules, and what publishers have sent before. A message on its way between " +
-    "queues is in it once. With --queue, it has only these queues; otherwise it also has the " +
+    "queues is in it once. With --queue, it has only these queues and their dead letters; otherwise it also has the " +
     "users and the hashes of their tokens. It is compressed, and readable for you alone.",
     "The node that --server names reads all of it from its own disk. flowmq backup check looks into such " +
     "a file, and flowmq restore brings it back. It takes the permission admin.",
@@ -53,7 +57,8 @@ export const backup = clusterCommand({
   flags: {
     queue: textsFlag({
       valueName: "QUEUE",
-      help: "Only this queue. A * stands for any characters, and the flag can be repeated.",
+      help:
+        "Only this queue, with its dead letters. A * stands for any characters, and the flag can be repeated.",
     }),
   },
   examples: {
@@ -64,15 +69,26 @@ export const backup = clusterCommand({
 
   async answer({ positionals: [path], flags: { queue: queues, timeout, json } }, ask, terminal) {
     const { stdout, stderr } = terminal;
-    const job = { queues, timeoutMs: timeout };
     const isPiped = path === "-";
     if (isPiped && stdout.isTerminal) {
       throw new UsageError("a backup is not for a terminal: name a file, or send stdout elsewhere");
     }
     const beganMs = performance.now();
-    const written = await ask((client) => {
-      if (isPiped) return write(client, job, terminal, stdout);
-      return writeFile(client, job, terminal, path!);
+    const notes: string[] = [];
+    const written = await ask(async (client) => {
+      const job = { queues: await selectQueues(client, queues, notes), timeoutMs: timeout };
+      const { level, ...written } = isPiped
+        ? await write(client, job, terminal, stdout)
+        : await writeFile(client, job, terminal, path!);
+      if (level >= 3) {
+        const request = { kind: "recordBackup", isPartial: queues.length > 0 } as const;
+        await coreOf(client).shards.ask("record the backup", request).catch((error) => {
+          notes.push(
+            `the backup is complete, but the cluster did not record its time: ${messageOf(error)}`,
+          );
+        });
+      }
+      return written;
     });
     const ms = Math.round(performance.now() - beganMs);
     const { messages, bytes } = written;
@@ -84,10 +100,39 @@ export const backup = clusterCommand({
           formatMany(written.queues, "queue")
         } in ${place}: ` +
         `${formatBytes(bytes)}, ${formatMs(ms)}`,
+      notes,
     };
     return isPiped ? tell(answer, json, { ...terminal, stdout: stderr }) : answer;
   },
 });
+
+/** Checks the patterns against the cluster, and adds the dead-letter queues that they do not match. */
+async function selectQueues(
+  client: Client,
+  patterns: readonly string[],
+  notes: string[],
+): Promise<readonly string[]> {
+  if (patterns.length === 0) return patterns;
+  const { choiceOf, unmatchedPatterns } = await import("../../../broker/backup/chosen_queues.ts");
+  const all = (await client.queues()).filter(({ state }) => state !== "deleting");
+  const [unmatched] = unmatchedPatterns(patterns, all);
+  if (unmatched !== undefined) {
+    throw new CommandError(
+      `no queue matches ${
+        JSON.stringify(unmatched)
+      }, and no backup was written: flowmq queue ls lists the queues`,
+      ExitCode.notFound,
+    );
+  }
+  const isChosen = choiceOf(patterns, all);
+  const isNamed = choiceOf(patterns);
+  const chosen = all.filter(({ name }) => isChosen(name));
+  for (const { name, restoration } of chosen) {
+    if (restoration === undefined) continue;
+    notes.push(`queue ${JSON.stringify(name)} is being restored, so the backup may not include it`);
+  }
+  return [...patterns, ...chosen.map(({ name }) => name).filter((name) => !isNamed(name))];
+}
 
 /** Writes a file. If the node that is read from goes, another one begins anew. */
 async function writeFile(
@@ -98,7 +143,7 @@ async function writeFile(
 ): Promise<Written> {
   for (let attempt = 1;; attempt++) {
     try {
-      return await writeNewFile(path, (file) => write(client, job, terminal, file));
+      return await writeNewFile(path, terminal, (file) => write(client, job, terminal, file));
     } catch (error) {
       const mayPass = error instanceof FlowMQError && isRetryable(error.code);
       if (!mayPass || attempt === attemptsMax || terminal.interrupted.aborted) throw error;
@@ -134,6 +179,7 @@ async function write(
     queues: capture.queueCount,
     messages,
     heldMs: Math.round(heldMs),
+    level: capture.level,
   };
 }
 

@@ -5,10 +5,9 @@
  */
 
 import type { BackupContents } from "../../backup/backup_contents.ts";
+import { openBackup } from "../../backup/backup_file.ts";
 import { defineCommand } from "../../flags/command.ts";
 import { jsonFlag } from "../../flags/common_arguments.ts";
-import { fileFailure } from "../../terminal/describe_error.ts";
-import { CommandError } from "../../terminal/failures.ts";
 import { formatCount, formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Paint } from "../../terminal/terminal.ts";
@@ -34,8 +33,7 @@ export const backupCheck = defineCommand({
     const { readContents } = await import("../../backup/backup_contents.ts");
     using progress = new ProgressLine(terminal.stderr);
     const isPiped = path === "-";
-    const source = isPiped ? terminal.stdin : open(path!);
-    const name = isPiped ? "the backup on stdin" : path!;
+    const { bytes: source, name } = await openBackup(path!, terminal);
     const contents = await readContents(source, name, (entries) => {
       progress.update(() => `${formatMany(entries, "batch", "batches")} of messages checked`);
     });
@@ -45,14 +43,6 @@ export const backupCheck = defineCommand({
     };
   },
 });
-
-function open(path: string): ReadableStream<Uint8Array> {
-  try {
-    return Deno.openSync(path).readable;
-  } catch (error) {
-    throw new CommandError(`cannot open ${path}: ${fileFailure(error)}`);
-  }
-}
 
 function linesOf(contents: BackupContents, name: string, paint: Paint): string[] {
   const { program, takenAt, clusterId, shards, queues, onTheirWay, users } = contents;

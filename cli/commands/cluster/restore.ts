@@ -5,11 +5,14 @@
  */
 
 import type { Restorer } from "../../../broker/restore/restoration.ts";
+import type { RestoreChoice } from "../../../broker/restore/restore_plan.ts";
 import { coreOf } from "../../../client/client.ts";
 import { Restoration } from "../../../client/manage/restoration.ts";
 import { hasCode } from "../../../client/common/errors.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
 import { ErrorCode } from "../../../wire/mod.ts";
+import { type BackupFile, openBackup } from "../../backup/backup_file.ts";
+import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -17,8 +20,11 @@ import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
+import { sleep } from "../../terminal/waiting.ts";
 
-const REMOVED_AT_ONCE = 256;
+type Users = Restorer["users"];
+
+const POLL_MS = 500;
 
 export const restore = clusterCommand({
   name: "restore",
@@ -28,9 +34,9 @@ export const restore = clusterCommand({
     "Queues come back with their settings, messages, schedules and dead letters, as they were when the " +
     "backup was made. Delays and times to live go on from there; what consumers held is ready again. " +
     "Nobody can use a queue before everything is there. The cluster may have any number of nodes and shards.",
-    "Queues that are there are never touched, unless --replace says so. If it breaks off, the cluster is as " +
-    "it was before: run it again. Users come back only into a cluster without queues, or with --users. It " +
-    "takes the permission admin.",
+    "Existing queues are replaced only with --replace. They stay in use until the restored ones are " +
+    "complete, and an interrupted restore changes nothing. Users are restored only into a cluster " +
+    "without queues, or with --users or --users-only. Requires the admin permission.",
   ],
   positionals: [{ name: "FILE", help: "What flowmq backup has written, or - for stdin." }],
   flags: {
@@ -46,8 +52,12 @@ export const restore = clusterCommand({
     paused: switchFlag({
       help: "Nothing is delivered, and no schedule is due, before flowmq queue resume.",
     }),
-    replace: switchFlag({ help: "First remove the queues that are there." }),
+    replace: switchFlag({ help: "Atomically replace existing queues of the same names." }),
     users: switchFlag({ help: "Bring back users that are missing, too." }),
+    usersOnly: switchFlag({ help: "Restore missing users, and no queues." }),
+    dryRun: switchFlag({
+      help: "Check the backup and the cluster, show the plan, and change nothing.",
+    }),
   },
   examples: {
     "flowmq restore monday.backup": "Everything, into a new cluster.",
@@ -57,78 +67,162 @@ export const restore = clusterCommand({
   },
 
   async answer({ positionals: [path], flags }, ask, terminal) {
-    const { queue: queues, as, paused: isPaused, replace, users: withUsers } = flags;
-    if (replace && path === "-") {
+    const { queue: queues, as, paused: isPaused, replace, usersOnly, dryRun } = flags;
+    if (usersOnly && (queues.length > 0 || as !== undefined || isPaused || replace)) {
       throw new UsageError(
-        "--replace takes a file: that is checked to its end before anything is removed",
+        "--users-only cannot be combined with --queue, --as, --paused or --replace",
       );
     }
     const beganMs = performance.now();
-    const isPiped = path === "-";
-    const name = isPiped ? "the backup on stdin" : path!;
-    // Half of a node, which other commands need not load.
-    const { readChosen } = await import("../../backup/chosen_backup.ts");
-    const choice = {
-      ...(queues.length === 0 ? {} : { queues }),
+    // A lost terminal interrupts the restore, which then cleans up. Under nohup it continues.
+    using _hangup = { [Symbol.dispose]: terminal.onReload(() => {}) };
+    const file = await openBackup(path!, terminal);
+    const restorer = await readPlan(file, {
+      ...(queues.length === 0 && !usersOnly ? {} : { queues }),
       ...(as === undefined ? {} : { as }),
       isPaused,
-    };
-    const source = isPiped ? terminal.stdin : (await Deno.open(path!)).readable;
-    const restorer = await told(readChosen(source, name, choice));
-    const names = restorer.plan.queues.map(({ name }) => name).sort();
-    const users = await ask(async (client) => {
-      const all = await client.queues();
-      const wanted = new Set(names);
-      const present = all.filter(({ name }) => wanted.has(name));
-      // What an interrupted restoration has left is of no use.
-      const [left, used] = [
-        present.filter(isUnfinished),
-        present.filter((one) => !isUnfinished(one)),
-      ];
-      if (used.length > 0 && !replace) throw areThere(used);
-      if (used.length > 0) await checkToEnd(path!);
-      await removeAll(client, [...left, ...used]);
-      await told(bring(client, restorer, replace, terminal));
-      const isNew = all.length === left.length && queues.length === 0;
-      return isNew || withUsers ? await restoreUsers(client, restorer) : 0;
     });
+    const { plan } = restorer;
+    const names = plan.queues.map(({ name }) => name).sort();
+    if ((usersOnly || flags.users) && restorer.users.length === 0) {
+      const problem = `${file.name} has no users: only a backup without --queue includes them`;
+      if (usersOnly) throw new CommandError(problem);
+      terminal.stderr.line(`warning: ${problem}`);
+    }
+    const result = await ask(async (client) => {
+      const wanted = new Set(names);
+      const isAtomic = await awaitOtherRestores(client, wanted, terminal);
+      const all = await client.queues();
+      const present = all.filter(({ name, state }) => wanted.has(name) && state !== "deleting");
+      // Left by an interrupted restore without a lease.
+      const abandoned = present.filter(({ restoration }) => restoration !== undefined);
+      const replaced = present.filter(({ restoration }) => restoration === undefined);
+      if (replaced.length > 0 && !replace) throw areThere(replaced);
+      const problem = plan.problemBeside(all);
+      if (problem !== undefined) {
+        throw new CommandError(`cannot restore: ${problem}`, ExitCode.refused);
+      }
+      const deletesFirst = replaced.length > 0 && !isAtomic;
+      if (deletesFirst) await prepareDeletion(file, terminal);
+      const existing = new Set((await client.users.list()).map(({ name }) => name));
+      const missing = restorer.users.filter(({ name }) => !existing.has(name));
+      const isEmpty = all.length === abandoned.length && queues.length === 0;
+      const users = isEmpty || flags.users || usersOnly ? missing : [];
+      if (dryRun || usersOnly) await withFileErrors(restorer.verify());
+      else {
+        await deleteQueues(client, deletesFirst ? present : abandoned);
+        using progress = new ProgressLine(terminal.stderr);
+        await runRestore(client, restorer, {
+          id: crypto.randomUUID(),
+          replace,
+          isAtomic,
+          timeoutMs: flags.timeout,
+          signal: terminal.interrupted,
+          onProgress: () => progress.update(() => progressOf(restorer)),
+        });
+      }
+      if (!dryRun) await restoreUsers(client, users, existing.size === 0);
+      const replacedNames = replaced.map(({ name }) => name);
+      return { users: users.length, skipped: missing.length - users.length, replacedNames };
+    });
+    const { users, skipped, replacedNames } = result;
     const { messages } = restorer;
     const ms = Math.round(performance.now() - beganMs);
+    const what = usersOnly
+      ? formatMany(users, "user")
+      : `${formatMany(messages, "message")} in ${formatMany(names.length, "queue")}` +
+        (users === 0 ? "" : `, and ${formatMany(users, "user")}`);
+    const isReplaced = new Set(replacedNames);
     return {
-      json: { queues: names, messages, users, ms },
-      text: `restored ${formatMany(messages, "message")} in ${formatMany(names.length, "queue")}` +
-        `${users === 0 ? "" : `, and ${formatMany(users, "user")}`}: ${formatMs(ms)}`,
+      json: {
+        queues: names,
+        messages,
+        users,
+        ms,
+        ...(dryRun && { dryRun, replaces: replacedNames }),
+      },
+      text: dryRun
+        ? [
+          `would restore ${what}; nothing was changed`,
+          ...names.map((name) => `  ${isReplaced.has(name) ? "replace" : "create "} ${name}`),
+        ]
+        : `restored ${what}: ${formatMs(ms)}`,
+      notes: [
+        ...plan.warnings,
+        skipped === 0
+          ? undefined
+          : `skipped ${
+            formatMany(skipped, "user")
+          } that the cluster lacks: flowmq restore FILE --users-only restores them`,
+      ],
       textNotes: [isPaused ? "nothing is delivered before flowmq queue resume" : undefined],
     };
   },
 });
 
-/** Says what is wrong with a backup, or with what was asked of it, in the way of commands. */
-async function told<T>(work: Promise<T>): Promise<T> {
+async function readPlan({ bytes, name }: BackupFile, choice: RestoreChoice): Promise<Restorer> {
+  // Half of a node, which other commands need not load.
+  const { readChosen } = await import("../../backup/chosen_backup.ts");
+  return await withFileErrors(readChosen(bytes, name, choice));
+}
+
+/** Reports a damaged backup, or a selection that it cannot satisfy, as an error of the command. */
+async function withFileErrors<T>(work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (error) {
-    if (hasCode(error, ErrorCode.partitionNotFound)) {
-      throw new CommandError(
-        "a queue was removed while it was being restored: nothing is left of it",
-      );
+    if (!(error instanceof Error && /^(BackupFile|RestoreChoice)Error$/.test(error.name))) {
+      throw error;
     }
-    const isOfBackup = error instanceof Error &&
-      /^(BackupFile|RestoreChoice|Interrupted)Error$/.test(error.name);
-    if (!isOfBackup) throw error;
     const message = error.message.replace(/^[CT]/, (first) => first.toLowerCase());
     throw new CommandError(message, undefined, { cause: error });
   }
 }
 
-/** Checks every byte of a backup. */
-async function checkToEnd(path: string): Promise<void> {
-  const { readContents } = await import("../../backup/backup_contents.ts");
-  await readContents((await Deno.open(path)).readable, path, () => {});
+/**
+ * Waits until the cluster has aborted killed restores of the same queues, and fails if one is still running.
+ *
+ * @returns Whether the cluster supports atomic restores.
+ */
+async function awaitOtherRestores(
+  client: Client,
+  names: ReadonlySet<string>,
+  { stderr, interrupted }: Terminal,
+): Promise<boolean> {
+  for (let lastIdleMs = -1;; await sleep(POLL_MS, interrupted)) {
+    interrupted.throwIfAborted();
+    const listed = await new Restoration(coreOf(client)).list().catch((error) => {
+      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
+    });
+    if (listed === undefined) return false;
+    const other = listed.restorations.find(({ queues, idleMs }) =>
+      idleMs !== undefined && queues.some((name) => names.has(name))
+    );
+    if (other === undefined) return listed.level >= 3;
+    const queue = JSON.stringify(other.queues.find((name) => names.has(name)));
+    if (other.idleMs! < lastIdleMs) {
+      throw new CommandError(
+        `another flowmq restore is restoring queue ${queue}, and nothing was done: wait for it, or stop it`,
+        ExitCode.refused,
+      );
+    }
+    if (lastIdleMs < 0) {
+      stderr.line(`checking whether another restore of queue ${queue} is still running`);
+    }
+    lastIdleMs = other.idleMs!;
+  }
 }
 
-function isUnfinished({ restoration }: QueueInfo): boolean {
-  return restoration !== undefined;
+/** Below feature level 3, `--replace` deletes the old queues first, so the whole file is verified before. */
+async function prepareDeletion({ name, isRegular }: BackupFile, terminal: Terminal): Promise<void> {
+  const reason =
+    "--replace is not atomic until the upgrade to FlowMQ 0.4.0 is finished on all nodes";
+  if (!isRegular) {
+    throw new UsageError(`${reason}: name a regular file, which can be verified first`);
+  }
+  terminal.stderr.line(`warning: ${reason}: the existing queues are deleted first`);
+  const { readContents } = await import("../../backup/backup_contents.ts");
+  await readContents((await openBackup(name, terminal)).bytes, name, () => {});
 }
 
 function areThere(queues: readonly QueueInfo[]): CommandError {
@@ -138,71 +232,22 @@ function areThere(queues: readonly QueueInfo[]): CommandError {
     `queue ${
       JSON.stringify(name)
     } ${are} there already, and nothing was done: --as gives the one in ` +
-      "the backup another name, --queue chooses others, --replace removes those that are there",
+      "the backup another name, --queue chooses others, --replace replaces the existing ones, --users-only restores only users",
     ExitCode.refused,
   );
-}
-
-/** Removes queues, some at a time: of very many, the last ones would not get an answer before the time-out. */
-async function removeAll(client: Client, queues: readonly QueueInfo[]): Promise<void> {
-  const rest = queues.values();
-  const workers = Array.from({ length: REMOVED_AT_ONCE }, async () => {
-    for (const { name } of rest) await client.deleteQueue(name);
-  });
-  await Promise.all(workers);
-}
-
-/** Brings everything into the cluster. If that fails, nothing is left of it. */
-async function bring(
-  client: Client,
-  restorer: Restorer,
-  replaces: boolean,
-  { interrupted, stderr }: Terminal,
-): Promise<void> {
-  using progress = new ProgressLine(stderr);
-  const cluster = new Restoration(coreOf(client));
-  const id = crypto.randomUUID();
-  try {
-    await restorer.run({
-      restoreQueue: async (queue) => {
-        for (;;) {
-          try {
-            return await cluster.restoreQueue(queue);
-          } catch (error) {
-            if (!replaces || !hasCode(error, ErrorCode.queueExists)) throw error;
-          }
-          // Since it was removed, a program has published to it, or a dead letter has come.
-          await client.deleteQueue(queue.name);
-        }
-      },
-      restorePartition: (shard, arrival) => {
-        interrupted.throwIfAborted();
-        progress.update(() => progressOf(restorer));
-        return cluster.restorePartition(shard, arrival);
-      },
-      endRestoration: (id) => cluster.endRestoration(id),
-    }, id);
-  } catch (error) {
-    const left = (await client.queues()).filter(({ restoration }) => restoration === id);
-    await removeAll(client, left);
-    throw error;
-  }
 }
 
 function progressOf({ arrived, messages }: Restorer): string {
   return `${formatCount(Math.min(arrived, messages))} of ${formatMany(messages, "message")}`;
 }
 
-/** Brings back users that are missing. Gives their number. */
-async function restoreUsers(client: Client, { users }: Restorer): Promise<number> {
-  const there = new Set((await client.users.list()).map(({ name }) => name));
-  const missing = users.filter(({ name }) => !there.has(name));
-  if (missing.length === 0) return 0;
+/** @param isOpen The cluster has no users yet. */
+async function restoreUsers(client: Client, users: Users, isOpen: boolean): Promise<void> {
+  if (users.length === 0) return;
   try {
-    await new Restoration(coreOf(client)).restoreUsers(missing);
+    await new Restoration(coreOf(client)).restoreUsers(users);
   } catch (error) {
-    // Nobody had to log in before, and now everybody has to, this client too.
-    if (there.size > 0 || !hasCode(error, ErrorCode.loginRequired)) throw error;
+    // The first users end the anonymous access of this client, too.
+    if (!isOpen || !hasCode(error, ErrorCode.loginRequired)) throw error;
   }
-  return missing.length;
 }

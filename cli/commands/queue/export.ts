@@ -54,7 +54,7 @@ export const exportQueue = clusterCommand({
       const [partition] = await queue.activity({ signal: terminal.interrupted });
       const aheadMs = partition!.nowMs - Date.now();
       if (path === undefined) return await write(queue, aheadMs, terminal, terminal.stdout);
-      return await writeNewFile(path, (file) => write(queue, aheadMs, terminal, file));
+      return await writeNewFile(path, terminal, (file) => write(queue, aheadMs, terminal, file));
     });
     if (path === undefined) return ExitCode.ok;
     const { messages, bytes } = written;
@@ -74,6 +74,7 @@ async function write(
   using progress = new ProgressLine(stderr);
   let messages = 0;
   let bytes = 0;
+  let expired = 0;
   let lines = "";
   const flush = async () => {
     const chunk = encoder.encode(lines);
@@ -83,7 +84,10 @@ async function write(
   };
   for await (const message of queue.peek({ pageSize, signal: interrupted })) {
     const line = exportedLine(message, Date.now() + aheadMs);
-    if (line === undefined) continue;
+    if (line === undefined) {
+      expired++;
+      continue;
+    }
     messages++;
     lines += safeLine(line) + "\n";
     if (lines.length < chunkLength) continue;
@@ -91,5 +95,6 @@ async function write(
     progress.update(() => `${formatMany(messages, "message")}, ${formatBytes(bytes)}`);
   }
   await flush();
+  if (expired > 0) stderr.line(`skipped ${formatMany(expired, "message")} whose TTL has expired`);
   return { messages, bytes };
 }

@@ -10,7 +10,8 @@ import {
   QueueNotFoundError,
   type QueueReport,
 } from "../../../mod.ts";
-import { partitionOfKey } from "../../../wire/mod.ts";
+import { crc32c } from "../../../storage/files/crc32c.ts";
+import { encodeUtf8, partitionOfKey } from "../../../wire/mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { jsonSource } from "../../messages/message_source.ts";
 import { type Numbered, Publishing } from "../../messages/publishing.ts";
@@ -29,7 +30,7 @@ export const importQueue = clusterCommand({
     "lines. A message that says no delay can be delivered at once, also where the queue has a delay. Ends " +
     "when every message is confirmed; an error names the line.",
     "With --producer, an import that broke off can be run again with the same lines and the same name: " +
-    "what is stored already is passed over. The cluster remembers the name for a week after its last " +
+    "lines that are stored already are skipped by position. Input with another first message is a new import. The cluster remembers the name for a week after its last " +
     "use. If the queue gets more partitions meanwhile, all lines are stored again.",
   ],
   positionals: [
@@ -108,13 +109,19 @@ async function publishOnce(
   partitions: number,
   create: boolean,
 ): Promise<(body: Uint8Array, options: PublishMessageOptions) => Promise<Numbered>> {
-  const producers = await Promise.all(
-    Array.from(
-      { length: partitions },
-      (_, partition) => queue.producer(`${name}/${partitions}`, { partition, create }),
-    ),
-  );
-  const next = producers.map(() => 0);
+  const open = (id: string) =>
+    Promise.all(
+      Array.from(
+        { length: partitions },
+        (_, partition) => queue.producer(id, { partition, create }),
+      ),
+    );
+  // An import that 0.3.0 began has no fingerprint in its name.
+  const earlier = await open(`${name}/${partitions}`);
+  const isResumed = earlier.some(({ nextSequence }) => nextSequence > 0);
+  if (!isResumed) await Promise.all(earlier.map((producer) => producer.close()));
+  let opening = isResumed ? Promise.resolve(earlier) : undefined;
+  const next = earlier.map(() => 0);
   let unplaced = 0;
   return async (body, options) => {
     const place = options.key ?? options.unique;
@@ -124,6 +131,11 @@ async function publishOnce(
     const sequence = next[partition]!++;
     // Named producers know texts that are unique as long as their message is there, and no others.
     const { uniqueForMs: _, uniqueUntil: __, uniqueDigest: ___, ...known } = options;
+    // Otherwise the first lines of another file would be skipped as already stored.
+    opening ??= open(
+      `${name}/${partitions}/${crc32c(body, crc32c(encodeUtf8(options.key ?? ""))).toString(16)}`,
+    );
+    const producers = await opening;
     return { sequence, ...await producers[partition]!.publish(body, { ...known, sequence }) };
   };
 }

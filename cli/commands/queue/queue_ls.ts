@@ -56,7 +56,7 @@ function tableOf(reports: readonly QueueReport[], paint: Paint): string[] {
     ["queue", "state", ...right("partitions", "lease", ...counts)],
     reports.map((report) => [
       oneLine(report.name, 48),
-      report.paused ? "paused" : "running",
+      report.restoring ? "restoring" : report.paused ? "paused" : "running",
       formatCount(report.settings.partitions),
       formatMs(report.settings.leaseMs),
       formatCount(report.ready),

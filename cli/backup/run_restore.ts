@@ -1,0 +1,184 @@
+/**
+ * Runs a restore against a cluster: stages the queues, renews the lease, commits, and verifies the outcome.
+ *
+ * @module
+ */
+
+import type { Restorer } from "../../broker/restore/restoration.ts";
+import { coreOf } from "../../client/client.ts";
+import { hasCode } from "../../client/common/errors.ts";
+import { Restoration } from "../../client/manage/restoration.ts";
+import type { Client, QueueInfo } from "../../mod.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import { sleep } from "../../runtime/waiting.ts";
+import { ErrorCode } from "../../wire/mod.ts";
+import { describeError } from "../terminal/describe_error.ts";
+import { ExitCode } from "../terminal/exit_codes.ts";
+import { CommandError } from "../terminal/failures.ts";
+
+const RENEW_MS = 1_000;
+const POLL_MS = 100;
+
+/** Queues are deleted this many at a time, so that the last request does not time out. */
+const DELETES_AT_ONCE = 256;
+
+export interface RestoreOptions {
+  readonly id: string;
+  readonly replace: boolean;
+  /** The cluster is at feature level 3. Below that, a restore has no lease and `replace` deletes first. */
+  readonly isAtomic: boolean;
+  /** How long to wait for progress after the commit. */
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** Called before each request that carries messages or state. */
+  onProgress(): void;
+}
+
+/** Restores all planned queues or none. A {@linkcode CommandError} says which state the cluster was left in. */
+export async function runRestore(
+  client: Client,
+  restorer: Restorer,
+  options: RestoreOptions,
+): Promise<void> {
+  const { id, replace, isAtomic, signal } = options;
+  const { clock } = coreOf(client).runtime;
+  const cluster = new Restoration(coreOf(client));
+  const stagedIds = new Set<number>();
+  const ended = new AbortController();
+  const stopped = AbortSignal.any([signal, ended.signal]);
+  const renew = async () => {
+    while (true) {
+      await sleep(clock, RENEW_MS, ended.signal);
+      // If the lease expires, the next step of the restore fails.
+      await cluster.renew(id).catch(() => {});
+    }
+  };
+  if (isAtomic) renew().catch(() => {});
+  let isCommitSent = false;
+  try {
+    await restorer.run({
+      async restoreQueue(queue) {
+        stopped.throwIfAborted();
+        const staged = isAtomic
+          ? await cluster.stageQueue({ ...queue, replace })
+          : await deleteAndRestore(client, queue, replace);
+        stagedIds.add(staged.id);
+        return staged;
+      },
+      restorePartition(shard, arrival) {
+        stopped.throwIfAborted();
+        options.onProgress();
+        return cluster.restorePartition(shard, arrival);
+      },
+      endRestoration() {
+        stopped.throwIfAborted();
+        isCommitSent = true;
+        if (!isAtomic) return cluster.endRestoration(id);
+        const lastQueueId = stagedIds.values().reduce((a, b) => Math.max(a, b), 0);
+        return cluster.commit(id, stagedIds.size, lastQueueId);
+      },
+    }, id);
+  } catch (error) {
+    ended.abort();
+    const isSettled = await abort(client, id, isAtomic).then(() => true, () => false);
+    if (!isCommitSent) throw failure(error, options);
+    // The commit may have been applied although its reply was lost.
+    const queues = isSettled ? await client.queues().catch(() => undefined) : undefined;
+    if (queues === undefined) {
+      throw new CommandError(
+        `${
+          describeError(error).line
+        }. Either all queues were restored or none: check with flowmq queue ls`,
+        ExitCode.unreachable,
+        { cause: error },
+      );
+    }
+    if (!queues.some((queue) => stagedIds.has(queue.id))) throw failure(error, options);
+  } finally {
+    ended.abort();
+  }
+  await awaitActivation(client, stagedIds, options);
+}
+
+/** Waits until the committed queues are usable. A commit also succeeds after an abort, so this checks their ids. */
+async function awaitActivation(
+  client: Client,
+  stagedIds: ReadonlySet<number>,
+  options: RestoreOptions,
+): Promise<void> {
+  const { clock } = coreOf(client).runtime;
+  let fewest = Infinity;
+  let progressAtMs = clock.monotonic();
+  while (true) {
+    const queues = (await client.queues()).filter(({ id, state }) =>
+      stagedIds.has(id) && state !== "deleting"
+    );
+    if (queues.length === 0 && stagedIds.size > 0) throw failure(abortedError(), options);
+    if (queues.length < stagedIds.size) {
+      throw new CommandError(
+        `only ${queues.length} of ${stagedIds.size} restored queues exist: another client deleted the others`,
+      );
+    }
+    const pending = queues.filter(({ state }) => state !== "ready").length;
+    if (pending === 0) return;
+    if (pending < fewest) [fewest, progressAtMs] = [pending, clock.monotonic()];
+    if (clock.monotonic() - progressAtMs > options.timeoutMs) {
+      throw new CommandError(
+        "the restore is committed, but its queues are unusable until every shard has a leader: see flowmq cluster status",
+        ExitCode.unreachable,
+      );
+    }
+    await sleep(clock, POLL_MS);
+  }
+}
+
+async function deleteAndRestore(
+  client: Client,
+  queue: Parameters<Restoration["restoreQueue"]>[0],
+  replace: boolean,
+): Promise<QueueInfo> {
+  while (true) {
+    try {
+      return await new Restoration(coreOf(client)).restoreQueue(queue);
+    } catch (error) {
+      if (!replace || !hasCode(error, ErrorCode.queueExists)) throw error;
+    }
+    // A publisher or a dead letter has created it again.
+    await client.deleteQueue(queue.name);
+  }
+}
+
+async function abort(client: Client, id: string, isAtomic: boolean): Promise<void> {
+  if (isAtomic) return await new Restoration(coreOf(client)).abort(id);
+  const queues = await client.queues();
+  await deleteQueues(client, queues.filter(({ restoration }) => restoration === id));
+}
+
+/** Deletes queues, a bounded number at a time. */
+export async function deleteQueues(client: Client, queues: readonly QueueInfo[]): Promise<void> {
+  const rest = queues.values();
+  await Promise.all(Array.from({ length: DELETES_AT_ONCE }, async () => {
+    for (const { name } of rest) await client.deleteQueue(name);
+  }));
+}
+
+function abortedError(): CommandError {
+  return new CommandError(
+    "the restore was aborted: one of its queues was deleted, or its lease expired while the cluster was unreachable",
+  );
+}
+
+function failure(cause: unknown, { replace, isAtomic, signal }: RestoreOptions): CommandError {
+  const isAborted = hasCode(cause, ErrorCode.partitionNotFound) ||
+    (cause instanceof Error && cause.name === "InterruptedError");
+  const isOfFile = cause instanceof Error && cause.name === "BackupFileError";
+  const { line, exitCode } = signal.aborted
+    ? { line: "interrupted", exitCode: ExitCode.interrupted }
+    : isOfFile
+    ? { line: messageOf(cause).replace(/^C/, "c"), exitCode: ExitCode.failed }
+    : describeError(isAborted ? abortedError() : cause);
+  const outcome = replace && !isAtomic
+    ? "the queues that --replace removed are gone: run the restore again"
+    : "existing queues are unchanged";
+  return new CommandError(`${line}. Nothing was restored, and ${outcome}`, exitCode, { cause });
+}
