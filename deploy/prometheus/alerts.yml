@@ -13,7 +13,11 @@ groups:
 
       # Based on the other nodes, so it covers nodes that are not scraped and ignores removed ones.
       - alert: FlowMQNodeDown
-        expr: max by (job, peer) (flowmq_peer_connected) == 0
+        # An idle connection to a hung node can look open, so one report is enough if the node is not scraped either.
+        expr: >-
+          max by (job, peer) (flowmq_peer_connected) == 0
+          or (min by (job, peer) (flowmq_peer_connected and on (job, instance) flowmq_ready == 1) == 0
+          unless on (job, peer) label_replace(flowmq_build_info, "peer", "$1", "node", "(.+)"))
         for: 2m
         labels: { severity: critical }
         annotations:

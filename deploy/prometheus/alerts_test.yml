@@ -353,3 +353,14 @@ tests:
         exp_samples:
           - { labels: '{alertname="FlowMQBackupStale"}', value: 1 }
           - { labels: '{alertname="FlowMQClusterSplit"}', value: 1 }
+
+  - name: a node hangs, and only one peer has noticed
+    interval: 1m
+    input_series:
+      - { series: 'flowmq_ready{job="flowmq", instance="a"}', values: "1x10" }
+      - { series: 'flowmq_peer_connected{job="flowmq", instance="a", peer="3"}', values: "0x10" }
+      - { series: 'flowmq_peer_connected{job="flowmq", instance="b", peer="3"}', values: "1x10" }
+    promql_expr_test:
+      - eval_time: 10m
+        expr: count(ALERTS{alertname="FlowMQNodeDown", alertstate="firing", peer="3"})
+        exp_samples: [{ labels: "{}", value: 1 }]
