@@ -65,9 +65,10 @@ const TEXT_BYTES_MAX = 1 << 20;
  */
 export function lookAtSurvivor(files: FileSystem, directory: string): Survivor {
   const meta = readMeta(files, directory);
-  if (meta?.standing === "removed") {
+  if (meta?.standing === "removed" || meta?.split?.isStopped) {
     throw new RecoveryError(
-      `Node ${meta.nodeId}, to which ${directory} belongs, was removed from the cluster: leave it out`,
+      `Node ${meta.nodeId}, to which ${directory} belongs, was removed from the cluster: leave it out. If a mistaken ` +
+        "recovery removed it, run this command with --undo",
     );
   }
   if (meta === undefined || meta.clusterId === null || meta.standing !== "member") {

@@ -127,7 +127,7 @@ export const verify = clusterCommand({
     "at any time: the cost is that of a snapshot.",
     "The exit code is 0 if all replicas of all shards are the same, and 1 if one differs or did not " +
     "answer. Nodes of different versions may differ without any fault. A replica that differs has " +
-    "met a bug or bad memory: stop its node, remove its data directory, and start it again, and it gets " +
+    "met a bug or bad memory: stop its node, move its data directory aside, and start it again, and it gets " +
     "its state from the others.",
   ],
   positionals: [],

@@ -78,6 +78,7 @@ export async function viewNodes(
       })
     ),
   );
+  dropOtherCluster(statuses, nodes);
   return nodes.map(({ id, connected }) => {
     const address = statuses.get(id)?.address ?? addresses.get(id) ?? null;
     return {
@@ -90,6 +91,21 @@ export async function viewNodes(
       refusal: refusals.get(address ?? ""),
     };
   });
+}
+
+/**
+ * After a mistaken recovery, a recovered node still answers under its number. Its terms and leaders belong to another cluster.
+ */
+function dropOtherCluster(statuses: Map<number, NodeStatus>, nodes: readonly NodeInfo[]): void {
+  const members = nodes.flatMap(({ id }) => statuses.get(id) ?? []);
+  const recovered = members.flatMap(({ split }) => split?.isRecovered === false ? split.nodes : []);
+  for (const { nodeId, clusterUid: uid } of members) {
+    const isRecovered = recovered.includes(nodeId) ||
+      members.some(({ clusterUid }) =>
+        clusterUid !== undefined && uid?.startsWith(`${clusterUid}.`)
+      );
+    if (isRecovered) statuses.delete(nodeId);
+  }
 }
 
 function tlsErrorIn(error: unknown): TlsError | undefined {

@@ -89,6 +89,7 @@ function jsonOf(
       failedLogins: status.failedLogins,
       certificateEndsAtMs: status.certificateEndsAtMs,
       waitsFor: status.waitsFor,
+      split: status.split,
       featureLevelMax: status.featureLevelMax,
       peers: status.peers,
       shards: status.shards.map((shard) => ({
@@ -161,7 +162,38 @@ function paintRole(role: string, paint: Paint): string {
 
 /** Nodes without which a new cluster cannot begin. */
 function missingNodes({ nodes }: ClusterHealth): number[] {
+  // A node with a new disk also waits, but a node that serves proves that the cluster exists.
+  if (nodes.some(({ status }) => status !== undefined && status.waitsFor === undefined)) return [];
   return [...new Set(nodes.flatMap(({ status }) => status?.waitsFor ?? []))];
+}
+
+/** Explains how to resolve a split that `flowmq cluster recover` has caused. */
+function splitRemarks({ nodes }: ClusterHealth): string[] {
+  const splits = nodes.flatMap(({ status }) => status?.split ?? []);
+  if (splits.length === 0) return [];
+  const ids = [...new Set(splits.flatMap((split) => split.nodes))].sort((a, b) => a - b);
+  const others = namesOf(ids);
+  const was = ids.length === 1 ? "was" : "were";
+  return [
+    splits.every(({ isRecovered }) => isRecovered)
+      ? `There are two clusters: this one was recovered without ${others}, which ${was} not lost.`
+      : `There are two clusters: ${others} ${was} recovered without the other nodes, which were not lost.`,
+    "Each may hold messages that the other lacks. To keep the original cluster: save the messages of the recovered one " +
+    "(flowmq export), stop its nodes, move their data directories aside, and start them as before.",
+  ];
+}
+
+/** Names the way out when a majority does not answer. */
+function quorumRemarks(health: ClusterHealth): string[] {
+  const { nodes, leaderless } = health;
+  const answering = nodes.filter(({ status }) => status !== undefined).length;
+  if (leaderless === 0 || answering > nodes.length / 2 || missingNodes(health).length > 0) {
+    return [];
+  }
+  return [
+    "The cluster resumes when a majority of its nodes is back. Only if they are permanently lost, run on a surviving " +
+    "node: flowmq cluster recover DIR",
+  ];
 }
 
 /** Says what is wrong with some nodes, and what to do. */
@@ -378,7 +410,9 @@ export const clusterStatus = clusterCommand({
     );
     const upgrade = missingNodes(health).length > 0 ? [] : describeDelays(versions);
     const notes = [
+      ...splitRemarks(health),
       ...remarks(health),
+      ...quorumRemarks(health),
       ...memberRemarks(members, health),
       ...upgrade,
       ...firstEnd(health, Date.now()),

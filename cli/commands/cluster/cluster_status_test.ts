@@ -86,5 +86,6 @@ Deno.test("a node that the others cannot reach is cut off, whichever node is ask
   assertEquals((await client.nodeStatus(cluster.server(3))).takesPart, false);
   const alone = await flowmq(["cluster", "status", "-s", cluster.server(3)]);
   assertMatch(alone.stdout, /^Perhaps nodes 1 and 2 are well, and node 3 cut off: -s HOST:PORT /m);
+  assertMatch(alone.stdout, /permanently lost, .* flowmq cluster recover DIR$/m);
   assertEquals(alone.code, ExitCode.failed);
 });

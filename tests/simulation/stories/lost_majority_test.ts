@@ -52,3 +52,55 @@ Deno.test("the last node goes on with all that was confirmed, and the others end
     await stage.end();
   }
 });
+
+for (const isNotifiedBefore of [true, false]) {
+  const when = isNotifiedBefore ? "after" : "before";
+  Deno.test(`a mistaken recovery costs the majority nothing when it restarts ${when} the first notice`, async () => {
+    for (const seed of [1, 2, 3]) {
+      const stage = new Stage(seed);
+      await stage.start();
+      const { cluster } = stage;
+      const [stray, ...majority] = cluster.nodes as [SimulatedNode, ...SimulatedNode[]];
+      const { client, machine } = await stage.connect(majority, { name: "publisher" });
+      await stage.wait(client.createQueue("queue"));
+      await stage.pass(2_000);
+      await stage.until(() => cluster.converged);
+      stray.losePower();
+      // Both clusters have the same id, so a client that reaches the recovered node may publish there.
+      stage.cut([machine], [stray.machine]);
+      await recover(stray, EPOCH_MS + stage.world.nowMs);
+      await stage.pass(1_000);
+      const publish = async () => {
+        assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
+      };
+      await publish();
+
+      if (!isNotifiedBefore) { for (const node of majority) node.losePower(); }
+      // The checkers follow one history, and the recovered node begins another.
+      const observer = cluster.observer;
+      cluster.observer = () =>
+        new Proxy({}, { get: () => () => {} }) as ReturnType<typeof observer>;
+      stray.start();
+      cluster.observer = observer;
+      await stage.pass(2_000);
+      for (const node of majority) {
+        if (node.alive) node.kill();
+        await stage.pass(1_000);
+        node.start();
+        await stage.pass(7_000);
+      }
+      await publish();
+      for (const { running } of majority) {
+        assertEquals(running!.status().split, { nodes: [stray.id], isRecovered: false });
+      }
+      assertEquals(stray.running!.status().split, { nodes: [2, 3], isRecovered: true });
+
+      stray.replaceDisk();
+      stray.start();
+      await stage.pass(5_000);
+      await publish();
+      assertEquals(majority.map(({ running }) => running!.status().split), [undefined, undefined]);
+      await stage.end();
+    }
+  });
+}
