@@ -401,3 +401,15 @@ Deno.test("publishes are timed when confirmed, and counted by reason when reject
   assertEquals(metrics.get("flowmq_publish_duration_seconds_count"), 2);
   assert(metrics.get("flowmq_publish_duration_seconds_sum")! > 0);
 });
+
+Deno.test("a leader reports a hung peer as disconnected although its connections are open", async () => {
+  await using cluster = await TestCluster.start(1);
+  const own = cluster.nodes.get(1)!.status();
+  const peers = [2, 3].map((nodeId) => ({ nodeId, address: null, isConnected: true }));
+  const followers = [{ nodeId: 3, state: "silent", hasVote: true, durableIndex: 0 }];
+  const status = { ...own, peers, shards: [{ ...own.shards[0]!, followers }] };
+  const { samples } = nodeMetrics({ status, clusterId: "", threads: [] }).find(({ name }) =>
+    name === "flowmq_peer_connected"
+  )!;
+  assertEquals(samples.map(({ value }) => value), [1, 0]);
+});

@@ -17,7 +17,7 @@ import { clusterMetrics } from "./cluster_metrics.ts";
 import { counter, gauge, labeled, type Metric, type Sample } from "./exposition.ts";
 import { allIsWell, readiness } from "./readiness.ts";
 
-/** What a node knows of itself. */
+/** The inputs of a node's metrics. */
 export interface NodeFacts {
   readonly status: NodeStatus;
   readonly clusterId: string;
@@ -55,6 +55,12 @@ export function nodeMetrics(
   { status, clusterId, threads, isRestricted = false }: NodeFacts,
 ): Metric[] {
   const { nodeId, version, peers = [], certificateEndsAtMs } = status;
+  // The connections of a hung node stay open. Only a leader notices that it does not respond.
+  const silent = new Set(
+    status.shards.flatMap(({ followers = [] }) => followers).filter(({ state }) =>
+      state === "silent"
+    ).map(({ nodeId }) => nodeId),
+  );
   const shards = threads.flatMap(({ shards }) => shards);
   return [
     labeled("build_info", "gauge", "Version, node ID and cluster ID", [
@@ -89,7 +95,7 @@ export function nodeMetrics(
       "gauge",
       "Whether this node is connected to another node",
       peers.map(({ nodeId, isConnected }) => ({
-        value: Number(isConnected),
+        value: Number(isConnected && !silent.has(nodeId)),
         labels: { peer: nodeId },
       })),
     ),
