@@ -7,6 +7,7 @@ import { FEATURE_LEVEL, queueSettings } from "../../queue/mod.ts";
 import { hashToken } from "../../wire/mod.ts";
 import { type Call, withDirectory, withNode } from "../_testing.ts";
 import { until } from "../../tests/waiting.ts";
+import { exportedLine } from "../messages/exported_message.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 
@@ -168,4 +169,15 @@ Deno.test("import --producer does not skip the lines of another file", () =>
       await call("import jobs --producer july", `{"body":"${body}"}\n`);
     }
     assertEquals((await call("sub jobs --no-wait")).stdout, "a\nb\n");
+  }));
+
+Deno.test("export after a restore writes the TTL that is left in the restored queue", () =>
+  withBackup(async (call, client, path) => {
+    await client.queue("offers").publish("one", { ttlMs: 60_000 });
+    await call(["backup", `${path}.2`]);
+    await call(["restore", `${path}.2`, "--as", "copy"]);
+    const [original] = await Array.fromAsync(client.queue("offers").peek());
+    const [copy] = await Array.fromAsync(client.queue("copy").peek());
+    const line = exportedLine(copy!, original!.expiresAtMs!);
+    assertEquals(JSON.parse(line!).options.ttlMs, copy!.expiresAtMs! - original!.expiresAtMs!);
   }));
