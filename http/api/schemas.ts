@@ -319,6 +319,11 @@ export const SCHEMAS = {
     "takesPart?": yes,
     "featureLevelMax?": count,
     "holdsUpgrade?": yes,
+    "clusterUid?": text,
+    "split?": object(
+      { nodes: listOf(count), isRecovered: yes },
+      "Set if a recovery has split the cluster in two.",
+    ),
     "peers?": listOf(object({
       nodeId: count,
       address: orNull(text),

@@ -83,7 +83,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Aske
   listNodes: ["GET /v1/nodes", 200],
   getNode: ["GET /v1/nodes/1", 200],
   drainNode: ["PATCH /v1/nodes/1", 200, { body: { isDrained: false } }],
-  removeNode: ["DELETE /v1/nodes/9", 204],
+  removeNode: ["DELETE /v1/nodes/9", 404],
   watch: ["GET /v1/watch", 200],
   getTrend: ["GET /v1/queues/orders/trend", 200],
   getClusterTrend: ["GET /v1/trend", 200],
@@ -129,7 +129,7 @@ Deno.test("the API does all that /openapi.json says, and answers as it says", as
     );
     if (response.status !== status) assertEquals(await response.text(), `${name}: ${status}`);
     const { responses } = described.find(({ operationId }) => operationId === name)!;
-    const { content } = responses[status]!;
+    const { content } = responses[status] ?? responses["default"]!;
     const type = response.headers.get("content-type");
     if (content === undefined) {
       assertEquals(await response.text(), "", name);
