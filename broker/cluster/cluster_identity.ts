@@ -10,9 +10,14 @@
  * time, or its disk was replaced. So it takes id and number from the first node that is sure of them. If nobody is, the
  * cluster is a new one, and begins with what `--cluster` and `--shards` say.
  *
+ * A **fork** is a copy of a cluster's disks with an id of its own (`forkIdOf`). Its replicated state still holds the
+ * original uid, so its nodes prefix the uid with that id in their hello. Every version then refuses the other side.
+ *
  * @module
  */
 
+import { sha256 } from "npm:@noble/hashes@2.4.0/sha2.js";
+import { bytesToHex } from "npm:@noble/hashes@2.4.0/utils.js";
 import type { NodeId } from "../../raft/mod.ts";
 import type { DataDirectory } from "../../storage/mod.ts";
 import type { PeerHello } from "../../wire/mod.ts";
@@ -31,7 +36,9 @@ import type { KnownMembers } from "./members.ts";
 export type ClusterHello = Pick<PeerHello, "clusterId" | "shardCount" | "isNew" | "uid">;
 
 /** The same, and who says it. */
-type StrangerHello = ClusterHello & Pick<PeerHello, "nodeId" | "peerAddress">;
+type StrangerHello = ClusterHello & Pick<PeerHello, "nodeId" | "to" | "peerAddress">;
+
+const FORK_PREFIX = "fork-";
 
 /** Which cluster this is, as each thread of a node knows. */
 export interface KnownCluster {
@@ -94,7 +101,7 @@ export class ClusterIdentity implements PeerAdmission {
 
   get hello(): ClusterHello {
     const { clusterId, firstShards: shardCount } = this;
-    const uid = this.#members.list?.uid;
+    const uid = helloUidOf(clusterId, this.#members.list?.uid);
     return {
       clusterId,
       shardCount,
@@ -107,7 +114,7 @@ export class ClusterIdentity implements PeerAdmission {
     const { nodeId, uid, clusterId, shardCount, isNew = false } = hello;
     const nodes = `Nodes ${inOrder(nodeId, this.#nodeId)}`;
     const { list } = this.#members;
-    const own = list?.uid;
+    const own = this.hello.uid;
     if (uid !== undefined && own !== undefined && uid !== own) {
       const isBehind = goesOnFrom(own, uid);
       // One that was lost is told that it was removed.
@@ -136,15 +143,21 @@ export class ClusterIdentity implements PeerAdmission {
 
   /** Whether another node may belong to this cluster, where at most one of the two has a list of its nodes. */
   #isAlike(
-    { nodeId, clusterId, shardCount, isNew = false, uid, peerAddress }: StrangerHello,
+    { nodeId, clusterId, shardCount, isNew = false, uid, to, peerAddress }: StrangerHello,
   ): boolean {
     if (clusterId === clusterIdOf(this.#told, shardCount)) return true;
     // Since the cluster began, nodes may have come, gone and moved. So one that is new is known by its place.
     const { list } = this.#members;
+    const isCalledByMember = !this.isSure && uid !== undefined;
+    // The caller's list has this node at this address. A fork inherits its list, so that proves nothing there.
+    if (isCalledByMember && to === this.#nodeId && !clusterId.startsWith(FORK_PREFIX)) return true;
+    const told = this.#told.map(({ id, peerAddress }) => {
+      return { id, peerAddress: formatAddress(peerAddress) };
+    });
     const known = isNew && list !== undefined
-      ? list.nodes
-      : !this.isSure && uid !== undefined
-      ? this.#told.map((node) => ({ id: node.id, peerAddress: formatAddress(node.peerAddress) }))
+      ? [...list.nodes, ...told]
+      : isCalledByMember
+      ? told
       : [];
     return known.some((node) => node.id === nodeId && node.peerAddress === peerAddress);
   }
@@ -164,6 +177,17 @@ export class ClusterIdentity implements PeerAdmission {
     this.#clusterId = this.clusterId;
     await this.#directory.setCluster(this.#clusterId, this.#firstShards);
   }
+}
+
+/** The cluster id of a fork. It depends only on the original's uid and the name, so every machine computes the same. */
+export function forkIdOf(uid: string, name: string): string {
+  const digest = sha256(new TextEncoder().encode(`${uid}\n${name}`));
+  return FORK_PREFIX + bytesToHex(digest).slice(0, 16);
+}
+
+/** The uid of a member list as it appears in a hello. */
+export function helloUidOf(clusterId: string, uid: string | undefined): string | undefined {
+  return uid !== undefined && clusterId.startsWith(FORK_PREFIX) ? `${clusterId}:${uid}` : uid;
 }
 
 /**

@@ -17,19 +17,31 @@
  *
  * A node that has joined a cluster by `--join` (`join.ts`) founds none.
  *
+ * Members that joined later are not in the founders' `--cluster`, but they keep dialing the founders. So the founder
+ * waits long enough to be dialed, and does not bootstrap while a member of an existing cluster calls.
+ *
  * The first start of a cluster therefore needs all of its nodes; every later one a majority.
  *
  * @module
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import type { Clock } from "../../runtime/runtime.ts";
+import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import { untilAborted } from "../../runtime/waiting.ts";
 import type { DataDirectory, Founders } from "../../storage/mod.ts";
 import type { PeerStanding } from "../../wire/mod.ts";
 
 /** How often a node that waits for others says so, in milliseconds. */
 const NEWS_MS = 5_000;
+
+/** How long a call from a member of an existing cluster blocks the bootstrap, in milliseconds. */
+const CALL_BLOCKS_MS = 5_000;
+
+/** How long the founder waits for members of an existing cluster, once all initial members are connected. */
+export interface BootstrapDelay {
+  readonly clock: Clock;
+  readonly ms: number;
+}
 
 /** How far a node has come with its directory. */
 export type FormationStanding = Pick<
@@ -52,7 +64,11 @@ export class Formation {
   readonly #announce: () => void;
   readonly #heard = new Map<NodeId, PeerStanding>();
   readonly #decided = Promise.withResolvers<boolean>();
+  readonly #delay: BootstrapDelay | undefined;
   #isDeciding = false;
+  #hasWaited = false;
+  /** Blocks the bootstrap until it fires. */
+  #timer: TimerId | undefined;
 
   constructor(
     nodeId: NodeId,
@@ -60,7 +76,9 @@ export class Formation {
     directory: DataDirectory,
     identity: FoundedCluster,
     announce: () => void,
+    delay?: BootstrapDelay,
   ) {
+    this.#delay = delay;
     this.#nodeId = nodeId;
     this.#others = members.filter((id) => id !== nodeId);
     this.#directory = directory;
@@ -103,6 +121,34 @@ export class Formation {
     this.#heard.delete(node);
   }
 
+  /**
+   * A member of an existing cluster, which this node does not know, has dialed it. Returns whether this node has no
+   * data, and so may take its membership from the caller.
+   */
+  calledByMember(): boolean {
+    const { standing } = this.#directory.meta;
+    if (standing !== "blank" || this.#isDeciding) return standing === "lost";
+    this.#block(CALL_BLOCKS_MS);
+    return true;
+  }
+
+  /** Cancels a pending bootstrap. */
+  close(): void {
+    this.#isDeciding = true;
+    if (this.#timer !== undefined) this.#delay!.clock.clearTimeout(this.#timer);
+  }
+
+  #block(ms: number): void {
+    if (this.#delay === undefined) return;
+    const { clock } = this.#delay;
+    if (this.#timer !== undefined) clock.clearTimeout(this.#timer);
+    this.#timer = clock.setTimeout(() => {
+      this.#timer = undefined;
+      this.#hasWaited = this.missing.length === 0;
+      this.#consider();
+    }, ms);
+  }
+
   #consider(): void {
     if (this.#isDeciding || this.#directory.meta.standing !== "blank") return;
     const { incarnation } = this.#directory.meta;
@@ -112,10 +158,14 @@ export class Formation {
     if (ours !== undefined) return this.#decide(true, ours);
     // Members know the founders. A node that has lost everything does not.
     if (all.some((one) => !one.isBlank && !one.isLost)) return this.#decide(false, told[0]);
-    if (all.length < this.#others.length) return;
+    if (this.missing.length > 0) return;
     // There was a cluster once, and none of its members is left: nobody founds another one in its place.
     if (all.some((one) => one.isLost)) return this.#decide(false);
     if (this.#others.some((id) => id < this.#nodeId)) return;
+    // A blank node that has a member list got it from an existing cluster.
+    if (this.#timer !== undefined || all.some((one) => one.members !== undefined)) return;
+    const delayMs = this.#delay?.ms ?? 0;
+    if (delayMs > 0 && !this.#hasWaited) return this.#block(delayMs);
     const founders: Record<NodeId, string> = { [this.#nodeId]: incarnation };
     for (const [id, one] of this.#heard) founders[id] = one.incarnation;
     this.#decide(true, founders);
@@ -156,5 +206,6 @@ export async function waitForFormation(
     return await untilAborted(formation.isFounder, signal);
   } finally {
     clock.clearTimeout(timer);
+    formation.close();
   }
 }

@@ -91,6 +91,8 @@ export interface NodeConfig {
   readonly peerListen: Address;
   /** Where clients reach some nodes: there this one asks for the others if it reaches none where they were. */
   readonly lookAt?: readonly Address[];
+  /** How long empty nodes wait to be dialed by an existing cluster before they bootstrap, in milliseconds. @default {0} */
+  readonly bootstrapDelayMs?: number;
   /** Raft groups that a new cluster begins with. One that exists keeps its own. @default {DEFAULT_SHARDS} */
   readonly shards?: number;
   /**

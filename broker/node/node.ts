@@ -27,7 +27,9 @@ import { advertisedAddress } from "../connections/advertise.ts";
 import type { Logins } from "../connections/logins.ts";
 import type { Relays } from "../connections/relay.ts";
 import { ClusterSplit } from "./cluster_split.ts";
+import { checkNotCopy, formerEntry } from "./copy_check.ts";
 import { findMembers } from "./join.ts";
+import { JoinCheck } from "./join_check.ts";
 import { BALANCE_CHECK_MS, LeaderBalancer } from "./leader_balancer.ts";
 import { lockPatience } from "./lock_patience.ts";
 import type { NodeReport } from "./node_report.ts";
@@ -36,6 +38,7 @@ import { OwnMembership, ownPeerAddress } from "./own_membership.ts";
 import { OwnLevel } from "./own_level.ts";
 import { OwnShards } from "./own_shards.ts";
 import type { NodeStanding } from "../peers/own_standing.ts";
+import { DuplicateNodeError } from "../peers/duplicates.ts";
 import { peerDialer, peerProofs } from "../peers/peer_dialer.ts";
 import { PeerNetwork } from "../peers/peer_network.ts";
 import { PeerPlaces } from "../peers/peer_places.ts";
@@ -120,6 +123,7 @@ export interface RunningNode {
  * @throws {DataDirectoryLockedError} If another process uses the data directory.
  * @throws {DataDirectoryMismatchError} If the directory belongs to another cluster or node.
  * @throws {CorruptRecordError} If the log is damaged, and there is no other node to repair it from.
+ * @throws {DuplicateNodeError} If the directory is a copy of a running node's.
  * @throws {ListenError} If an address cannot be had.
  */
 export async function startNode(
@@ -131,15 +135,18 @@ export async function startNode(
   checkConfig(config);
   const listeners: Listener[] = [];
   let node: Node | undefined;
+  let directory: DataDirectory | undefined;
   try {
     listeners.push(listenOn(runtime, config.listen, config.tls));
     listeners.push(listenOn(runtime, config.peerListen, config.peerTls));
-    const directory = await openDirectory(config, runtime, signal);
-    node = new Node(config, runtime, directory, listeners as [Listener, Listener]);
+    directory = await openDirectory(config, runtime, signal);
+    const avoided = await checkNotCopy(config, runtime, directory);
+    node = new Node(config, runtime, directory, listeners as [Listener, Listener], avoided);
     await node.start(signal, begun);
     return node;
   } catch (error) {
     for (const listener of listeners) listener.close();
+    if (node === undefined) directory?.close();
     await node?.release();
     throw error;
   }
@@ -208,6 +215,8 @@ class Node implements RunningNode {
   readonly #membership: OwnMembership;
   readonly #split: ClusterSplit;
   readonly #identity: ClusterIdentity;
+  readonly #places: PeerPlaces;
+  readonly #joinCheck: JoinCheck;
   readonly #peers: PeerNetwork;
   readonly #nodeRelays: Relays;
   /** Finds out how a new cluster begins. */
@@ -220,6 +229,7 @@ class Node implements RunningNode {
     runtime: NodeRuntime,
     directory: DataDirectory,
     [clientListener, peerListener]: [Listener, Listener],
+    avoided: readonly Address[],
   ) {
     const { nodeId, cluster, log = silentLogger } = config;
     const { clock } = runtime;
@@ -245,8 +255,18 @@ class Node implements RunningNode {
     );
     this.#identity = identity;
     const announce = () => this.#thread.standing.announce();
-    this.#formation = new Formation(nodeId, members.ids, directory, identity, announce);
-    const places = new PeerPlaces(members, cluster);
+    this.#formation = new Formation(nodeId, members.ids, directory, identity, announce, {
+      clock,
+      ms: config.bootstrapDelayMs ?? 0,
+    });
+    const places = new PeerPlaces(members, cluster, avoided);
+    this.#places = places;
+    this.#joinCheck = new JoinCheck({
+      members,
+      clock,
+      log,
+      find: () => findMembers(config, runtime),
+    });
     const ownAddress = ownPeerAddress(config, peerListener.address);
     const peers = new PeerNetwork(
       {
@@ -267,6 +287,14 @@ class Node implements RunningNode {
         moved: (peer, peerAddress) => {
           if (places.told(peer, peerAddress)) peers.moved(peer);
         },
+        hinted: (peer, peerAddress) => this.#hint(peer, peerAddress),
+        reached: (peer) => {
+          const listed = members.nodes.find(({ id }) => id === peer)?.peerAddress;
+          const { address } = peers.reached.find(({ node }) => node === peer) ?? {};
+          if (listed !== undefined && formatAddress(listed) !== address) announce();
+        },
+        calledByMember: () => this.#formation.calledByMember(),
+        duplicated: (reason) => void this.#stopAsDuplicate(reason),
         removed: (peer, notice) => this.#split.notified(peer, notice),
         formerMemberCalled: (hello) => this.#split.called(hello),
       },
@@ -388,9 +416,15 @@ class Node implements RunningNode {
       clock,
       log,
       isConnected: (node) => peers.connected(node),
-      look: () => findMembers(config, runtime),
+      look: () => this.#joinCheck.findOwn(),
       end,
     });
+    // The node whose address this one has taken may have got this one's.
+    const former = formerEntry(config, directory.meta)?.peerAddress;
+    const displaced = members.nodes.find(({ peerAddress }) => {
+      return formatAddress(peerAddress) === formatAddress(ownAddress);
+    });
+    if (former && displaced) places.hint(displaced.id, formatAddress(former));
     peers.start(peerListener, members, (id) => places.of(id));
   }
 
@@ -426,6 +460,10 @@ class Node implements RunningNode {
       });
       this.#config.waitsFor?.(missing);
     }, ended);
+    const { listen, peerListen, lookAt } = this.#config;
+    await this.#directory.setOrigin({
+      isPeerOnListenHost: listen.hostname === peerListen.hostname,
+    });
     const replicas = await this.#ownShards.open(isFounder);
     this.#tellOfShards();
 
@@ -441,6 +479,7 @@ class Node implements RunningNode {
     const balancer = this.#newBalancer();
     rounds.every(BALANCE_CHECK_MS, () => balancer.check());
     rounds.every(LIST_CHECK_MS, () => this.#split.check());
+    if (lookAt !== undefined) rounds.every(LIST_CHECK_MS, () => void this.#joinCheck.check());
     rounds.every(CLOCK_NEWS_MS, () => standing.announce());
     if (this.#config.holdsUpgrade === true) rounds.every(LEVEL_CHECK_MS, () => this.#checkLevel());
     this.#thread.start();
@@ -548,6 +587,10 @@ class Node implements RunningNode {
     this.#isStopping = true;
     this.#thread.clients.stop();
     await this.#handOver();
+    if (!this.#hasFailed && this.#members.others.length > 0) {
+      // Without the record a later move is merely checked more strictly.
+      await this.#directory.setOrigin({ stoppedProcess: this.#peers.process }).catch(() => {});
+    }
     await this.release();
   }
 
@@ -587,6 +630,20 @@ class Node implements RunningNode {
     );
   }
 
+  /** Ends this process, because its peers are connected to another one with the same identity. */
+  async #stopAsDuplicate(reason: string): Promise<void> {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    if (formerEntry(this.#config, this.#directory.meta) !== undefined) {
+      await this.#directory.setOrigin({ isCopy: true }).catch(() => {});
+    }
+    this.#tellFailure(new DuplicateNodeError(reason));
+  }
+
+  #hint(peer: NodeId, address: string): void {
+    if (!this.#peers.hears(peer) && this.#places.hint(peer, address)) this.#peers.hurry(peer);
+  }
+
   /** The others have replaced a replica of this node, and the disk does not know: it was rolled back. */
   #replaced(shard: ReplicaName, later: ReplicaId): void {
     if (this.#hasFailed) return;
@@ -607,6 +664,7 @@ class Node implements RunningNode {
     return {
       ...this.#formation.standing,
       ...(this.#members.list && { members: this.#members.list }),
+      reached: this.#peers.reached,
       ...this.#level.told,
       ...this.#split.told,
       ...this.#start,
@@ -648,6 +706,7 @@ class Node implements RunningNode {
     if (tooOld !== undefined && this.#peers.turnAway(from, tooOld)) return;
     this.#formation.heard(from, standing);
     this.#members.hear(standing.members);
+    for (const { node, address } of standing.reached ?? []) this.#hint(node, address);
     this.#split.heard(from, standing);
     this.#thread.heard(from, standing);
     this.#threads?.heard(from, standing);

@@ -10,6 +10,7 @@
 import {
   decodeObstacle,
   decodePong,
+  decodeWelcome,
   encodePeerHello,
   encodePing,
   FrameWriter,
@@ -20,6 +21,7 @@ import {
   type PeerHello,
   readFrames,
 } from "../../wire/mod.ts";
+import { formatAddress } from "../../runtime/address.ts";
 import type { Address, ByteStream, ClientRuntime } from "../../runtime/runtime.ts";
 import { Backoff } from "../../runtime/waiting.ts";
 
@@ -57,6 +59,25 @@ interface StreamEvents {
   explained(obstacle: Obstacle): void;
 }
 
+/** The process that answers on a stream. */
+interface Answer {
+  readonly address: string;
+  /** Absent for versions before 0.4.0. */
+  readonly process: number | undefined;
+  /** When the latest answered ping was sent, in monotonic time. */
+  pingedAtMs: number;
+}
+
+/** What a stream knows about the whereabouts of its peer. */
+export interface PeerContact {
+  /** The addresses that are dialed. */
+  readonly addresses: readonly string[];
+  /** Absent unless the peer has accepted the current connection. */
+  readonly answer: Readonly<Answer> | undefined;
+  /** The last attempt to connect has failed. */
+  readonly isFailing: boolean;
+}
+
 /** How a node proves itself to a peer. */
 export interface StreamProof {
   /** The frames that do it, as far as is known by now what the peer asks. */
@@ -82,6 +103,7 @@ export class OutgoingStream {
   #misses = 0;
   /** The peer has answered on this connection: it does so only if it takes it. */
   #isTaken = false;
+  #answer: Answer | undefined;
   #writer: FrameWriter | undefined;
   /** Pings, and gives up the connection if nothing answers. */
   #check: (() => void) | undefined;
@@ -108,6 +130,16 @@ export class OutgoingStream {
 
   get connected(): boolean {
     return this.#writer !== undefined;
+  }
+
+  get contact(): PeerContact {
+    const addresses = this.#places().map(formatAddress);
+    return { addresses, answer: this.#answer, isFailing: this.#misses > 0 };
+  }
+
+  /** Pings at once. If the peer's machine has restarted, that resets the connection. */
+  verify(): void {
+    if (this.#writer !== undefined) this.#ping(this.#writer);
   }
 
   get waitingBytes(): number {
@@ -217,6 +249,7 @@ export class OutgoingStream {
       failure = error;
     }
     const hasBegun = this.#writer !== undefined;
+    this.#answer = undefined;
     this.#greeting = undefined;
     this.#writer = undefined;
     this.#stream = undefined;
@@ -271,6 +304,12 @@ export class OutgoingStream {
         if (type === PeerFrameType.obstacle) return this.#events.explained(decodeObstacle(payload));
         if (type === PeerFrameType.taking) this.#events.taking();
         const answer = type === PeerFrameType.pong ? decodePong(payload) : undefined;
+        this.#answer ??= {
+          address: formatAddress(this.#address!),
+          process: type === PeerFrameType.welcome ? decodeWelcome(payload) : undefined,
+          pingedAtMs: -Infinity,
+        };
+        if (answer !== undefined) this.#answer.pingedAtMs = answer.mark;
         // Before both have proved who they are, anybody may have answered.
         if (answer !== undefined && this.connected) this.#events.told(answer.clock, answer.mark);
         if (this.#isTaken && this.#greeting === undefined) return;

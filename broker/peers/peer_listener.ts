@@ -3,7 +3,7 @@
  * place of the one before.
  *
  * Where nodes are to prove who they are (`peer_proof.ts`), nothing counts that comes on a connection before its proof,
- * but the hello. Whoever does not belong here, or does not prove itself, is told why before the connection ends.
+ * but the hello. A second process with the identity of a running node is refused (`duplicates.ts`). Whoever does not belong here, or does not prove itself, is told why before the connection ends.
  *
  * @module
  */
@@ -16,6 +16,7 @@ import {
   encodeFrame,
   encodeObstacle,
   encodePong,
+  encodeWelcome,
   type Frame,
   FrameWriter,
   helloBytesMax,
@@ -32,6 +33,7 @@ import { acceptAll } from "./accept.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
+import { DuplicateDetector } from "./duplicates.ts";
 import type { OutgoingStream } from "./outgoing_stream.ts";
 import type { PeerEvents, PeerIdentity } from "./peer_network.ts";
 import type { PeerObstacles } from "./peer_obstacles.ts";
@@ -48,6 +50,10 @@ export interface PeerListenerHost {
   readonly proofs: PeerProofs | undefined;
   /** The streams to all other nodes of the cluster. */
   readonly outgoing: ReadonlyMap<NodeId, OutgoingStream>;
+  /** The id of this process. */
+  readonly process: number;
+  /** Starts to dial a member that this node does not know yet. */
+  invite(node: NodeId, peerAddress: string): void;
 }
 
 /**
@@ -65,6 +71,9 @@ const STRANGERS_MAX = 64;
 /** How often a peer is told that parts of its long frame arrive, in milliseconds. */
 const TAKING_INTERVAL_MS = 50;
 
+/** A connection without a ping for longer than this belongs to a process that has ended, in milliseconds. */
+const PING_AGE_MS_MAX = 3_000;
+
 /** A connection to this node. */
 interface PeerConnection {
   readonly stream: AcceptedStream;
@@ -76,6 +85,9 @@ interface PeerConnection {
   /** Who it is; 0 while that is not known. */
   from: NodeId;
   hasWrongProof: boolean;
+  /** In monotonic time. */
+  welcomedAtMs?: number;
+  pingedAtMs?: number;
   /** It is about to end: nothing that comes counts. */
   isTurnedAway: boolean;
   timer?: TimerId;
@@ -95,6 +107,9 @@ export class PeerListener {
   /** By peer: the number of the newest connection on which it said hello. */
   readonly #newest = new Map<NodeId, number>();
   readonly #clientAddresses = new Map<NodeId, string>();
+  /** By peer: the process that was last connected. */
+  readonly #processes = new Map<NodeId, number | undefined>();
+  readonly #duplicates: DuplicateDetector;
   #listener: Listener | undefined;
   #members: KnownMembers | undefined;
   #accepting: Promise<void> | undefined;
@@ -103,6 +118,7 @@ export class PeerListener {
   constructor(host: PeerListenerHost) {
     this.#host = host;
     this.#throttle = new LogThrottle(host.clock);
+    this.#duplicates = new DuplicateDetector(host.clock);
   }
 
   /** Accepts connections from now on. */
@@ -141,6 +157,13 @@ export class PeerListener {
     this.#turnAway(connection, reason);
     this.#host.events.noticed("receivingLost", peer);
     return true;
+  }
+
+  /** Ends a peer's incoming connection if a different process has since answered at the peer's address. */
+  verify(peer: NodeId, process: number | undefined, pingedAtMs: number): void {
+    const connection = this.#incoming.get(peer);
+    if (connection === undefined || connection.hello!.process === process) return;
+    if (pingedAtMs > connection.welcomedAtMs!) connection.stream.close();
   }
 
   /** Ends the connection of a peer that does not belong to the cluster any more. */
@@ -215,6 +238,7 @@ export class PeerListener {
     if (connection.isTurnedAway) return;
     if (connection.from === 0) return this.#meet(connection, frame);
     if (frame.type === PeerFrameType.ping) {
+      connection.pingedAtMs = this.#host.clock.monotonic();
       return connection.answers.send(encodePong(frame.payload, identity.clock?.()));
     }
     // Of several answers only one was needed.
@@ -254,13 +278,20 @@ export class PeerListener {
 
   /** Tells whoever has made a connection why it is not taken, and ends it. */
   #turnAway(connection: PeerConnection, reason: string): void {
-    const { clock, obstacles, outgoing } = this.#host;
-    const { hello, stream, answers } = connection;
+    const { obstacles, outgoing } = this.#host;
+    const { hello } = connection;
     const claimed = hello?.nodeId ?? 0;
     // If that node is connected, somebody else uses its name.
     if (outgoing.has(claimed) && !this.hears(claimed)) obstacles.note(claimed, reason);
     else this.#tellOfEnd(connection, reason);
-    answers.send(encodeObstacle(reason, hello && this.#removalNotice(hello)));
+    this.#refuse(connection, encodeObstacle(reason, hello && this.#removalNotice(hello)));
+  }
+
+  /** Sends a last frame, and ends the connection. */
+  #refuse(connection: PeerConnection, obstacle: Uint8Array): void {
+    const { clock } = this.#host;
+    const { stream, answers } = connection;
+    answers.send(obstacle);
     connection.isTurnedAway = true;
     clock.clearTimeout(connection.timer!);
     connection.timer = clock.setTimeout(() => stream.close(), FAREWELL_MS_MAX);
@@ -327,19 +358,81 @@ export class PeerListener {
     const { proofs, outgoing } = this.#host;
     const hello = decodePeerHello(frame.payload);
     connection.hello = hello;
+    if (this.#isUnknownMember(hello)) {
+      const address = this.#trustedAddress(hello);
+      if (address === undefined) return this.#turnAway(connection, needsJoin(hello));
+      this.#host.invite(hello.nodeId, address);
+    }
     const reason = this.#whyNot(hello);
+    if (hello.probeOf !== undefined && reason === sameNumberReason(hello.nodeId)) {
+      return this.#answerProbe(connection, hello.probeOf, reason);
+    }
+    // The caller is wrong about this node's address, and may be right about its own.
+    if (reason === wrongAddressReason(this.#host.identity.nodeId, hello.to)) {
+      const address = this.#trustedAddress(hello);
+      if (address !== undefined) this.#host.events.hinted?.(hello.nodeId, address);
+    }
     if (reason !== undefined) return this.#turnAway(connection, reason);
     // This node has yet to hear of a new one, which tries again.
     if (!outgoing.has(hello.nodeId)) {
       connection.isTurnedAway = true;
       return connection.stream.close();
     }
+    if (!this.#isOnlyOne(connection, hello)) return;
     this.#notePlace(hello);
     if (proofs === undefined) return void this.#welcome(connection, hello);
     proofs.challenged(hello.nodeId, hello.challenge!);
     const stream = outgoing.get(hello.nodeId)!;
     stream.prove();
     stream.hurry();
+  }
+
+  /** Whether a member of an existing cluster calls a node that has lost its data and does not know that member. */
+  #isUnknownMember(hello: PeerHello): boolean {
+    const { identity: { nodeId: self, cluster }, outgoing, events } = this.#host;
+    return hello.uid !== undefined && cluster.hello.uid === undefined && hello.to === self &&
+      hello.nodeId !== self && !outgoing.has(hello.nodeId) &&
+      cluster.problemWith(hello) === undefined && events.calledByMember?.(hello.nodeId) === true;
+  }
+
+  #answerProbe(connection: PeerConnection, node: NodeId, reason: string): void {
+    if (node === this.#host.identity.nodeId) {
+      this.#logDuplicate(connection, node, `A copy of node ${node}'s data directory was started`);
+    }
+    const lastProcess = this.#processes.get(node);
+    this.#refuse(connection, encodeObstacle(reason, lastProcess ? { lastProcess } : {}));
+  }
+
+  /** Whether no other process is known to run as the caller's node. Otherwise ends the connection. */
+  #isOnlyOne(connection: PeerConnection, hello: PeerHello): boolean {
+    const { clock, outgoing, proofs } = this.#host;
+    const { nodeId, process = 0, peerAddress = connection.stream.remoteAddress } = hello;
+    const stream = outgoing.get(nodeId)!;
+    const { contact } = stream;
+    const current = this.#incoming.get(nodeId);
+    const isLive = clock.monotonic() - (current?.pingedAtMs ?? -Infinity) < PING_AGE_MS_MAX;
+    const verdict = this.#duplicates.judge(hello, contact, isLive ? current!.hello : undefined);
+    if (verdict === "admit") return true;
+    if (verdict === "wait") {
+      stream.verify();
+      connection.isTurnedAway = true;
+      connection.stream.close();
+      return false;
+    }
+    const original = contact.answer?.address ?? contact.addresses[0];
+    const reason =
+      `Node ${nodeId} is running twice: the process at ${original} keeps its identity, and the ` +
+      `one that claims ${peerAddress} is refused`;
+    this.#logDuplicate(connection, nodeId, reason);
+    const duplicate = proofs?.sealDuplicate(process) ?? new Uint8Array();
+    this.#refuse(connection, encodeObstacle(reason, { duplicate }));
+    return false;
+  }
+
+  #logDuplicate({ stream: { remoteAddress } }: PeerConnection, peer: NodeId, reason: string): void {
+    const host = remoteAddress.replace(/:\d+$/, "");
+    if (!this.#throttle.allows(`duplicate ${peer} ${host}`)) return;
+    this.#host.log.warn("Refused a duplicate node", { peer, from: host, reason });
   }
 
   /** Why whoever says this hello does not belong here; `undefined` if it does. */
@@ -355,10 +448,8 @@ export class PeerListener {
     }
     const problem = cluster.problemWith(hello);
     if (problem !== undefined) return problem;
-    if (to !== self) {
-      return `Node ${self} answers at the address of node ${to}: --node or --cluster is wrong there`;
-    }
-    if (nodeId === self) return `Two nodes were started with --node ${self}`;
+    if (to !== self) return wrongAddressReason(self, to);
+    if (nodeId === self) return sameNumberReason(self);
     if (this.#isRemoved(hello)) {
       return hello.uid === undefined || hello.uid === cluster.hello.uid
         ? removalOf(nodeId)
@@ -380,12 +471,17 @@ export class PeerListener {
   }
 
   /** A node says where it is. Where nodes have to prove who they are, that has to be sealed. */
-  #notePlace({ nodeId, peerAddress, seal }: PeerHello): void {
-    const { events, proofs } = this.#host;
-    if (peerAddress === undefined) return;
+  #notePlace(hello: PeerHello): void {
+    const address = this.#trustedAddress(hello);
+    if (address !== undefined) this.#host.events.moved?.(hello.nodeId, address);
+  }
+
+  #trustedAddress({ nodeId, peerAddress, seal }: PeerHello): string | undefined {
+    const { proofs } = this.#host;
+    if (peerAddress === undefined) return undefined;
     const isTrue = proofs === undefined ||
       seal !== undefined && proofs.provesPlace(nodeId, peerAddress, seal);
-    if (isTrue) events.moved?.(nodeId, peerAddress);
+    return isTrue ? peerAddress : undefined;
   }
 
   /** Takes a connection, which then replaces any other one from the same peer. Returns whether it does. */
@@ -404,6 +500,9 @@ export class PeerListener {
     this.#host.obstacles.met(nodeId);
     const previous = this.#incoming.get(nodeId);
     connection.from = nodeId;
+    connection.welcomedAtMs = this.#host.clock.monotonic();
+    this.#processes.set(nodeId, hello.process);
+    if (hello.process !== undefined) connection.answers.send(encodeWelcome(this.#host.process));
     this.#incoming.set(nodeId, connection);
     this.#clientAddresses.set(nodeId, clientAddress);
     if (previous !== undefined) {
@@ -415,6 +514,20 @@ export class PeerListener {
     this.#host.outgoing.get(nodeId)!.hurry();
     return true;
   }
+}
+
+/** The reply to a hello with the receiver's own number. Probes match this text, also from 0.3.0: do not reword it. */
+export function sameNumberReason(node: NodeId): string {
+  return `Two nodes were started with --node ${node}`;
+}
+
+function wrongAddressReason(self: NodeId, to: NodeId | undefined): string {
+  return `Node ${self} answers at the address of node ${to}: --node or --cluster is wrong there`;
+}
+
+function needsJoin({ nodeId, to }: PeerHello): string {
+  return `Node ${to} has no data and cannot verify the address of node ${nodeId}, a member of an existing ` +
+    `cluster: start node ${to} with --join, or with the current members in --cluster`;
 }
 
 function removalOf(node: NodeId): string {

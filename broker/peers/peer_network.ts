@@ -32,10 +32,11 @@ import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import type { Logger } from "../common/logger.ts";
 import type { PeerAdmission } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";
-import { formatAddress, isReachableFrom } from "../../runtime/address.ts";
+import { formatAddress, isReachableFrom, parseAddress } from "../../runtime/address.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import type { PeerEvent } from "../shard/shard_runner.ts";
+import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import { OutgoingStream } from "./outgoing_stream.ts";
 import { PeerListener } from "./peer_listener.ts";
 import { PeerObstacles } from "./peer_obstacles.ts";
@@ -65,6 +66,14 @@ export interface PeerEvents {
   told?(from: NodeId, clock: PeerClock, askedMs: number): void;
   /** A peer has said where it is. */
   moved?(peer: NodeId, peerAddress: string): void;
+  /** A peer may be at this address. */
+  hinted?(peer: NodeId, peerAddress: string): void;
+  /** A peer has accepted this node's connection. */
+  reached?(peer: NodeId): void;
+  /** An unknown member of an existing cluster has called. Returns whether to take the member list from it. */
+  calledByMember?(peer: NodeId): boolean;
+  /** A peer has found another process running with this node's identity. */
+  duplicated?(reason: string): void;
   /** A peer reports that this node is no longer a member of the peer's cluster. */
   removed?(peer: NodeId, notice: RemovalNotice): void;
   /** A node that is no longer a member has connected. Returns the details for its removal notice. */
@@ -93,6 +102,8 @@ export interface PeerConnections extends PeerSender {
 
 /** All streams from and to the peers of one node. */
 export class PeerNetwork implements PeerConnections {
+  /** Identifies this process to its peers. */
+  readonly process: number;
   readonly #identity: PeerIdentity;
   readonly #runtime: NodeRuntime;
   readonly #events: PeerEvents;
@@ -102,6 +113,9 @@ export class PeerNetwork implements PeerConnections {
   /** What comes from the peers. */
   readonly #listener: PeerListener;
   readonly #obstacles: PeerObstacles;
+  /** Members that have called while this node has no member list. */
+  readonly #invited = new Map<NodeId, Address>();
+  #followMembers = (): void => {};
   #closed = false;
 
   /** @param proofs Where nodes have to prove who they are. */
@@ -113,6 +127,7 @@ export class PeerNetwork implements PeerConnections {
     proofs?: PeerProofs,
   ) {
     const { clock } = runtime;
+    this.process = 1 + Math.floor(runtime.random() * 2 ** 48);
     this.#proofs = proofs;
     this.#identity = identity;
     this.#runtime = runtime;
@@ -129,6 +144,12 @@ export class PeerNetwork implements PeerConnections {
       obstacles,
       proofs,
       outgoing,
+      process: this.process,
+      invite: (node, peerAddress) => {
+        if (this.#invited.size >= COMMAND_BOUNDS.nodesMax) return;
+        this.#invited.set(node, parseAddress(peerAddress));
+        this.#followMembers();
+      },
     });
   }
 
@@ -143,11 +164,14 @@ export class PeerNetwork implements PeerConnections {
     placesOf: (peer: NodeId) => readonly Address[],
   ): void {
     this.#listener.open(listener, members);
-    const follow = () => {
-      if (!this.#closed) this.#follow(members.others, placesOf);
+    const invited = this.#invited;
+    const places = (id: NodeId) => invited.has(id) ? [invited.get(id)!] : placesOf(id);
+    this.#followMembers = () => {
+      if (members.list !== undefined) invited.clear();
+      if (!this.#closed) this.#follow([...members.others, ...invited.keys()], places);
     };
-    follow();
-    members.watch(follow);
+    this.#followMembers();
+    members.watch(this.#followMembers);
   }
 
   /** Begins to dial the peers that are new, and ends the connections of those that have gone. */
@@ -180,6 +204,7 @@ export class PeerNetwork implements PeerConnections {
         protocol: peerProtocolVersion,
         nodeId,
         to: id,
+        process: this.process,
         clientAddress,
         ...cluster.hello,
         ...(thread === 0 ? {} : { thread }),
@@ -192,10 +217,14 @@ export class PeerNetwork implements PeerConnections {
       up: () => this.#events.noticed("connected", id),
       taken: (place: Address) => {
         obstacles.reached(id);
+        this.#events.reached?.(id);
         this.#log.info("Connected to peer", { peer: id, address: formatAddress(place) });
       },
       taking: () => this.#events.noticed("taking", id),
-      told: (clock: PeerClock, askedMs: number) => this.#events.told?.(id, clock, askedMs),
+      told: (clock: PeerClock, askedMs: number) => {
+        this.#listener.verify(id, this.#outgoing.get(id)?.contact.answer?.process, askedMs);
+        this.#events.told?.(id, clock, askedMs);
+      },
       silent: () => this.#events.noticed("silent", id),
       lost: (error: unknown, wasTaken: boolean) => {
         if (this.#closed) return;
@@ -213,6 +242,10 @@ export class PeerNetwork implements PeerConnections {
       explained: ({ reason, ...notice }: Obstacle) => {
         const { removal } = notice;
         obstacles.note(id, reason);
+        const { duplicate } = notice;
+        if (duplicate !== undefined && (proofs?.provesDuplicate(this.process, duplicate) ?? true)) {
+          if (!this.#closed) this.#events.duplicated?.(reason);
+        }
         const { clusterId } = this.#identity.cluster.hello;
         if (removal === undefined || this.#closed) return;
         if (proofs?.provesRemoval(clusterId, removal) ?? true) this.#events.removed?.(id, notice);
@@ -262,6 +295,13 @@ export class PeerNetwork implements PeerConnections {
   /** Whether a peer can send to this node: it has dialled, and said hello. */
   hears(from: NodeId): boolean {
     return this.#listener.hears(from);
+  }
+
+  /** The addresses at which peers currently accept this node's connections. */
+  get reached(): { node: NodeId; address: string }[] {
+    return [...this.#outgoing].flatMap(([node, { contact: { answer } }]) => {
+      return answer === undefined ? [] : [{ node, address: answer.address }];
+    });
   }
 
   /** Why there is no connection with a peer, as far as this node knows: a sentence for people. */

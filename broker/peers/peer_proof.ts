@@ -104,6 +104,16 @@ export class PeerProofs {
     return isSame(seal, this.sealRemoval(this.#self, uid));
   }
 
+  /** Seals that a process is a duplicate of a running node. */
+  sealDuplicate(process: number): Uint8Array {
+    return this.#seal(`Process ${process} is a duplicate.`);
+  }
+
+  /** Whether a member has found that this process is a duplicate. */
+  provesDuplicate(process: number, seal: Uint8Array): boolean {
+    return isSame(seal, this.sealDuplicate(process));
+  }
+
   /** No text that is sealed ends like an answer, so that nobody can get one by a challenge of his choice. */
   #seal(text: string): Uint8Array {
     return hmac(sha256, this.#secret, new TextEncoder().encode(text));

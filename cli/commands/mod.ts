@@ -17,6 +17,7 @@ import {
   clusterRemove,
   clusterReplace,
 } from "./cluster/cluster_members.ts";
+import { clusterFork } from "./cluster/cluster_fork.ts";
 import { clusterRecover } from "./cluster/cluster_recover.ts";
 import { clusterStatus } from "./cluster/cluster_status.ts";
 import { clusterUpgradeCheck, clusterUpgradeFinish } from "./cluster/cluster_upgrade.ts";
@@ -115,6 +116,7 @@ export const commands: readonly Command[] = [
   clusterUpgradeCheck,
   clusterUpgradeFinish,
   clusterRecover,
+  clusterFork,
   restore,
   ping,
   verify,

@@ -75,7 +75,7 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
  * in, or take messages, a backup, or a worker that answers.
  */
 const OTHERS =
-  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|import|restore|cluster (add|replace|recover)|config .*|secure .*|log .*|backup check)$/;
+  /^(serve|dev|demo|bench|simulate|ping|completion|version|request|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
 
 /** Runs a test with a client of the admin, and with commands by the token of a user. */
 function withUsers(

@@ -36,7 +36,7 @@ import {
   switchFlag,
 } from "../flags/flags.ts";
 import { loginToJoin } from "../node/join_token.ts";
-import { placeOf } from "../node/node_place.ts";
+import { bootstrapDelayMs, placeOf } from "../node/node_place.ts";
 import { keepFreedMemory } from "../node/memory.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
 import { raiseOpenFilesMax } from "../node/open_files.ts";
@@ -294,6 +294,7 @@ export const serve = defineCommand({
     const config: NodeConfig = {
       ...place,
       ...onlyGiven({ lookAt: values.join?.map(parseAddress) }),
+      bootstrapDelayMs: bootstrapDelayMs(place, given),
       dataDirectory: values.data,
       listen: values.listen,
       threads: values.threads,

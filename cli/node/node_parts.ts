@@ -5,6 +5,7 @@
  * @module
  */
 
+export { forkNode, planFork } from "../../broker/recovery/fork_node.ts";
 export { recoverNode } from "../../broker/recovery/recover_node.ts";
 export { planRecovery } from "../../broker/recovery/recovery_plan.ts";
 export { findAnswering } from "../../broker/recovery/still_there.ts";

@@ -8,7 +8,13 @@
  */
 
 import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
-import { formatAddress, isReachableFrom, isWildcard, parseAddress } from "../../runtime/address.ts";
+import {
+  formatAddress,
+  isLoopback,
+  isReachableFrom,
+  isWildcard,
+  parseAddress,
+} from "../../runtime/address.ts";
 import type { Address } from "../../runtime/runtime.ts";
 import type { DataDirectoryMeta } from "../../storage/mod.ts";
 import { UsageError } from "../terminal/failures.ts";
@@ -74,10 +80,27 @@ export function placeOf(
   const { cluster = listed } = values;
   if (!isJoining) checkNamesMember(cluster, listed);
   const nodeId = given.has("node") && !isJoining ? values.node : known?.nodeId ?? 0;
-  const { listen, address } = ownPlace(values, given, nodeId, listed);
+  const followsListen = known?.isPeerOnListenHost === true;
+  const { listen, address } = ownPlace(values, given, nodeId, listed, followsListen);
   if (isJoining) checkIsReached(address, values.join!);
-  const others = cluster.filter(({ id }) => id !== nodeId);
-  return { nodeId, cluster: [{ id: nodeId, peerAddress: address }, ...others], peerListen: listen };
+  const nodes = [
+    { id: nodeId, peerAddress: address },
+    ...cluster.filter(({ id }) => id !== nodeId),
+  ];
+  // When nodes swap addresses, an outdated entry names the address of another node.
+  const addresses = nodes.map(({ peerAddress }) => formatAddress(peerAddress));
+  const distinct = nodes.filter((_, i) => addresses.indexOf(addresses[i]!) === i);
+  return { nodeId, cluster: distinct, peerListen: listen };
+}
+
+/**
+ * How long a node with an empty directory waits for members of an existing cluster before it bootstraps a new one, in
+ * milliseconds. Members redial every 0.5 s, and a dial to a machine that was off can add 1 s more.
+ */
+export function bootstrapDelayMs({ nodeId, cluster }: NodePlace, given: Given): number {
+  const own = cluster.find(({ id }) => id === nodeId)!.peerAddress;
+  if (own.port === 0 || !given.has("peer") && !given.has("cluster")) return 0;
+  return isLoopback(own) ? 600 : 2_000;
 }
 
 /** A list of another cluster leads nowhere. */
@@ -103,6 +126,7 @@ function ownPlace(
   given: Given,
   nodeId: number,
   listed: readonly ClusterMember[],
+  followsListen: boolean,
 ): OwnPlace {
   const isSelf = ({ id }: ClusterMember) => id === nodeId;
   const entry = cluster.find(isSelf)?.peerAddress;
@@ -113,7 +137,9 @@ function ownPlace(
     if (join !== undefined && given.has("listen")) {
       own = { hostname: listen.hostname, port: before?.port ?? peer.port };
     } else if (before !== undefined && listed.length > 1) {
-      own = before;
+      const beside = { hostname: listen.hostname, port: before.port };
+      const follows = followsListen && given.has("listen") && isReachableFrom(beside, before);
+      own = follows ? beside : before;
     }
   }
   if (!isWildcard(own)) return { listen: own, address: own };

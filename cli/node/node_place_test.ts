@@ -80,3 +80,21 @@ Deno.test("a directory that knows its cluster needs no flags, and --cluster only
       "4=d:7402,5=e:1",
   );
 });
+
+Deno.test("a node starts at an address that the list still has for another node", () => {
+  assertEquals(place({ peer: "e:1" }, known("5=e:1", "6=f:1")), "4 @ e:1, e:1; 6=f:1");
+  assertEquals(
+    place({}, known("5=e:1", "6=e:1")),
+    "4 @ d:7402, d:7402; 5=e:1",
+    "halfway through a swap",
+  );
+});
+
+Deno.test("the peer address follows a new --listen only if both had the same host", () => {
+  const shared = { ...known("5=e:1"), isPeerOnListenHost: true };
+  assertEquals(place({ listen: "f:7400" }, shared), "4 @ f:7402, f:7402; 5=e:1");
+  for (const listen of ["0.0.0.0:7400", "127.0.0.1:7400"]) {
+    assertEquals(place({ listen }, shared), "4 @ d:7402, d:7402; 5=e:1");
+  }
+  assertEquals(place({ listen: "f:7400" }, known("5=e:1")), "4 @ d:7402, d:7402; 5=e:1");
+});

@@ -21,6 +21,7 @@ import type { NodeRuntime } from "../../runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";
+import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
 import type { NodePlace } from "./node_place.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
@@ -112,6 +113,7 @@ export async function serveNode(config: NodeConfig, around: Surroundings): Promi
       await node.stop();
       return ExitCode.ok;
     }
+    if (failure instanceof DuplicateNodeError) throw duplicateFailure(failure);
     if (!(failure instanceof ReplicaLostError)) {
       // Memory and disk may differ now, so there is no orderly stop: that would write more.
       throw new CommandError(
@@ -170,6 +172,7 @@ async function start(
   } catch (error) {
     await http.close();
     if (interrupted.aborted) return undefined;
+    if (error instanceof DuplicateNodeError) throw duplicateFailure(error);
     if (!(error instanceof ListenError)) throw error;
     throw listenFailure(error, [
       { flag: "--listen", address: config.listen },
@@ -177,6 +180,10 @@ async function start(
       ...(httpListen === undefined ? [] : [{ flag: "--http", address: httpListen }]),
     ]);
   }
+}
+
+function duplicateFailure(cause: DuplicateNodeError): CommandError {
+  return new CommandError(cause.message, ExitCode.dataDirectory, { cause });
 }
 
 /** Warns when the limit on open files is too low for all the clients that a node can serve. */

@@ -81,6 +81,12 @@ export interface DataDirectoryMeta {
   readonly shards?: number;
   /** The newest list of the nodes of the cluster that this one knows; absent as long as there is none. */
   readonly members?: MemberList;
+  /** The node was found running elsewhere, so this directory must not take its place at a new address. */
+  readonly isCopy?: boolean;
+  /** The id of the last process that shut down gracefully, as its peers knew it. */
+  readonly stoppedProcess?: number;
+  /** Peers and clients used the same host at the last start, so the peer address follows a new `--listen`. */
+  readonly isPeerOnListenHost?: boolean;
   readonly split?: SplitRecord;
 }
 
@@ -292,6 +298,18 @@ export class DataDirectory {
     // Version 0.3.0 marked such nodes as removed, which no other write reverts.
     if (standing === "removed") this.#meta = { ...this.#meta, standing: "member" };
     await this.setSplit({ ...split, isStopped: false });
+  }
+
+  /**
+   * Records facts that tell a moved directory from a copied one. Writes only if one has changed.
+   *
+   * @throws {StorageFailedError} when the file system fails.
+   */
+  async setOrigin(
+    facts: Pick<DataDirectoryMeta, "isCopy" | "stoppedProcess" | "isPeerOnListenHost">,
+  ): Promise<void> {
+    const names = Object.keys(facts) as (keyof typeof facts)[];
+    if (names.some((name) => facts[name] !== (this.#meta[name] ?? false))) await this.#write(facts);
   }
 
   /** Changes the meta file, one change after the other. */

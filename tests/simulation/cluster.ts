@@ -112,6 +112,12 @@ export class SimulatedNode {
 
   /** Whether it is started with `--hold-upgrade`. */
   holdsUpgrade = false;
+  /** Whether it is started with the founders in `--cluster` even after a new disk. */
+  keepsFirstCluster = false;
+  /** How long it waits for an existing cluster when its disk is empty, in milliseconds. */
+  bootstrapDelayMs = 0;
+  /** A graceful shutdown has begun. */
+  isStopping = false;
 
   #newDisk(): SimulatedDisk {
     return new SimulatedDisk({
@@ -132,7 +138,7 @@ export class SimulatedNode {
   /** Whether all nodes that it knows have left: then nobody tells it what has become of the cluster. */
   get isForgotten(): boolean {
     const { nodes } = this.#cluster;
-    const known = this.#meta?.members?.nodes ?? this.#told;
+    const known = this.meta?.members?.nodes ?? this.#told;
     return known.every(({ id }) => id === this.id || nodes[id - 1]!.hasLeft);
   }
 
@@ -197,6 +203,7 @@ export class SimulatedNode {
         ? { adminTokenHash: hashToken(ADMIN_TOKEN), peerSecret: "secret" }
         : {}),
       holdsUpgrade: this.holdsUpgrade,
+      bootstrapDelayMs: this.bootstrapDelayMs,
       adminRequest: () => this.#adminRequest,
       log: traceLogger(world, this.id),
       observer,
@@ -211,7 +218,7 @@ export class SimulatedNode {
   }
 
   /** What its disk says that it belongs to; `undefined` if that is damaged, or not there. */
-  get #meta(): DataDirectoryMeta | undefined {
+  get meta(): DataDirectoryMeta | undefined {
     if (!this.disk.exists(DATA_DIRECTORY)) return undefined;
     try {
       return readMeta(this.disk, DATA_DIRECTORY);
@@ -223,7 +230,7 @@ export class SimulatedNode {
 
   /** Whether its disk belongs to no cluster, or does not say to which. */
   get #isBlank(): boolean {
-    return (this.#meta?.clusterId ?? null) === null;
+    return (this.meta?.clusterId ?? null) === null;
   }
 
   /** The nodes that it is told of when it starts: with a new disk, those that are there by now. */
@@ -231,6 +238,7 @@ export class SimulatedNode {
     const { nodes } = this.#cluster;
     if (!this.#isFounder) return [this];
     const founders = nodes.filter((node) => node.#isFounder);
+    if (this.keepsFirstCluster) return founders;
     if (nodes.length === founders.length || !this.#isBlank) return founders;
     return nodes.filter((node) => node === this || node.hasRun && !node.hasLeft);
   }
@@ -247,7 +255,7 @@ export class SimulatedNode {
       ...(settings.isSecured === true ? { login: ADMIN_TOKEN } : {}),
       log: traceLogger(world, this.id),
     }, runtime);
-    const { nodeId } = this.#meta!;
+    const { nodeId } = this.meta!;
     if (nodeId !== this.id) {
       world.violated("numbers are given in their order", `node ${this.id} got number ${nodeId}`);
     }
@@ -333,6 +341,7 @@ export class SimulatedNode {
     const process = this.#process;
     const running = this.#running;
     if (process === undefined || running === undefined) return;
+    this.isStopping = true;
     running.stop().then(() => {
       if (this.#process === process) this.kill();
     }, (error) => this.#failed(process, error));
@@ -351,6 +360,7 @@ export class SimulatedNode {
     this.#cluster.raftChecker.ended(this.id);
     this.#process = undefined;
     this.#running = undefined;
+    this.isStopping = false;
   }
 
   /** The broker ended itself, as a real process exits. It may do so only when its disk has failed. */

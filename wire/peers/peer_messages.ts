@@ -63,6 +63,8 @@ export const PeerFrameType = {
   relayRoom: 19,
   /** Why the sender has no connection to the receiver, or takes none from it; goes back like a pong. */
   obstacle: 20,
+  /** The u64 process id of the node that has accepted a hello; goes back like a pong, only to senders of such an id. */
+  welcome: 21,
 } as const;
 
 const hello = {
@@ -89,6 +91,10 @@ const hello = {
   /** Where other nodes reach it, and the seal on that where nodes have a secret (`peer_proof.ts` in `broker/`). */
   "peerAddress?": text,
   "seal?": bytes,
+  /** Since 0.4.0: random, and new at every start. It tells a node from a copy of its disk. */
+  "process?": uint,
+  /** Since 0.4.0: this node only checks whether the receiver is running (`copy_check.ts` in `broker/`). */
+  "probeOf?": uint,
 } as const;
 
 /** How a broker introduces itself to another. */
@@ -127,6 +133,8 @@ const standing = {
   "httpPort?": uint,
   /** The newest list of nodes that it knows; absent as long as there is none. */
   "members?": memberList,
+  /** Since 0.4.0: the addresses at which it currently reaches other nodes. */
+  "reached?": [{ node: uint, address: text }],
   /** When it last saw its cluster working, in milliseconds since 1970 (`cluster_split.ts` in `broker/`). Since 0.4.0. */
   "activeAtMs?": uint,
 } as const;
@@ -158,6 +166,10 @@ const obstacle = {
   reason: text,
   /** The receiver was removed from the cluster: the seal on that, which is empty where nodes have no secret. */
   "removal?": bytes,
+  /** Since 0.4.0: another process runs with the receiver's identity. The seal on that, empty without a secret. */
+  "duplicate?": bytes,
+  /** Since 0.4.0, in reply to a probe: the process of the probing node that was last connected. */
+  "lastProcess?": uint,
   /** With `removal`, since 0.4.0: the uid of the sender's cluster, which differs from the receiver's after a recovery. */
   "uid?": text,
   /** With `removal`, since 0.4.0: the latest time at which the sender can have been recovered. */
@@ -168,7 +180,7 @@ const obstacle = {
 export type Obstacle = TypeOf<typeof obstacle>;
 
 /** What an obstacle adds when the receiver is no longer a member of the sender's cluster. */
-export type RemovalNotice = Omit<Obstacle, "reason">;
+export type RemovalNotice = Omit<Obstacle, "reason" | "duplicate" | "lastProcess">;
 
 const readObstacle = readerOf(obstacle);
 
@@ -176,10 +188,10 @@ const readObstacle = readerOf(obstacle);
 const OBSTACLE_LENGTH_MAX = 1_000;
 
 /** Makes the frame that tells a node why the two are not connected. */
-export function encodeObstacle(reason: string, notice?: RemovalNotice): Uint8Array {
+export function encodeObstacle(reason: string, details?: Omit<Obstacle, "reason">): Uint8Array {
   const payload = encodeCbor({
     reason: reason.slice(0, OBSTACLE_LENGTH_MAX).toWellFormed(),
-    ...notice,
+    ...details,
   });
   return encodeFrame(PeerFrameType.obstacle, 0, 0, payload);
 }
@@ -226,6 +238,25 @@ export function encodePing(mark: number): Uint8Array {
   const payload = new Uint8Array(8);
   writeU64(payload, 0, mark);
   return encodeFrame(PeerFrameType.ping, 0, 0, payload);
+}
+
+/** Makes the frame that accepts a hello. */
+export function encodeWelcome(process: number): Uint8Array {
+  const payload = new Uint8Array(8);
+  writeU64(payload, 0, process);
+  return encodeFrame(PeerFrameType.welcome, 0, 0, payload);
+}
+
+/**
+ * Reads the process id of a welcome.
+ *
+ * @throws {MalformedFrameError} when the payload is something else.
+ */
+export function decodeWelcome(payload: Uint8Array): number {
+  if (payload.length !== 8) {
+    throw new MalformedFrameError(`Cannot read a process id of ${payload.length} bytes`);
+  }
+  return readU64(payload, 0);
 }
 
 /** Answers a ping. */

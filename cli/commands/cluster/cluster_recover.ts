@@ -101,7 +101,7 @@ class StillThereError extends CommandError {
 }
 
 /** Says what to do about errors that other commands do not have, or explain in another way. */
-function explained(error: unknown): unknown {
+export function explained(error: unknown): unknown {
   const { name, message, path, pid } = error as Error & { path?: string; pid?: number };
   const line = name === "RecoveryError"
     ? message.replace(/^[A-Z](?=[a-z ])/, (letter) => letter.toLowerCase())
@@ -115,7 +115,7 @@ function explained(error: unknown): unknown {
 }
 
 /** The node could not read what another user writes, such as root. */
-function checkOwner(directory: string): void {
+export function checkOwner(directory: string): void {
   const { uid } = Deno.statSync(`${directory}/meta`);
   if (uid === null || uid === Deno.uid()) return;
   throw new CommandError(

@@ -84,6 +84,14 @@ export class Network {
     this.#machines.set(machine.name, machine);
   }
 
+  /** Gives two machines each other's address. No process may run on them. */
+  swapAddresses(a: Machine, b: Machine): void {
+    [a.name, b.name] = [b.name, a.name];
+    this.add(a);
+    this.add(b);
+    this.#retry();
+  }
+
   /** How a process makes connections. */
   dialer(process: Process): Dialer {
     return {

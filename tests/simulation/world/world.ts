@@ -87,7 +87,8 @@ export class World {
 /** A machine: a name in the network, a clock of its own, and the processes on it. */
 export class Machine {
   readonly world: World;
-  readonly name: string;
+  /** Its address. */
+  name: string;
   /** Added to the wall clock. */
   wallOffsetMs: number;
   /** How fast this machine's clocks run. */

@@ -1,0 +1,83 @@
+/**
+ * Tells a node that has moved or restarted from a second process with its identity, such as a copy of its disk.
+ *
+ * A node is the process that answers where its peers dial it. Another process takes its place only after that address
+ * has stopped answering. Until then the caller's connection is closed, and the caller redials.
+ *
+ * @module
+ */
+
+import type { NodeId } from "../../raft/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import type { PeerHello } from "../../wire/mod.ts";
+import type { PeerContact } from "./outgoing_stream.ts";
+
+/** A caller that pauses for longer is judged again from the start, in milliseconds. */
+const REDIAL_MS_MAX = 5_000;
+
+/** This process has the identity of a node that is running elsewhere. */
+export class DuplicateNodeError extends Error {
+  override readonly name = "DuplicateNodeError";
+
+  constructor(problem: string) {
+    super(
+      `${problem}. To run copied disks as a separate cluster, give each a new identity first: ` +
+        "flowmq cluster fork DIR --name NAME",
+    );
+  }
+}
+
+/** What to do with a hello. `wait` means that the known address has neither answered nor failed since. */
+export type Verdict = "admit" | "wait" | "refuse";
+
+type Caller = Pick<PeerHello, "nodeId" | "process" | "peerAddress">;
+
+interface Suspect {
+  /** The process id, or the address for versions before 0.4.0, which send none. */
+  readonly key: number | string | undefined;
+  readonly firstCallMs: number;
+  lastCallMs: number;
+  /** Stays set while the caller keeps dialing, so that it does not take over when the original restarts. */
+  isDuplicate: boolean;
+}
+
+/** Judges the hellos of known members. Remembers one suspect per member. */
+export class DuplicateDetector {
+  readonly #clock: Pick<Clock, "monotonic">;
+  readonly #suspects = new Map<NodeId, Suspect>();
+
+  constructor(clock: Pick<Clock, "monotonic">) {
+    this.#clock = clock;
+  }
+
+  /**
+   * @param contact The state of the outgoing stream to that member.
+   * @param incumbent The hello of the member's live incoming connection, if there is one.
+   */
+  judge(caller: Caller, contact: PeerContact, incumbent?: Caller): Verdict {
+    const { nodeId, process, peerAddress } = caller;
+    const nowMs = this.#clock.monotonic();
+    const isElsewhere = peerAddress !== undefined && !contact.addresses.includes(peerAddress);
+    const key = process ?? (isElsewhere ? peerAddress : undefined);
+    const known = this.#suspects.get(nodeId);
+    const isKnown = known !== undefined && known.key === key &&
+      nowMs - known.lastCallMs < REDIAL_MS_MAX;
+    const suspect = isKnown
+      ? known
+      : { key, firstCallMs: nowMs, lastCallMs: nowMs, isDuplicate: false };
+    suspect.lastCallMs = nowMs;
+    if (suspect.isDuplicate && key !== undefined) return "refuse";
+
+    const { answer, isFailing } = contact;
+    const isContested = answer === undefined
+      ? isElsewhere && !isFailing
+      : (answer.process ?? process) !== undefined
+      ? answer.process !== process
+      : isElsewhere && incumbent !== undefined && incumbent.peerAddress !== peerAddress;
+    if (!isContested) return "admit";
+    this.#suspects.set(nodeId, suspect);
+    // Only the reply to a ping sent after the first call proves that both processes run at once.
+    suspect.isDuplicate = answer !== undefined && answer.pingedAtMs > suspect.firstCallMs;
+    return suspect.isDuplicate ? "refuse" : "wait";
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * Operator mistakes that confuse the identity of nodes: cloned disks, wiped founders and swapped addresses.
+ *
+ * @module
+ */
+
+import { startNode } from "../../broker/mod.ts";
+import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
+import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
+import { formatAddress } from "../../runtime/address.ts";
+import type { NodeRuntime } from "../../runtime/runtime.ts";
+import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
+import type { Nemesis } from "./faults.ts";
+import { backUp, rollBack } from "./stories/disks.ts";
+import { SimulatedDisk } from "./world/disk.ts";
+import type { Random } from "./world/random.ts";
+import { Machine, type Process } from "./world/world.ts";
+
+/** A copy of a node's disk on a machine of its own. The checkers do not watch it. */
+export class Clone {
+  readonly machine: Machine;
+  disk: SimulatedDisk;
+  /** Why its last process has ended. */
+  failure: Error | undefined;
+  isRunning = false;
+  readonly #cluster: SimulatedCluster;
+  readonly #id: number;
+  readonly #random: Random;
+  #process: Process | undefined;
+
+  constructor(cluster: SimulatedCluster, original: SimulatedNode, host: string, random: Random) {
+    this.#cluster = cluster;
+    this.#id = original.id;
+    this.#random = random;
+    this.machine = new Machine(cluster.world, host);
+    cluster.network.add(this.machine);
+    // Runs offline commands on the disk.
+    const shell = this.machine.spawn("shell", random.fork());
+    this.disk = new SimulatedDisk({
+      clock: {
+        setTimeout: (callback, ms) => (this.#process ?? shell).clock.setTimeout(callback, ms),
+      },
+      random: random.fork().next,
+    });
+    rollBack({ disk: this.disk, replaceDisk() {} } as SimulatedNode, backUp(original));
+  }
+
+  get member(): ClusterMember {
+    return { id: this.#id, peerAddress: { hostname: this.machine.name, port: 7402 } };
+  }
+
+  /** Starts it with this `--cluster`. */
+  start(cluster: readonly ClusterMember[] = [this.member]): void {
+    const { network, settings } = this.#cluster;
+    const random = this.#random.fork();
+    const process = this.machine.spawn(`clone of node ${this.#id}`, random.fork());
+    this.#process = process;
+    this.failure = undefined;
+    const runtime = {
+      clock: process.clock,
+      dialer: network.dialer(process),
+      random: random.next,
+      secureRandom: (length) => Uint8Array.from({ length }, () => random.next() * 256),
+      listen: (address) => network.listen(process, address),
+      files: this.disk,
+      processId: 1,
+      memoryBytes: () => 0,
+    } as NodeRuntime;
+    const config: NodeConfig = {
+      nodeId: this.#id,
+      cluster,
+      dataDirectory: "data",
+      listen: { hostname: this.machine.name, port: 7400 },
+      peerListen: this.member.peerAddress,
+      storage: settings.storage,
+      raft: settings.raft,
+      diskReserveBytes: 0,
+      ...(settings.isSecured === true ? { peerSecret: "secret" } : {}),
+    };
+    const end = (error: Error): void => {
+      if (this.#process !== process) return;
+      this.failure = error;
+      this.kill();
+    };
+    startNode(config, runtime).then((node) => {
+      this.isRunning = true;
+      return node.failed;
+    }).then(end, end);
+  }
+
+  kill(): void {
+    if (this.#process === undefined) return;
+    this.#process.die("killed");
+    this.#process = undefined;
+    this.isRunning = false;
+    this.disk = this.disk.kill();
+  }
+}
+
+/** Whether every node has stored the member list. Before that, the cluster id depends on the addresses. */
+function isListed({ nodes }: SimulatedCluster): boolean {
+  return nodes.every((node) => node.hasLeft || node.meta?.members !== undefined);
+}
+
+function isAtListedAddress({ id, meta, peerAddress }: SimulatedNode): boolean {
+  const listed = meta?.members?.nodes.find((node) => node.id === id);
+  return listed?.peerAddress === formatAddress(peerAddress);
+}
+
+/** Swaps the addresses of two nodes, which stops both. */
+export function swapAddresses(cluster: SimulatedCluster, a: SimulatedNode, b: SimulatedNode): void {
+  for (const node of [a, b]) if (node.alive) node.kill();
+  cluster.network.swapAddresses(a.machine, b.machine);
+}
+
+/** The faults, by name. */
+export const IDENTITY_FAULTS: Record<string, (nemesis: Nemesis) => void> = {
+  cloneNodes(nemesis) {
+    const { cluster, random } = nemesis;
+    const { world } = cluster;
+    if (cluster.nodes.length < 2 || !cluster.nodes.every(isAtListedAddress)) return;
+    // A copy cannot be told from a move while its original is unreachable, so the copies end with the next fault.
+    const faultsSoFar = (): number => world.counters.get("fault: connections reset");
+    const [lives, faults] = [cluster.nodes.map(({ running }) => running), faultsSoFar()];
+    const areOriginalsUp = (): boolean =>
+      faultsSoFar() === faults && lives.every((life, i) => {
+        const { running, isStopping, isLeaving } = cluster.nodes[i]!;
+        return life !== undefined && running === life && !isStopping && !isLeaving;
+      });
+    if (!areOriginalsUp()) return;
+    const originals = random.chance(0.5) ? cluster.nodes : [nemesis.pickNode()];
+    const subnet = `10.1.${Math.floor(world.nowMs)}`;
+    const clones = originals.map((node) => {
+      return new Clone(cluster, node, `${subnet}.${node.id}`, random.fork());
+    });
+    nemesis.note(
+      `clone nodes ${originals.map(({ id }) => id)}`,
+      "fault: nodes cloned",
+      clones.length,
+    );
+    for (const clone of clones) clone.start(clones.map(({ member }) => member));
+    const watch = (leftMs: number): void => {
+      if (leftMs > 0 && areOriginalsUp()) {
+        if (clones.some(({ isRunning }) => isRunning)) {
+          world.violated("a copy of a running node never starts", `clones in ${subnet}`);
+        }
+        return void world.timeline.after(1, () => watch(leftMs - 1));
+      }
+      for (const clone of clones) {
+        if (clone.failure instanceof DuplicateNodeError) {
+          world.counters.add("identity: clones refused");
+        }
+        clone.kill();
+      }
+    };
+    watch(200);
+  },
+
+  wipeFounder(nemesis) {
+    const node = nemesis.unreliableNode();
+    if (node === undefined || node.isLeaving || !isListed(nemesis.cluster)) return;
+    nemesis.note(
+      `founder ${node.id} is wiped, and keeps its first --cluster`,
+      "fault: founders wiped",
+    );
+    node.replaceDisk();
+    node.keepsFirstCluster = true;
+    nemesis.later(nemesis.outageMs(), () => node.start());
+  },
+
+  swapAddresses(nemesis) {
+    const { cluster, random } = nemesis;
+    const [a, b] = random.shuffle(cluster.nodes.filter((node) => node.hasRun && !node.isLeaving));
+    if (a === undefined || b === undefined || !isListed(cluster)) return;
+    nemesis.note(`nodes ${a.id} and ${b.id} swap addresses`, "fault: addresses swapped");
+    swapAddresses(cluster, a, b);
+    for (const node of [a, b]) nemesis.later(nemesis.outageMs(), () => node.start());
+  },
+};
