@@ -18,15 +18,14 @@ import { type Configuration, members, type NodeId } from "../../raft/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
+import { JOIN_TIMEOUT_MS, withVotes } from "../common/member_rules.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import {
   type Group,
-  JOIN_TIMEOUT_MS,
   type MemberStep,
   nextMemberStep,
   unreachableNodes,
-  withVotes,
 } from "../replication/member_plan.ts";
 import { mayLead } from "../replication/successor.ts";
 import { Keeper } from "./keeper.ts";

@@ -13,7 +13,7 @@ import type { EncodableCommand } from "../../wire/mod.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { Members } from "../cluster/members.ts";
 import { PublishRoom } from "../cluster/publish_room.ts";
-import { JOIN_TIMEOUT_MS } from "../replication/member_plan.ts";
+import { JOIN_TIMEOUT_MS } from "../common/member_rules.ts";
 import { MemberKeeper } from "./member_keeper.ts";
 
 /** The newest entry in any log. */

@@ -23,10 +23,8 @@ import {
   type ProgressStatus,
   type RaftStatus,
 } from "../../raft/mod.ts";
+import { withVotes } from "../common/member_rules.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
-
-/** A joining node that is unreachable for this long is removed. */
-export const JOIN_TIMEOUT_MS = 5 * 60_000;
 
 /** The Raft group of a shard, as its leader sees it. */
 export interface Group
@@ -111,16 +109,6 @@ export function nextMemberStep(group: Group): MemberStep {
 /** Whether all committed entries that a follower lacks are on their way to it: the limits on those keep them few. */
 export function keepsUp({ state, nextIndex }: ProgressStatus, commitIndex: number): boolean {
   return state === "replicate" && nextIndex > commitIndex;
-}
-
-/** Picks the voters from nodes sorted by number. An even count above two leaves out one: the last absent node, or the last. */
-export function withVotes<T>(
-  nodes: readonly T[],
-  isAbsent: (node: T) => boolean = () => false,
-): readonly T[] {
-  if (nodes.length <= 2 || nodes.length % 2 === 1) return nodes;
-  // An index of -1 removes the last node.
-  return nodes.toSpliced(nodes.findLastIndex(isAbsent), 1);
 }
 
 /** The listed nodes that do not respond to the leader. For a node with a vote, only the voting replica counts. */

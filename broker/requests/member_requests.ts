@@ -11,7 +11,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import { isReachableFrom, isWildcard, parseAddress } from "../../runtime/address.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import { nodeOf } from "../common/replica_id.ts";
-import { withVotes } from "../replication/member_plan.ts";
+import { withVotes } from "../common/member_rules.ts";
 import type { ShardCall } from "./shard_call.ts";
 
 /** Gives a new node its number, and tells it what it has to know of the cluster. */

@@ -13,7 +13,7 @@ import { ProgressLine } from "../terminal/progress.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { formatMs } from "../terminal/format.ts";
-import { JOIN_TIMEOUT_MS } from "../../broker/replication/member_plan.ts";
+import { JOIN_TIMEOUT_MS } from "../../broker/common/member_rules.ts";
 import { coreOf } from "../../client/client.ts";
 import { RequestTimeoutError } from "../../client/common/errors.ts";
 import { clusterNode, memberList } from "../../client/manage/members.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withVotes } from "../../broker/replication/member_plan.ts";
+import { withVotes } from "../../broker/common/member_rules.ts";
 import { joinObstacle, unknownNodeProblem } from "../../broker/requests/member_requests.ts";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";

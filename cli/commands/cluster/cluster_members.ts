@@ -6,7 +6,7 @@
 
 import type { Client } from "../../../mod.ts";
 import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
-import { JOIN_TIMEOUT_MS } from "../../../broker/replication/member_plan.ts";
+import { JOIN_TIMEOUT_MS } from "../../../broker/common/member_rules.ts";
 import {
   drainObstacle,
   removalObstacle,

@@ -5,7 +5,7 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { JOIN_TIMEOUT_MS } from "../../../broker/replication/member_plan.ts";
+import { JOIN_TIMEOUT_MS } from "../../../broker/common/member_rules.ts";
 import { nodeOf } from "../../../broker/mod.ts";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import type { EncodableCommand } from "../../../wire/mod.ts";
