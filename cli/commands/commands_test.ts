@@ -77,10 +77,13 @@ Deno.test("a command line that is wrong gets one line and exit code 2", async ()
       ],
     ] as const
   ) {
-    const { code, stdout, stderr } = await flowmq(words.split(" "));
-    assertEquals(stderr, [`flowmq: ${line}`]);
-    assertEquals(stdout, "");
-    assertEquals(code, ExitCode.usage);
+    await withDirectory(async (directory) => {
+      const terminal = new MemoryTerminal({ variables: { FLOWMQ_DATA: directory } });
+      const { code, stdout, stderr } = await flowmq(words.split(" "), terminal);
+      assertEquals(stderr, [`flowmq: ${line}`]);
+      assertEquals(stdout, "");
+      assertEquals(code, ExitCode.usage);
+    });
   }
 });
 

@@ -1,0 +1,96 @@
+/**
+ * Preloaded by every test task. Gives each test a timeout, and fails a test that uses a default port or the default
+ * data directory, which belong to the node that `deno task start` runs.
+ *
+ * The guarded call throws, and the test fails even if the code under test catches that error. Child processes and
+ * workers are not guarded; `.ci/run` covers them by running a node beside the tests.
+ *
+ * @module
+ */
+
+import { Server, Socket } from "node:net";
+import { resolve, sep } from "node:path";
+import { fromFileUrl } from "./paths.ts";
+
+const DEFAULT_PORTS: ReadonlySet<number> = new Set([7400, 7401, 7402]);
+const DEFAULT_DATA = resolve("flowmq-data");
+
+/** Tests in these folders build or install programs first. */
+const isSlow = /\/tests\/(process|released|faults|browser|runtimes|sqs)\//.test(Deno.mainModule);
+const TIMEOUT_MS = (isSlow ? 20 : 5) * 60_000;
+
+const violations: Error[] = [];
+
+function forbid(problem: string): never {
+  const error = new Error(`The test uses ${problem}`);
+  violations.push(error);
+  throw error;
+}
+
+/** Accepts a port, or options with a port; `node:net` also passes its arguments as an array. */
+function checkPort(target: unknown): void {
+  if (Array.isArray(target)) return checkPort(target[0]);
+  const { port: given = target, host, hostname = host } = Object(target);
+  // An address from `ownHost()` belongs to the test, with all of its ports.
+  if (/^127\.[1-9]/.test(hostname ?? "")) return;
+  const port = Number(given);
+  if (DEFAULT_PORTS.has(port)) forbid(`the default port ${port}. Take one from freePorts().`);
+}
+
+function checkUrl(target: unknown): void {
+  checkPort(URL.parse(target instanceof Request ? target.url : String(target)));
+}
+
+function checkPath(target: unknown): void {
+  const path = resolve(target instanceof URL ? fromFileUrl(target) : String(target));
+  if (`${path}${sep}`.startsWith(DEFAULT_DATA + sep)) {
+    forbid(`${path}. Pass a temporary directory with --data.`);
+  }
+}
+
+/** Checks the first argument of functions or constructors before each call. */
+function guard(owner: object, names: readonly string[], check: (first: unknown) => void): void {
+  for (const name of names) {
+    const guarded = new Proxy(Reflect.get(owner, name), {
+      apply(target, self, args): unknown {
+        check(args[0]);
+        return Reflect.apply(target, self, args);
+      },
+      construct(target, args, newTarget): object {
+        check(args[0]);
+        return Reflect.construct(target, args, newTarget);
+      },
+    });
+    Object.defineProperty(owner, name, { value: guarded, writable: true, configurable: true });
+  }
+}
+
+guard(Deno, ["listen", "listenTls", "serve", "connect", "connectTls"], checkPort);
+guard(Server.prototype, ["listen"], checkPort);
+guard(Socket.prototype, ["connect"], checkPort);
+guard(globalThis, ["fetch", "WebSocket"], checkUrl);
+const fileCalls = "open mkdir readDir readFile readTextFile writeFile writeTextFile remove rename";
+guard(Deno, fileCalls.split(" ").flatMap((name) => [name, `${name}Sync`]), checkPath);
+
+/** Merges the overloads of `Deno.test()`: a name, options and a function, each of them optional. */
+function definitionOf(args: readonly unknown[]): Deno.TestDefinition {
+  const parts = args.map((arg) => {
+    return typeof arg === "string" ? { name: arg } : typeof arg === "function" ? { fn: arg } : arg;
+  });
+  const definition: Deno.TestDefinition = Object.assign({}, ...parts);
+  const { fn, name = fn.name, timeout } = definition;
+  return {
+    ...definition,
+    name,
+    timeout: timeout || TIMEOUT_MS,
+    async fn(context: Deno.TestContext): Promise<void> {
+      await fn(context);
+      const [violation] = violations.splice(0);
+      if (violation !== undefined) throw violation;
+    },
+  };
+}
+
+Object.defineProperty(Deno, "test", {
+  value: new Proxy(Deno.test, { apply: (test, _self, args) => test(definitionOf(args)) }),
+});
