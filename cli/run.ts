@@ -13,6 +13,7 @@ import { tell } from "./terminal/answer.ts";
 import { describeError, nameFileOnce } from "./terminal/describe_error.ts";
 import { ExitCode } from "./terminal/exit_codes.ts";
 import { CommandError, UsageError } from "./terminal/failures.ts";
+import { unexpandedIn } from "./flags/flag_values.ts";
 import type { Flags } from "./flags/flags.ts";
 import { commandHelp, exitCodeHelp, generalHelp, groupHelp } from "./flags/help.ts";
 import { misspeltVariables } from "./flags/misspelt_variables.ts";
@@ -104,6 +105,7 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
     if (command.hidden !== true) nameMisspeltVariables(terminal, args?.flags);
   }
   warnOfWithdrawnVariables(command, args, terminal);
+  warnOfUnexpanded(command, args, terminal);
   checkPermission(args);
   const ending = await command.run(args, terminal);
   return typeof ending === "number" ? ending : tell(ending, args.flags["json"] === true, terminal);
@@ -134,18 +136,30 @@ function asksForHelp(rest: readonly string[], command: Command): boolean {
 function nameMisspeltVariables(terminal: Terminal, values: Arguments<Flags>["flags"] = {}): void {
   const flags = new Set(commands.flatMap(({ flags }) => Object.keys(flags)));
   const known = [...[...flags].map(variableName), "FLOWMQ_STACK"];
-  const write = (line: string) => terminal.stderr.line(line);
-  const log = values["logFormat"] !== "json" ? undefined : new StderrLogger({
-    format: "json",
-    level: "warn",
-    fields: { node: values["node"] },
-    now: () => Date.now(),
-    write,
-  });
   for (const [name, meant] of misspeltVariables(terminal.variableNames(), known)) {
-    const hint = `the variable ${name} means nothing: did you mean ${meant}?`;
-    if (log === undefined) write(`flowmq: ${hint}`);
-    else log.warn(hint);
+    warn(terminal, values, `the variable ${name} means nothing: did you mean ${meant}?`);
+  }
+}
+
+/** Writes a warning to stderr, as a log line if the command logs JSON. */
+function warn(terminal: Terminal, values: Arguments<Flags>["flags"], text: string): void {
+  const write = (line: string) => terminal.stderr.line(line);
+  if (values["logFormat"] !== "json") return write(`flowmq: ${text}`);
+  const fields = { node: values["node"] };
+  new StderrLogger({ format: "json", level: "warn", fields, now: () => Date.now(), write }).warn(
+    text,
+  );
+}
+
+/** `${HOSTNAME}` in a path or an address is usually a mistake, but 0.2.0 used it literally. */
+function warnOfUnexpanded(command: Command, args: Arguments<Flags>, terminal: Terminal): void {
+  for (const [key, { texts, place }] of args.given) {
+    const flag = command.flags[key] ?? command.settings?.[key];
+    if (flag?.kind !== "value" || !(flag.isPath || flag.valueName.includes("HOST:PORT"))) continue;
+    const variable = unexpandedIn(texts.at(-1)!);
+    if (variable === undefined) continue;
+    const text = `${variable} in ${place} is not expanded and is used literally: write its value`;
+    warn(terminal, args.flags, text);
   }
 }
 

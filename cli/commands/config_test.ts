@@ -179,10 +179,6 @@ Deno.test("every mistake in a file is told with its line, and with what to write
       'directory = "C:\\flowmq"',
       "cannot read the value of directory: write directory = 'C:\\flowmq'",
     ],
-    [
-      'listen = "${POD_IP}:7400"',
-      'cannot use listen "${POD_IP}:7400": ${POD_IP} is not filled in here: write the host itself',
-    ],
     ["no-wait = yes", "cannot read the value of no-wait: write no-wait = true"],
     ["no-wait = Off", "cannot read the value of no-wait: write no-wait = false"],
     ["no-wait = 7", 'cannot use no-wait "7": it is on or off: true or false'],
@@ -203,7 +199,7 @@ Deno.test("every mistake in a file is told with its line, and with what to write
   ]);
   assertEquals((await problemsOf("count = 1 parts = 2")).length, 1);
   const [problem] = await problemsOf('directory = "~/data"');
-  assertEquals(problem?.endsWith("~ is not filled in here: write the whole path"), true, problem);
+  assertEquals(problem?.endsWith("~, which is not expanded: write the whole path"), true, problem);
   await withFile("wait = 1\ncount = 0", (path) => {
     const { message } = assertThrows(() => settingsOf(path, settings), UsageError);
     assertEquals(

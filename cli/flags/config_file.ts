@@ -175,6 +175,11 @@ function textsOf(value: unknown, name: string, flag: Flag, path: string): string
   if (flag.kind === "value" && flag.hasParts === true) return [parts.join(",")];
   if (Array.isArray(value)) throw new UsageError(`${name} takes one value, and no list`);
   const [text] = parts as [string];
+  if (flag.kind === "value" && flag.isPath === true && /^[~$]/.test(text)) {
+    throw new UsageError(
+      `${name} starts with ${text[0]}, which is not expanded: write the whole path`,
+    );
+  }
   // Paths in a file begin where the file is, wherever the node is started.
   return [flag.kind === "value" && flag.isPath === true ? resolve(dirname(path), text) : text];
 }

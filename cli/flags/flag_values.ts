@@ -202,21 +202,13 @@ export function parseHeader(text: string): readonly [string, string] {
 /** What a shell fills in, or Kubernetes: `$NAME`, `${NAME}`, `$(NAME)`, `%NAME%`, and `~` as a part of a path. */
 const VARIABLE = /\$\{[^}]*\}|\$\([^)]*\)|\$[a-z_]\w*|%[a-z_]\w*%|(?<=^|[/\\])~[\w-]*(?=[/\\]|$)/gi;
 
-/** Reads a path. What looks like a variable is none if there is a file or a directory of that very name. */
-export function parsePath(text: string): string {
+/** Finds a variable that was not expanded in a path or an address. An existing file of that name is not one. */
+export function unexpandedIn(text: string): string | undefined {
   for (const { 0: variable, index } of text.matchAll(VARIABLE)) {
     const [before, behind] = [text.slice(0, index), text.slice(index)];
-    if (exists(before + /^[^/\\]*/.exec(behind)![0])) continue;
-    throw new SyntaxError(`${variable} is not filled in here: write the whole path`);
+    if (!exists(before + /^[^/\\]*/.exec(behind)![0])) return variable;
   }
-  return text;
-}
-
-function readAddress(text: string): Address {
-  const address = parseAddress(text);
-  const [variable] = address.hostname.match(VARIABLE) ?? [];
-  if (variable === undefined) return address;
-  throw new SyntaxError(`${variable} is not filled in here: write the host itself`);
+  return undefined;
 }
 
 /** Reads `HOST:PORT`; port 0, which takes any free one, is for addresses to listen on. */
@@ -224,7 +216,7 @@ export function parseUsableAddress(
   text: string,
   { allowPortZero = false }: { readonly allowPortZero?: boolean } = {},
 ): Address {
-  const address = readAddress(text);
+  const address = parseAddress(text);
   if (address.port !== 0 || allowPortZero) return address;
   throw new SyntaxError(`${JSON.stringify(text)} is not an address to reach: its port is 0`);
 }
@@ -296,7 +288,7 @@ export function parseCluster(text: string): ClusterMember[] {
     if (match === null) {
       throw new SyntaxError(`${JSON.stringify(part)} is not of the form ID=HOST:PORT`);
     }
-    const address = readAddress(match[2]!);
+    const address = parseAddress(match[2]!);
     if (address.port === 0) {
       throw new SyntaxError(`${JSON.stringify(part)} needs a fixed port: it is 0`);
     }

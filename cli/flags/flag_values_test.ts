@@ -1,14 +1,11 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { withDirectory } from "../_testing.ts";
+import { flowmq, withDirectory } from "../_testing.ts";
 import {
-  parseCluster,
   parseEnd,
   parseInteger,
   parseNodeHosts,
-  parsePath,
-  parseServers,
   parseSize,
-  parseUsableAddress,
+  unexpandedIn,
   writeSize,
 } from "./flag_values.ts";
 
@@ -56,7 +53,7 @@ Deno.test("parseNodeHosts() takes names and addresses, and no ports", () => {
   assertThrows(() => parseNodeHosts("bücher.example"), SyntaxError, "xn--bcher-kva.example");
 });
 
-Deno.test("a variable that nobody has filled in is no part of a path or of an address", () =>
+Deno.test("an unexpanded variable in a path or an address is used literally, with a warning", () =>
   withDirectory(async (directory) => {
     const paths = {
       "$HOME/data": "$HOME",
@@ -69,21 +66,20 @@ Deno.test("a variable that nobody has filled in is no part of a path or of an ad
       "/etc/flowmq/~/data": "~",
     };
     for (const [path, variable] of Object.entries(paths)) {
-      const reason = `${variable} is not filled in here: write the whole path`;
-      assertThrows(() => parsePath(path), SyntaxError, reason);
+      assertEquals(unexpandedIn(path), variable);
     }
     for (const path of ["/srv/a", "a~", "C:\\PROGRA~1\\x", "/srv/50%/a%20b", "/srv/a$1", "$"]) {
-      assertEquals(parsePath(path), path);
+      assertEquals(unexpandedIn(path), undefined);
     }
     // Earlier versions have made such directories, and nodes have their data there.
     await Deno.mkdir(`${directory}/$HOSTNAME`);
     const known = `${directory}/$HOSTNAME/data`;
-    assertEquals(parsePath(known), known);
+    assertEquals(unexpandedIn(known), undefined);
 
-    const reason = "${POD_IP} is not filled in here: write the host itself";
-    assertThrows(() => parseServers("a.example,${POD_IP}"), SyntaxError, reason);
-    assertThrows(() => parseUsableAddress("${POD_IP}:7400"), SyntaxError, reason);
-    assertThrows(() => parseCluster("1=${POD_IP}:7402"), SyntaxError, reason);
+    const { code, stderr } = await flowmq(["config", "print", "--advertise=${POD_IP}:7400"]);
+    assertEquals([code, stderr], [0, [
+      "flowmq: ${POD_IP} in --advertise is not expanded and is used literally: write its value",
+    ]]);
   }));
 
 Deno.test("parseEnd() takes a date to come, or how long from now it is", () => {

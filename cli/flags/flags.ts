@@ -19,7 +19,6 @@ import {
   parseNodeHosts,
   parseOrigin,
   parsePastTimeHere,
-  parsePath,
   parsePermissions,
   parseRate,
   parseServers,
@@ -148,7 +147,7 @@ function told({ defaultText, ...options }: FlagOptions, written = "") {
 export const textFlag = kindOfFlag("TEXT", (text) => text);
 
 /** The path of a file or directory. */
-export const pathFlag = kindOfFlag("FILE", parsePath, { isPath: true });
+export const pathFlag = kindOfFlag("FILE", (text) => text, { isPath: true });
 
 /** A whole number. */
 export const integerFlag = kindOfFlag("N", parseInteger);

@@ -44,11 +44,11 @@ function startNode(): Promise<TestCluster> {
   return TestCluster.start(1, {}, (hostname) => Promise.resolve({ listen: { hostname, port } }));
 }
 
-Deno.test("flowmq sub goes on after an outage, though a variable limits how long commands wait", async () => {
+Deno.test("flowmq sub goes on after an outage", async () => {
   await using cluster = await startNode();
   const server = cluster.server();
   await flowmq(["pub", "q", "x", "-s", server]);
-  const terminal = new MemoryTerminal({ variables: { FLOWMQ_TIMEOUT: "1500ms" } });
+  const terminal = new MemoryTerminal();
   const consuming = flowmq(["sub", "q", "--count", "2", "-s", server], terminal);
   const isAcked = async () =>
     JSON.parse((await flowmq(["queue", "info", "q", "--json", "-s", server])).stdout).acked === 1;
@@ -100,4 +100,15 @@ Deno.test("flowmq pub --timeout publishes what a pipe brings through an outage, 
   await writer.close();
   const { code, stdout } = await publishing;
   assertEquals([code, stdout.trim().split("\n").length], [ExitCode.ok, 2]);
+});
+
+Deno.test("FLOWMQ_TIMEOUT ends flowmq sub in an outage, as in 0.2.0", async () => {
+  await using cluster = await startNode();
+  const server = cluster.server();
+  await flowmq(["pub", "q", "x", "-s", server]);
+  const terminal = new MemoryTerminal({ variables: { FLOWMQ_TIMEOUT: "1500ms" } });
+  const consuming = flowmq(["sub", "q", "-s", server], terminal);
+  while (terminal.stdout.all === "") await sleep(10);
+  await cluster.stopNode(1);
+  assertEquals((await consuming).code, ExitCode.unreachable);
 });

@@ -151,7 +151,7 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     help:
       "How many messages may be delivered in a second, shared evenly by the partitions; 0 is any " +
       "number. 5/m is five a minute.",
-    show: (rate) => `${showRate(rate)} messages`,
+    show: (rate) => showRate(rate),
   },
   deadLetterQueue: {
     flag: "deadLetterQueue",

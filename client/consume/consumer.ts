@@ -49,7 +49,8 @@ interface Taker {
  *
  * Leaving a loop closes the consumer. Nobody can tell an error from a `break`, so the message that the loop was
  * at counts as failed, unless it is settled: it comes again after the queue's back-off, and goes to the dead
- * letters after the last of `maxDeliveries`. All other messages that were delivered go to other consumers at once.
+ * letters after the last of `maxDeliveries`, but never on its first delivery.
+ * All other messages that were delivered go to other consumers at once.
  * After {@linkcode stop} or {@linkcode close}, none counts as failed.
  *
  * If the queue is deleted, the consumer goes on with the next queue of the name, if that is created within
@@ -268,7 +269,7 @@ export class Consumer<Value = unknown>
   async #leave(
     atHand: Delivery | ConsumerBatch | undefined,
   ): Promise<IteratorResult<Delivery<Value>, undefined>> {
-    if (!this.#isStopped) atHand?.leave();
+    if (!this.#isStopped) atHand?.leave(this.#maxDeliveries);
     await this.#closeFor(LEFT);
     return done;
   }

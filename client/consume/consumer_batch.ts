@@ -136,9 +136,9 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
    *
    * @ignore
    */
-  leave(): void {
+  leave(maxDeliveries: number): void {
     if (this.#isSpokenFor) return;
-    for (const delivery of this.deliveries) delivery.leave();
+    for (const delivery of this.deliveries) delivery.leave(maxDeliveries);
   }
 
   #throwFor(failures: ReadonlyMap<Delivery<Value>, FlowMQError>): void {

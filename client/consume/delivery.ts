@@ -4,6 +4,7 @@
  * @module
  */
 
+import { warnOnce } from "../common/warnings.ts";
 import { SettleOperation } from "../../wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
@@ -350,8 +351,16 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @ignore
    */
-  leave(): void {
+  leave(maxDeliveries: number): void {
     if (this.said !== undefined || !this.isHeld) return;
+    // A `break` looks like an error, and must not dead-letter a message that may never have been processed.
+    if (maxDeliveries === 1 && this.deliveryCount === 1) {
+      return warnOnce(
+        "loop left at a first delivery",
+        "requeues a message that was not settled when its consume loop ended, although maxDeliveries is 1. " +
+          "Ack or nack it, or call consumer.stop(), before leaving the loop.",
+      );
+    }
     // Not by `nack()`: a batch that is acked later must not take this for the word of the application.
     this.#source.settle(SettleOperation.nack, this, this.#life, LEFT).catch(() => {});
   }

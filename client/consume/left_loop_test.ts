@@ -2,6 +2,8 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { SettleOperation } from "../../wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
 import { startConsumer } from "./_consumer_testing.ts";
+import { TestCluster } from "../../tests/cluster/test_cluster.ts";
+import { warningsOf } from "../_testing.ts";
 import type { FakeServer } from "../_server_testing.ts";
 import type { Consumer } from "./consumer.ts";
 import { BatchSettleError, type ConsumerBatch } from "./consumer_batch.ts";
@@ -228,4 +230,20 @@ Deno.test("an ack that comes after the end of its consumer says what has ended i
     await assertRejects(() => delivery!.ack(), LeaseExpiredError, why);
     await client.close();
   }
+});
+
+Deno.test("leaving a loop does not dead-letter a message on its first delivery", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const warnings = await warningsOf(async () => {
+    for (const name of ["single", "batches"]) {
+      await client.createQueue(name, { maxDeliveries: 1 });
+      const queue = client.queue(name);
+      await queue.publishBatch([{ body: "a" }, { body: "b" }]);
+      const consumer = queue.consume();
+      for await (const _ of name === "single" ? consumer : consumer.batches(2)) break;
+      assertEquals([name, (await queue.info()).ready], [name, 2]);
+    }
+  });
+  assertEquals(warnings.length, 1);
 });

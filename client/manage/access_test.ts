@@ -4,7 +4,7 @@ import { outcomeOf } from "../../runtime/_testing.ts";
 import type { UserRecord } from "../../queue/format/users.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import { refusal } from "../_server_testing.ts";
-import { FakeNetwork, startClient } from "../_testing.ts";
+import { FakeNetwork, startClient, warningsOf } from "../_testing.ts";
 import { connect } from "../connect.ts";
 import { FlowMQError } from "../common/errors.ts";
 
@@ -161,18 +161,21 @@ Deno.test("a key for SQS is a token whose secret the cluster gets, once all node
   await client.close();
 });
 
-Deno.test("a call about a user that lacks something is refused, and does not just change nothing", async () => {
+Deno.test("a call about a user that lacks its argument warns and changes nothing, as in 0.2.0", async () => {
   const { server, client: { users }, client } = await startClient();
   const user = { name: "shop", allow: ["publish"], tokens: [] };
   server.behaviour.other = ({ request }) =>
     request.kind === "setUser" ? { kind: "userReply", user } : undefined;
   const missing = undefined as unknown as string;
-  await assertRejects(() => users.removeToken("shop", missing), TypeError, "is undefined");
-  await assertRejects(() => users.edit("shop", missing as never), TypeError, "missing");
   for (const endsAt of [null as never, NaN, 1_900_000_000, new Date("soon")]) {
     await assertRejects(() => users.addToken("shop", { endsAt }), RangeError, `${endsAt}`);
   }
   assertEquals(server.requestsOf("setUser"), []);
+  const warnings = await warningsOf(async () => {
+    await users.removeToken("shop", missing);
+    await users.edit("shop", missing as never);
+  });
+  assertMatch(warnings.join("\n"), /revokes NO token of user shop.*\n.*leaves user shop unchanged/);
   await client.close();
 });
 

@@ -11,6 +11,7 @@ import type { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, hasCode, removed } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { warnOnce } from "../common/warnings.ts";
 import { processRandom } from "../common/secure_random.ts";
 
 /** What a new token is for, and how long it counts. */
@@ -88,7 +89,6 @@ export class Users {
    * @param options How long to wait.
    * @returns The user.
    * @throws {FlowMQError} with code `userNotFound` when there is none.
-   * @throws {TypeError} when `allow` is missing.
    */
   async edit(
     name: string,
@@ -97,7 +97,10 @@ export class Users {
   ): Promise<UserRecord> {
     // The cluster takes what is missing for what is to stay.
     if (allow === undefined) {
-      throw new TypeError(`Cannot change what ${name} may do as the permissions are missing`);
+      warnOnce(
+        "edit without permissions",
+        `leaves user ${name} unchanged: pass the permissions to users.edit()`,
+      );
     }
     return await this.#set(name, { allow }, options);
   }
@@ -145,9 +148,17 @@ export class Users {
    *   itself will do, too.
    * @param options How long to wait.
    * @throws {FlowMQError} with code `tokenNotFound` when the user has no such token, or several.
-   * @throws {TypeError} when `id` is not text.
+   * @throws {TypeError} when `id` is given and is not a string.
    */
   async removeToken(name: string, id: string, options: WaitOptions = {}): Promise<void> {
+    if (id === undefined) {
+      warnOnce(
+        "removeToken without id",
+        `revokes NO token of user ${name}: pass the token's hash to users.removeToken()`,
+      );
+      await this.#set(name, {}, options);
+      return;
+    }
     if (typeof id !== "string") {
       throw new TypeError(
         `Cannot take a token away from ${name} as its hash is not text: current value is ${id}`,

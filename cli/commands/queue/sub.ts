@@ -369,7 +369,7 @@ export const sub = clusterCommand({
     "delivery count has gone up.",
     "If messages wait but none comes, the command says why on stderr: the queue is paused, or other consumers " +
     "hold them all. If no node answers any more, or the cluster has no leader, it says so and goes on when that " +
-    "is over; where --timeout is given, it ends after that time, with exit code 3.",
+    "is over; with --timeout or FLOWMQ_TIMEOUT, it ends after that time, with exit code 3.",
     "With --exec, the shell runs a command for each message, with the body as its stdin. Exit code 0 acks the " +
     "message. With any other the message has failed, for the reason that stands at the end of stderr: it comes " +
     "again, and goes to the dead letters when it has failed too often. The command finds more about the message in " +
@@ -402,7 +402,7 @@ export const sub = clusterCommand({
     const exec = execOf(values, given);
     const settle = settlerOf(values, terminal);
     // A consumer waits for its cluster for ever, unless it is told otherwise itself: the variable is for all commands.
-    const patienceMs = given.get("timeout")?.from === "flag" ? values.timeout : Infinity;
+    const patienceMs = given.has("timeout") ? values.timeout : Infinity;
     if (exec !== undefined) {
       const { command, options } = exec;
       return ask(async (client) => {
