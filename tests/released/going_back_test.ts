@@ -14,7 +14,7 @@ import { Versions } from "./versions.ts";
 const release = releases.at(-1)!;
 const versions = new Versions(release);
 
-/** Node 1 holds the upgrade off. The released version does not know how. */
+/** Node 1 holds the upgrade off. */
 function adapt(settings: LocalNodeSettings): LocalNodeSettings {
   const adapted = versions.adapt(settings);
   return {
@@ -50,7 +50,7 @@ processTest(
     assertEquals(check.code, 0, check.stdout + check.stderr);
     assertMatch(
       check.stdout,
-      /^version 0\.2\.0\nnothing stands in the way of 0\.3\.0\n\nOnce all nodes have 0\.3\.0, none /,
+      /^version 0\.3\.0\nnothing stands in the way of 0\.4\.0\n\nOnce all nodes have 0\.4\.0, none /,
     );
     for (const version of ["today", "released", "today"] as const) {
       for (const node of nodes) await move(node, version);
@@ -64,24 +64,24 @@ processTest(
     };
     await until(
       "all nodes have the new level",
-      async () => (await levels()).every((level) => level === 2),
+      async () => (await levels()).every((level) => level === 3),
     );
 
     const [leader, old] = [await nemesis.leadingNode(), nodes.at(-1)!];
     const other = leader === old ? nodes[0]! : leader;
     await old.stop();
     versions.set(old.id, "released");
-    assertMatch(String(await assertRejects(() => old.start())), /feature level 2/);
+    assertMatch(String(await assertRejects(() => old.start())), /feature level 3/);
     assertMatch(
       await Deno.readTextFile(other.settings.logPath),
       new RegExp(
-        `Node ${old.id} has a version that is too old .*start it with FlowMQ 0\\.3\\.0 or later`,
+        `Node ${old.id} has a version that is too old .*start it with FlowMQ 0\\.4\\.0 or later`,
       ),
     );
     const status = await test.shell.run("flowmq cluster status");
     assertMatch(
       status.stdout,
-      /^Node \d has a version that is too old .* start it with FlowMQ 0\.3\.0/m,
+      /^Node \d has a version that is too old .* start it with FlowMQ 0\.4\.0/m,
     );
     await move(old, "today");
     assertEquals((await client.queues()).map(({ name }) => name), ["jobs"]);

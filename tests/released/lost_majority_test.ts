@@ -30,7 +30,10 @@ for (const release of releases) {
       await last!.stop();
 
       const recover = `flowmq cluster recover ${dataDirectory}`;
-      assertMatch((await shell.run(recover)).stderr, /say --cluster as flowmq serve has it/);
+      // Since 0.3.0, the data directory has the member list.
+      if (["0.1.0", "0.2.0"].includes(release.version)) {
+        assertMatch((await shell.run(recover)).stderr, /say --cluster as flowmq serve has it/);
+      }
       const members = serveArguments.find((word) => word.startsWith("--cluster="));
       await shell.output(`${recover} ${members} --lost 2,3`);
       versions.set(1, "today");
