@@ -84,8 +84,12 @@ function definitionOf(args: readonly unknown[]): Deno.TestDefinition {
     name,
     timeout: timeout || TIMEOUT_MS,
     async fn(context: Deno.TestContext): Promise<void> {
-      await fn(context);
-      const [violation] = violations.splice(0);
+      let violation: Error | undefined;
+      try {
+        await fn(context);
+      } finally {
+        [violation] = violations.splice(0);
+      }
       if (violation !== undefined) throw violation;
     },
   };

@@ -136,7 +136,7 @@ Deno.test("flowmq serve names an address that it cannot have, and the flag", asy
     for (
       const [flag, address, reason] of [
         ["--listen", `127.0.0.1:${taken.addr.port}`, "it is in use by another program"],
-        ["--peer", "192.0.2.1:7402", "it is no address of this machine"],
+        ["--peer", "192.0.2.1:17402", "it is no address of this machine"],
       ] as const
     ) {
       const words = ["--listen=127.0.0.1:0", "--peer=127.0.0.1:0", `${flag}=${address}`];
