@@ -7,16 +7,17 @@
 import { resolve } from "node:path";
 import type { ClusterMember } from "../../../broker/common/config.ts";
 import type { RecoveryPlan } from "../../../broker/recovery/recovery_plan.ts";
+import type { LeftOutNode } from "../../../broker/recovery/undo_recovery.ts";
 import type { Survivor } from "../../../broker/recovery/survivor.ts";
 import { formatAddress } from "../../../runtime/address.ts";
 import type { Answer } from "../../terminal/answer.ts";
 import { defineCommand } from "../../flags/command.ts";
 import { jsonFlag } from "../../flags/common_arguments.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
-import { clusterFlag, integersFlag, textFlag } from "../../flags/flags.ts";
+import { clusterFlag, integersFlag, switchFlag, textFlag } from "../../flags/flags.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatMoment } from "../../messages/schedule_text.ts";
-import { formatCount, formatTable, right } from "../../terminal/format.ts";
+import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
 import { namesOf } from "../../messages/node_names.ts";
 
 const flags = {
@@ -32,6 +33,10 @@ const flags = {
     help:
       "As flowmq serve has it. Only clusters need this that never ran FlowMQ 0.3.0 on all nodes.",
   }),
+  undo: switchFlag({
+    help: "Return a node that a mistaken recovery left out to its original cluster.",
+  }),
+  dryRun: switchFlag({ help: "Run every check and show the result, but change nothing." }),
   json: jsonFlag,
 };
 
@@ -59,15 +64,24 @@ export const clusterRecover = defineCommand({
   examples: {
     "flowmq cluster recover /var/lib/flowmq": "Show what is left, and what to do.",
     "flowmq cluster recover /var/lib/flowmq --lost 2,3": "Go on without nodes 2 and 3.",
+    "flowmq cluster recover /var/lib/flowmq --undo": "On node 2 or 3: the recovery was a mistake.",
   },
 
-  async run({ flags: { survivor, lost, cluster }, positionals }, terminal) {
+  async run({ flags: { undo, dryRun, survivor, lost, cluster }, positionals }, terminal) {
     terminal.endWhenInterrupted();
     const parts = await import("../../node/node_parts.ts");
     const runtime = parts.denoNodeRuntime();
     try {
+      if (undo) {
+        if (lost !== undefined || survivor !== undefined) {
+          throw new UsageError("--undo cannot be combined with --lost or --survivor");
+        }
+        return await undoOn(positionals, dryRun);
+      }
+      const holders = new Map<string, number | undefined>();
       const here = positionals.map((path) => {
         using view = parts.openDataView(resolve(path));
+        holders.set(view.directory, view.holder);
         return parts.lookAtSurvivor(view.files, view.directory);
       });
       const elsewhere = (survivor?.split(",") ?? []).map(parts.parseSurvivor)
@@ -81,6 +95,11 @@ export const clusterRecover = defineCommand({
       checkLost(lost, plan, survivors);
       if (answering.length > 0) throw new StillThereError(answering);
       for (const { directory } of here) checkOwner(directory);
+      // All directories are checked before the first one changes.
+      for (const one of here.filter((one) => isPending(one, plan))) {
+        checkStopped(one.directory, holders.get(one.directory));
+      }
+      if (dryRun) return dryRunResult(recovery);
       for (const one of here) await parts.recoverNode(runtime, one.directory, one, plan);
       return result(recovery);
     } catch (error) {
@@ -88,6 +107,45 @@ export const clusterRecover = defineCommand({
     }
   },
 });
+
+/** `--undo`: lets the nodes of these directories start again in their original cluster. */
+async function undoOn(paths: readonly string[], isDryRun: boolean): Promise<Answer> {
+  const { denoNodeRuntime, openDataView } = await import("../../node/node_parts.ts");
+  const { inspectLeftOut, undoRecovery } = await import(
+    "../../../broker/recovery/undo_recovery.ts"
+  );
+  const nodes = paths.map((path) => {
+    using view = openDataView(resolve(path));
+    const node = inspectLeftOut(view.files, view.directory);
+    if (node.isStopped) checkStopped(node.directory, view.holder);
+    checkOwner(node.directory);
+    return node;
+  });
+  if (!isDryRun) { for (const node of nodes) await undoRecovery(denoNodeRuntime(), node); }
+  const line = ({ node, isStopped, messages }: LeftOutNode): string =>
+    isStopped
+      ? `Node ${node} ${isDryRun ? "would return" : "returns"} to its original cluster with ${
+        formatMany(messages, "message")
+      }.`
+      : `Node ${node} is already a member of its original cluster.`;
+  return {
+    json: { nodes, undone: !isDryRun && nodes.some(({ isStopped }) => isStopped) },
+    text: [
+      ...nodes.map(line),
+      isDryRun
+        ? "Dry run: nothing was changed."
+        : "Start it as usual. flowmq cluster status then explains how to retire the recovered nodes.",
+    ],
+  };
+}
+
+function checkStopped(directory: string, holder: number | undefined): void {
+  if (holder === undefined) return;
+  throw new CommandError(
+    `the node of ${directory} is running as process ${holder}: stop it first`,
+    ExitCode.dataDirectory,
+  );
+}
 
 /** Nodes that are said to be lost can be reached. */
 class StillThereError extends CommandError {
@@ -148,12 +206,24 @@ function isPending({ node }: Survivor, { pending }: RecoveryPlan): boolean {
 /** Whoever types the numbers of the lost nodes has thought of each of them. */
 function checkLost(
   lost: readonly number[],
-  { leftOut }: RecoveryPlan,
+  { leftOut, members }: RecoveryPlan,
   survivors: readonly Survivor[],
 ): void {
+  const unknown = lost.filter((id) => id > members.lastId && !leftOut.some((one) => one.id === id));
+  if (unknown.length > 0) {
+    throw new UsageError(
+      `--lost names ${
+        namesOf(unknown)
+      }, which this cluster never had. Run without --lost to see the missing nodes`,
+    );
+  }
   const surviving = survivors.map(({ node }) => node).filter((node) => lost.includes(node));
   if (surviving.length > 0) {
     throw new UsageError(`${namesOf(surviving)} cannot be lost: there are its data`);
+  }
+  // Repeating a recovery that has finished is allowed: its uid extends the original one.
+  if (leftOut.length === 0 && !members.uid.includes(".")) {
+    throw new UsageError(`nothing to recover: the cluster has already removed ${namesOf(lost)}`);
   }
   const forgotten = leftOut.map(({ id }) => id).filter((id) => !lost.includes(id));
   if (forgotten.length === 0) return;
@@ -264,6 +334,19 @@ function steps(recovery: Recovery, here: readonly Survivor[]): string[] {
   ]);
 }
 
+/** The effect that `--lost` would have, after all checks have passed. */
+function dryRunResult(recovery: Recovery): Answer {
+  const { here, plan } = recovery;
+  const pending = here.filter((one) => isPending(one, plan)).map(nodeOf);
+  const effect = pending.length === 0
+    ? "This machine is already recovered."
+    : `This would recover ${namesOf(pending)} without ${namesOf(plan.leftOut.map(idOf))}.`;
+  return {
+    json: { ...jsonOf(recovery, false), dryRun: true },
+    text: [...table(recovery), "", `Dry run: nothing was changed. ${effect}`],
+  };
+}
+
 /** What was done, and what is left to do. */
 function result(recovery: Recovery): Answer {
   const { here, plan } = recovery;
@@ -280,14 +363,17 @@ function result(recovery: Recovery): Answer {
       }, and gets the others from other survivors.`;
   });
   const left = steps(recovery, []);
-  if (left.length > 0) text.push("Others have yet to do their part:", "", ...left);
+  // A --survivor text may have been printed before that survivor was recovered.
+  if (left.length > 0) {
+    text.push("Unless you have already recovered the other survivors:", "", ...left);
+  }
   text.push(`Now start ${left.length > 0 ? "all of them" : namesOf(here.map(nodeOf))} as always.`);
   if (leftOut.length > 0) {
     text.push(
       `The cluster never takes ${
         namesOf(leftOut.map(idOf))
-      } back. If such a machine returns, empty its`,
-      "data directory before it starts, and add it as a new node.",
+      } back. If such a machine returns, move its`,
+      "data directory aside, as it may hold messages that the survivors lack, and add it as a new node.",
     );
   }
   return { json, text };

@@ -1,6 +1,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { each, Machines, publish, take } from "../../../broker/recovery/_testing.ts";
 import { formatAddress } from "../../../runtime/address.ts";
+import { denoNodeRuntime } from "../../../runtime/platforms/deno_node_runtime.ts";
+import { DataDirectory } from "../../../storage/mod.ts";
+import { until } from "../../../tests/waiting.ts";
 import { flowmq } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
@@ -73,10 +76,54 @@ Deno.test("nodes that are lost have to be named, and survivors must not be", asy
   };
   await wrong(["--lost", "2"], ExitCode.usage, /--lost does not name node 3: /);
   await wrong(["--lost", "1,2,3"], ExitCode.usage, /node 1 cannot be lost: /);
+  await wrong(["--lost", "2,3,9"], ExitCode.usage, /node 9, which this cluster never had/);
+  await wrong(["--undo"], ExitCode.dataDirectory, /no recovery has left out the node/);
+  const before = machines.look(1);
+  const dryRun = await recover("--lost", "2,3", "--dry-run");
+  assertMatch(
+    dryRun.stdout,
+    /nothing was changed\. This would recover node 1 without nodes 2 and 3/,
+  );
+  assertEquals(machines.look(1), before);
   await wrong(["--survivor", "hello"], ExitCode.dataDirectory, /"hello" is not what flowmq/);
   assertMatch(
     (await recover(machines.path(2))).stdout,
     /BUT these are most of the nodes\. Start them/,
   );
   assertMatch((await recover(machines.path(2), machines.path(3))).stdout, /nothing to recover/);
+});
+
+Deno.test("--undo revives a majority that 0.3.0 marked as removed, and status reports two clusters", async () => {
+  await using machines = await Machines.start(3);
+  const { cluster } = machines;
+  await using client = await cluster.connect(2);
+  await publish(client, "first");
+  await machines.has(1, 6);
+  await machines.stop(1);
+  const survivor = machines.look(1);
+  await machines.recover(machines.plan(survivor), survivor);
+  await publish(client, "second");
+  await machines.stop(2, 3);
+  const { files, random } = denoNodeRuntime();
+  for (const nodeId of [2, 3]) {
+    const directory = await DataDirectory.open(files, machines.path(nodeId), { nodeId, random });
+    await directory.setStanding("removed");
+    directory.close();
+  }
+  const recover = (...words: string[]) =>
+    flowmq(["cluster", "recover", machines.path(2), machines.path(3), ...words]);
+  assertMatch((await recover("--undo", "--dry-run")).stdout, /Node 2 would return .* 12 messages/);
+  assertMatch((await recover()).stderr.join(), /--undo/);
+  assertEquals((await recover("--undo")).code, ExitCode.ok);
+
+  await cluster.startNode(1);
+  await Promise.all([cluster.startNode(2), cluster.startNode(3)]);
+  const status = async (...ids: number[]) =>
+    (await flowmq(["cluster", "status", "-s", ids.map((id) => cluster.server(id)).join()])).stdout;
+  await until("both sides report the split", async () => {
+    return /There are two clusters: node 1 was recovered/.test(await status(2)) &&
+      /There are two clusters: .* nodes 2 and 3/.test(await status(1));
+  });
+  await using majority = await cluster.connect(2);
+  assertEquals(await take(majority), each("first", "second"));
 });
