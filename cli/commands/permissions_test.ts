@@ -10,6 +10,7 @@ import { type Verb, VERBS } from "../../queue/tables/access.ts";
 import { makeUsedQueue } from "../../tests/cluster/used_queue.ts";
 import { type Call, type Outcome, withNode } from "../_testing.ts";
 import { commands } from "./mod.ts";
+import { addFormerNode } from "../../tests/cluster/former_node.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
 /** Whoever sees a queue. */
@@ -54,8 +55,8 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
   "explain Q/0/2": ["consume"],
   "cluster status": ["monitor"],
   "cluster edit --shards 1": [],
-  // There is no such node.
-  "cluster remove 9": [],
+  // That node has left.
+  "cluster remove 2": [],
   "cluster drain 1 --end": [],
   "cluster upgrade check": ["monitor"],
   "cluster upgrade finish": [],
@@ -84,6 +85,7 @@ function withUsers(
   return withNode(async (call: Call, server) => {
     const token = (await call("user add admin --allow admin")).stdout.trim();
     await using admin = await connect(server, { token });
+    await addFormerNode(admin);
     const tokens = new Map([["admin", token]]);
     for (const verb of VERBS.filter((verb) => verb !== "admin")) {
       tokens.set(verb, (await admin.users.add(verb, [`${verb}=q*`])).token);

@@ -35,7 +35,7 @@ import {
   sizeFlag,
   switchFlag,
 } from "../flags/flags.ts";
-import { loginToJoin } from "../node/join_token.ts";
+import { adoptCorrectedToken, loginToJoin } from "../node/join_token.ts";
 import { bootstrapDelayMs, placeOf } from "../node/node_place.ts";
 import { keepFreedMemory } from "../node/memory.ts";
 import { nodeSecurity, securityFlags } from "../node/node_security.ts";
@@ -96,6 +96,10 @@ export const nodeSettings = {
   }),
   joinTokenFile: pathFlag({
     help: "The join token that a secured cluster asks for: flowmq secure join-token makes it.",
+  }),
+  trustPeers: switchFlag({
+    help:
+      "Let any node that has the peer secret join or leave without a token. For orchestrators; set it on all nodes.",
   }),
   shards: integerFlag({
     help:
@@ -280,6 +284,12 @@ export const serve = defineCommand({
     using trace = values.raftTrace === undefined ? undefined : openTrace(values.raftTrace, logger);
     const ended = endSignal(values, terminal);
     const login = place.nodeId === 0 ? loginToJoin(values) : undefined;
+    const host = place.cluster.find(({ id }) => id === place.nodeId)!.peerAddress.hostname;
+    if (place.nodeId !== 0 && await adoptCorrectedToken(values, host)) {
+      logger.info("Replaced a certificate for the wrong host with the one in the join token", {
+        host,
+      });
+    }
     using security = await nodeSecurity(
       { ...values, cluster: place.cluster, node: place.nodeId },
       logger,
@@ -299,6 +309,7 @@ export const serve = defineCommand({
       listen: values.listen,
       threads: values.threads,
       holdsUpgrade: values.holdUpgrade,
+      trustsPeers: values.trustPeers,
       autoCreate: !values.noAutoCreate,
       messageBytesMax: values.messageBytesMax,
       storage: { segmentBytesMax: values.segmentBytes },

@@ -14,10 +14,11 @@ import {
   type RunningNode,
   startNode,
 } from "../../broker/mod.ts";
+import { listenOn } from "../../broker/common/listen_error.ts";
 import { version } from "../../broker/common/version.ts";
 import { formatAddress, isWildcard, parseAddress } from "../../runtime/address.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import type { NodeRuntime } from "../../runtime/runtime.ts";
+import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";
@@ -25,9 +26,10 @@ import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
 import type { NodePlace } from "./node_place.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { CommandError } from "../terminal/failures.ts";
+import { CommandError, UsageError } from "../terminal/failures.ts";
 import { HttpPort, type HttpSettings } from "./http_port.ts";
-import { listenFailure } from "./listen_failure.ts";
+import { hostsOf, namesHost } from "./certificates.ts";
+import { listenFailure, type ListenTarget } from "./listen_failure.ts";
 import { openFilesWanted } from "./open_files.ts";
 import { formatReadyLine } from "./ready_line.ts";
 import type { StderrLogger } from "./stderr_logger.ts";
@@ -46,7 +48,7 @@ export function knownNode(path: string): DataDirectoryMeta | undefined {
 }
 
 /** By what the node gets in. */
-interface JoinAccess extends Pick<NodeConfig, "tls" | "peerTls" | "log"> {
+interface JoinAccess extends Pick<NodeConfig, "tls" | "peerTls" | "peerSecret" | "log"> {
   /** From its join token. */
   readonly login: string | undefined;
 }
@@ -57,16 +59,25 @@ interface JoinAccess extends Pick<NodeConfig, "tls" | "peerTls" | "log"> {
  * @throws {CommandError} If the cluster does not let the node in.
  */
 export async function joinNode(
-  { data: dataDirectory, join = [] }: {
+  { data: dataDirectory, join = [], listen, http, noHttp }: {
     readonly data: string;
     readonly join?: readonly string[] | undefined;
+    readonly listen: Address;
+    readonly http: Address | undefined;
+    readonly noHttp: boolean;
   },
-  { cluster }: NodePlace,
+  { cluster, peerListen }: NodePlace,
   access: JoinAccess,
   ended: AbortSignal,
 ): Promise<boolean> {
   const members = join.map(parseAddress);
   const [{ peerAddress }] = cluster as [NodePlace["cluster"][number]];
+  const targets = [
+    { flag: "--listen", address: listen },
+    { flag: "--peer", address: peerListen },
+    ...(http === undefined || noHttp ? [] : [{ flag: "--http", address: http }]),
+  ];
+  await checkBeforeJoin(targets, peerAddress.hostname, access);
   try {
     await joinCluster({ dataDirectory, members, peerAddress, ...access }, denoNodeRuntime(), ended);
     return true;
@@ -78,6 +89,39 @@ export async function joinNode(
       ExitCode.refused,
       { cause: error },
     );
+  }
+}
+
+/**
+ * Checks that a new node can run before it asks for a number, so that a local mistake leaves no trace in the cluster.
+ *
+ * @param targets The addresses that the node will listen on.
+ * @param host The host by which its peers will dial it.
+ * @throws {CommandError} If an address is taken, or the certificate is for another host.
+ */
+async function checkBeforeJoin(
+  targets: readonly ListenTarget[],
+  host: string,
+  { peerTls }: Pick<NodeConfig, "peerTls">,
+): Promise<void> {
+  const cert = peerTls?.current.cert;
+  if (cert !== undefined && !await namesHost(cert, host)) {
+    throw new UsageError(
+      `the certificate of this node is for ${
+        (await hostsOf(cert)).join(", ")
+      }, but its peers will dial ${host}. ` +
+        `Create a join token for that host (flowmq secure join-token ${host}), or correct --listen and --peer`,
+    );
+  }
+  const runtime = denoNodeRuntime();
+  // All at once, as they may collide with each other.
+  const listeners: Listener[] = [];
+  try {
+    for (const { address } of targets) listeners.push(listenOn(runtime, address));
+  } catch (error) {
+    throw error instanceof ListenError ? listenFailure(error, targets) : error;
+  } finally {
+    for (const listener of listeners) listener.close();
   }
 }
 

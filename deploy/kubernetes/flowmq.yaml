@@ -113,7 +113,7 @@ data:
       set -- --join "$(host_of 0):7400,$(host_of 1):7400,$(host_of 2):7400"
     fi
     exec flowmq serve --data /data/node --listen 0.0.0.0:7400 --advertise "$(host_of "$ordinal"):7400" \
-      --http 0.0.0.0:7401 --peer 0.0.0.0:7402 "$@"
+      --http 0.0.0.0:7401 --peer 0.0.0.0:7402 --trust-peers "$@"
   stop.sh: |
     if [ -e /secure/ca.pem ]; then export FLOWMQ_SECURE_DIR=/secure; fi
     exec flowmq kubernetes stop "$POD_NAME"

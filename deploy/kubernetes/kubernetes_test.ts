@@ -112,7 +112,7 @@ Deno.test({
       const join = "--join mq-0.mq.shop.svc:7400,mq-1.mq.shop.svc:7400,mq-2.mq.shop.svc:7400\n";
       const usual = (i: number) =>
         ` serve --data /data/node --listen 0.0.0.0:7400 --advertise mq-${i}.mq.shop.svc:7400 ` +
-        "--http 0.0.0.0:7401 --peer 0.0.0.0:7402";
+        "--http 0.0.0.0:7401 --peer 0.0.0.0:7402 --trust-peers";
       await Deno.mkdir(`${directory}/data/node`, { recursive: true });
       assertEquals(await start("mq-1"), `${usual(1)} --node 2 --cluster ${founders}\n`);
       assertEquals(await start("mq-3"), `${usual(3)} ${join}`);

@@ -16,6 +16,7 @@ import {
   Users,
 } from "../../mod.ts";
 import { type Verb, VERBS } from "../../queue/tables/access.ts";
+import { addFormerNode } from "./former_node.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { makeUsedQueue, USED_QUEUE } from "./used_queue.ts";
 
@@ -41,8 +42,8 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.editCluster": [(_, client) => client.editCluster({ shards: 1 })],
   "Client.finishUpgrade": [(_, client) => client.finishUpgrade()],
   "Client.nodes": [(_, client) => client.nodes(), "monitor"],
-  // There is no such node.
-  "Client.removeNode": [(_, client) => client.removeNode(9)],
+  // That node has left.
+  "Client.removeNode": [(_, client) => client.removeNode(2)],
   "Client.drainNode": [(_, client) => client.drainNode(1, { end: true })],
   "Client.compareReplicas": [(_, client) => client.compareReplicas()],
   "Client.message": [({ name }, client) => client.message(`${name}/0/0`), "consume"],
@@ -143,6 +144,7 @@ Deno.test("each call works for those who have its permission, and for nobody els
   await using stack = new AsyncDisposableStack();
   const logIn = async (token: string) => stack.use(await connect(cluster.server(), { token }));
   const admin = await logIn(token);
+  await addFormerNode(admin);
   const clients = new Map<Verb, Client>([["admin", admin]]);
   for (const verb of VERBS.filter((verb) => verb !== "admin")) {
     const { token } = await admin.users.add(verb, [`${verb}=q*`]);

@@ -122,6 +122,8 @@ export const clusterRemove = clusterCommand({
       refuse(unknownNodeProblem(list, nodeId));
       const node = list.nodes.find(({ id }) => id === nodeId);
       if (node === undefined) {
+        // Changes nothing, but the cluster still checks the permission.
+        if (!flags.dryRun) await client.removeNode(nodeId);
         return {
           json: {
             node: nodeId,
