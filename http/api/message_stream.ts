@@ -21,7 +21,7 @@ import {
 import { publishedMessage, withProperties } from "../common/published_message.ts";
 import { receiptJson } from "../common/json_forms.ts";
 import { readLines } from "../common/body.ts";
-import { isTurnUsedUp, otherRequests } from "../common/other_requests.ts";
+import { isTurnUsedUp, nextPoll } from "../common/other_requests.ts";
 import { LineResults } from "./line_results.ts";
 import { streamedResponse } from "./operation.ts";
 import type { Warn } from "./warnings.ts";
@@ -130,7 +130,7 @@ class MessageStream {
       this.#lineCount++;
       this.#publish(line);
       // Rejected and blank lines wait for no I/O, and would starve the event loop.
-      if (isTurnUsedUp()) await otherRequests();
+      if (isTurnUsedUp()) await nextPoll();
       while (
         this.#pending.length >= unconfirmedMax || this.#pendingBytes >= unconfirmedBytesMax ||
         this.#isFailing && this.#pending.length > 0

@@ -115,7 +115,8 @@ export function describeProblem(error: unknown, request: Request, log: Logger): 
   const known = knownProblem(error);
   if (known !== undefined) return known;
   // Deno reports a broken upload before it aborts the signal.
-  if (request.signal.aborted || error instanceof Deno.errors.BadResource) {
+  const isBroken = error instanceof Deno.errors.BadResource || error instanceof Deno.errors.Http;
+  if (request.signal.aborted || isBroken) {
     log.debug("An HTTP client disconnected", { path: pathOf(request), reason: messageOf(error) });
     return DISCONNECTED;
   }
