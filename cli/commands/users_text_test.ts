@@ -50,7 +50,9 @@ Deno.test("no command lets users' text out of its place", async () => {
       async function tell(name: string, ...rest: string[]): Promise<string> {
         printed.add(name);
         const terminal = new MemoryTerminal({ variables, isTerminal: true });
-        const run = /^(log |config |cluster recover|backup check)/.test(name) ? flowmq : call;
+        const run = /^(log |config |cluster (recover|fork)|backup check)/.test(name)
+          ? flowmq
+          : call;
         const { stdout, stderr } = await run([...name.split(" "), ...rest], terminal);
         const all = stdout + stderr.join("\n");
         assert(
@@ -140,6 +142,7 @@ Deno.test("no command lets users' text out of its place", async () => {
       }
 
       await tellBoth("cluster recover", dataDirectory);
+      await tellBoth("cluster fork", dataDirectory, "--name", nasty);
       await tellBoth("log inspect", dataDirectory);
       await tellBoth("log dump", dataDirectory);
       await tellBoth("log verify", dataDirectory);

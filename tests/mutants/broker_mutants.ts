@@ -200,7 +200,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     breaks: "a new cluster begins when all of its nodes are there and blank",
     edits: [{
       file: "broker/cluster/formation.ts",
-      find: "    if (all.length < this.#others.length) return;\n",
+      find: "    if (this.missing.length > 0) return;\n",
       replace: "",
     }],
     foundBy: "stories",
