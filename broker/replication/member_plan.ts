@@ -98,6 +98,15 @@ export function nextMemberStep(group: Group): MemberStep {
   if (isOneComing && voters.length < before.length && before.every(isThere)) {
     return { kind: "wait" };
   }
+  // A member's short outage must not shrink the quorum either, as long as the node that leaves can still vote.
+  const isMemberDue = staying.some(({ node, voter, pace }) =>
+    voter === 0 && pace !== "current" && group.absent?.includes(node) === false &&
+    nodes?.some(({ id, change }) => id === node && change === undefined)
+  );
+  const dropped = before.filter((id) => !voters.some((one) => nodeOf(one) === nodeOf(id)));
+  if (isMemberDue && voters.length < before.length && dropped.every(isThere)) {
+    return { kind: "wait" };
+  }
   const movesVotes = before.map(nodeOf).sort().join() !== voters.map(nodeOf).sort().join();
   if (voters.includes(self)) return { kind: "change", steps, movesVotes };
   // The leader goes last: first another one has to lead, which needs a vote for that.

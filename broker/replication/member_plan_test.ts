@@ -348,3 +348,14 @@ function canLose(shard: FollowedList, node: NodeId): boolean {
     return !voters.some((id) => nodeOf(id) === node) || 2 * kept.length > voters.length;
   });
 }
+
+Deno.test("nextMemberStep() keeps the vote of a leaving node during a short outage of the standby", () => {
+  const shard = new FollowedList(4);
+  shard.settle();
+  shard.away.add(4);
+  shard.group.tick(40);
+  shard.remove(2);
+  const group = { ...shard.leader!.status(), list: shard.list, asking: [] };
+  assertEquals(nextMemberStep({ ...group, absent: [] }).kind, "wait");
+  assertEquals(nextMemberStep({ ...group, absent: [4] }).kind, "change");
+});
