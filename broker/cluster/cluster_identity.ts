@@ -175,7 +175,8 @@ export class ClusterIdentity implements PeerAdmission {
   /** Notes that this is the cluster, now that it begins. */
   async decide(): Promise<void> {
     this.#clusterId = this.clusterId;
-    await this.#directory.setCluster(this.#clusterId, this.#firstShards);
+    const isAdopted = this.#clusterId !== clusterIdOf(this.#told, this.#firstShards);
+    await this.#directory.setCluster(this.#clusterId, this.#firstShards, isAdopted);
   }
 }
 

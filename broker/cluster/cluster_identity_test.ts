@@ -36,7 +36,7 @@ async function newIdentity(shards?: number, clusterId?: string, list?: MemberLis
     if (problem === undefined) identity.meet(other);
     return problem;
   };
-  return { identity, meet, directory, clock, changes: () => changes };
+  return { identity, meet, directory, disk, clock, changes: () => changes };
 }
 
 const hello = (shardCount: number, isNew = false): ClusterHello => ({
@@ -129,4 +129,14 @@ Deno.test("a node with an empty disk and an old --cluster list is known by its p
   while (await clock.step());
   const { clusterId: noted, firstShards } = directory.meta;
   assertEquals([identity.clusterId, noted, firstShards], ["0123", "0123", 2]);
+});
+
+Deno.test("an empty node that took its cluster id from a member restarts before it has the member list", async () => {
+  const { meet, directory, disk, clock } = await newIdentity();
+  assertEquals(meet({ clusterId: "0123", shardCount: 2, uid: "red" }), undefined);
+  while (await clock.step());
+  directory.close();
+  const options = { nodeId: 1, clusterIds: ids, random: randomFrom(1) };
+  const reopened = await clock.run(DataDirectory.open(disk, "data", options));
+  assertEquals(reopened.meta.clusterId, "0123");
 });

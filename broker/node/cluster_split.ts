@@ -19,7 +19,7 @@ import type { Clock } from "../../runtime/runtime.ts";
 import { asError, messageOf } from "../../runtime/thrown.ts";
 import { type DataDirectory, LeftOutNodeError } from "../../storage/mod.ts";
 import type { NodeStatus, PeerHello, PeerStanding, RemovalNotice } from "../../wire/mod.ts";
-import { goesOnFrom } from "../cluster/cluster_identity.ts";
+import { goesOnFrom, helloUidOf } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
@@ -94,7 +94,7 @@ export class ClusterSplit {
   called({ nodeId, uid: theirs, clusterId, isNew }: PeerHello): RemovalNotice {
     const { clock, directory, members } = this.#host;
     const { uid } = members.list!;
-    if (isNew !== true && goesOnFrom(uid, theirs ?? clusterId)) {
+    if (isNew !== true && goesOnFrom(helloUidOf(clusterId, uid)!, theirs ?? clusterId)) {
       this.#contacts.set(nodeId, { atMs: clock.monotonic(), isRecovered: true });
     }
     // A recovery renames every replica, so the newest one is no older than the recovery.

@@ -3,7 +3,8 @@
  * place of the one before.
  *
  * Where nodes are to prove who they are (`peer_proof.ts`), nothing counts that comes on a connection before its proof,
- * but the hello. A second process with the identity of a running node is refused (`duplicates.ts`). Whoever does not belong here, or does not prove itself, is told why before the connection ends.
+ * but the hello. Whoever does not belong here, or does not prove itself, is told why before the connection ends.
+ * A second process with the identity of a running node is refused (`duplicates.ts`).
  *
  * @module
  */

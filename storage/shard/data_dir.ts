@@ -65,6 +65,8 @@ export interface DataDirectoryMeta {
   readonly clusterId: string | null;
   /** How many shards that cluster began with. Versions before 0.3.0 do not tell: the id and the members say it. */
   readonly firstShards?: number;
+  /** The cluster id came from a member, and is not the digest of this node's `--cluster`. */
+  readonly isAdopted?: boolean;
   /** 0 while a node that joins waits for its number. */
   readonly nodeId: number;
   /** Chosen at random when the directory was made: a directory that was wiped has another. */
@@ -237,8 +239,8 @@ export class DataDirectory {
    *
    * @throws {StorageFailedError} when the file system fails.
    */
-  async setCluster(clusterId: string, firstShards: number): Promise<void> {
-    await this.#write({ clusterId, firstShards });
+  async setCluster(clusterId: string, firstShards: number, isAdopted = false): Promise<void> {
+    await this.#write({ clusterId, firstShards, ...(isAdopted && { isAdopted }) });
   }
 
   /**
@@ -473,7 +475,8 @@ export function readMeta(files: FileSystem, path: string): DataDirectoryMeta | u
 
 function checkOwner(path: string, meta: DataDirectoryMeta, options: DataDirectoryOptions): void {
   const { clusterIds, nodeId } = options;
-  if (meta.clusterId !== null && meta.members === undefined && clusterIds !== undefined) {
+  const isBoundToFlags = meta.members === undefined && meta.isAdopted !== true;
+  if (meta.clusterId !== null && isBoundToFlags && clusterIds !== undefined) {
     checkCluster(path, meta.clusterId, clusterIds);
   }
   const hasNoNumber = nodeId === 0 && meta.clusterId === null;
