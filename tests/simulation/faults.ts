@@ -10,6 +10,7 @@
  */
 
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
+import { IDENTITY_FAULTS } from "./identity_faults.ts";
 import { ORDERLY_FRAMES } from "./world/frame_shuffler.ts";
 import { CALM_NETWORK } from "./world/network.ts";
 import type { Random } from "./world/random.ts";
@@ -189,6 +190,8 @@ const FAULTS: Record<string, Fault> = {
   crashClient(nemesis) {
     nemesis.crashClient();
   },
+
+  ...IDENTITY_FAULTS,
 };
 
 /** What the nemesis may do to clients. */
