@@ -15,6 +15,7 @@ import type { Calendar } from "../cluster/calendar_clock.ts";
 import { STRANGERS } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
+import type { PeerLogin } from "../common/peer_login.ts";
 import { type Denial, loginDenial } from "../clients/permissions.ts";
 import { isServed } from "../shard/readiness.ts";
 import type { RunningShard } from "../common/running_shard.ts";
@@ -30,6 +31,7 @@ export interface LoginsHost {
   readonly log: Logger;
   /** See `NodeConfig`. */
   readonly adminTokenHash: string | undefined;
+  readonly peerLogin?: PeerLogin | undefined;
   /** Where clients connect. */
   readonly address: Address;
 }
@@ -101,7 +103,8 @@ export class Logins implements ClientLogins {
     if (first === undefined || first.machine.access.isOpen) {
       return adminTokenHash === undefined || tokenHash === adminTokenHash;
     }
-    return this.userOf(tokenHash) !== undefined;
+    const isPeer = tokenHash !== undefined && tokenHash === this.#host.peerLogin?.tokenHash;
+    return isPeer || this.userOf(tokenHash) !== undefined;
   }
 
   /**

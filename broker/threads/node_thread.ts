@@ -167,6 +167,7 @@ export class NodeThread {
       clock,
       log,
       adminTokenHash,
+      peerLogin,
       address,
     });
     this.clients = new ClientListener({

@@ -113,6 +113,10 @@ processTest(
       stderr,
       /has let in as many nodes as it may: flowmq secure join-token lets in more/,
     );
+    // The folder that the token has left behind does not admit it either.
+    const bare = await shell.run(`flowmq serve ${third.line} --join ${first.server}`);
+    assertEquals(bare.code, 5);
+    assertMatch(bare.stderr, /a new node needs a join token/);
   },
 );
 
