@@ -250,7 +250,8 @@ Deno.test("each request is there for those who have the permission, and for nobo
     pauseSchedule: "publish manage admin",
     resumeSchedule: "publish manage admin",
     listSchedules: whoSees,
-    startRedrive: "consume admin",
+    // It also needs the publish permission for the queue that the dead letters return to.
+    startRedrive: "admin",
     cancelRedrive: "consume manage admin",
     listRedrives: "consume manage admin",
     peek: "consume admin",

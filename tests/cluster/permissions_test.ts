@@ -88,7 +88,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   // To publish them takes another permission: without it they stay, and the report says why.
   "Queue.redriveDeadLetters": [(queue) => queue.redriveDeadLetters(), "consume"],
   "Queue.redrive": [(queue) => queue.redrive()],
-  "Queue.startRedrive": [(queue) => queue.startRedrive(), "consume"],
+  "Queue.startRedrive": [(queue) => queue.startRedrive()],
   "Queue.redrives": [(queue) => queue.redrives(), "consume", "manage"],
   "Queue.cancelRedrive": [
     async (queue, client) => {
