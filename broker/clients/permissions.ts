@@ -34,7 +34,9 @@ import {
   commandPartitionId,
   decodeSettleAndPublish,
   type ErrorName,
+  isReading,
   publishSessionId,
+  type RequestKind,
   type RequestOf,
 } from "../../wire/mod.ts";
 
@@ -138,6 +140,31 @@ export const PERMISSIONS: {
   removeUser: ["cluster", "admin"],
   listUsers: ["cluster", "admin"],
 };
+
+/** Requests that need a permission and are not declared as reads, but are no administrative actions. */
+const NOT_AUDITED: ReadonlySet<ClientRequest["kind"]> = new Set([
+  // Publishing and consuming.
+  "publish",
+  "settle",
+  "settleAndPublish",
+  "attachConsumer",
+  "receive",
+  "awaitMessages",
+  // Comparing replicas, which changes no data.
+  "markState",
+  "stateHash",
+  // Intermediate steps of a backup or a restore, whose first and last requests are audited.
+  "holdShard",
+  "readCapture",
+  "restorePartition",
+  "renewRestoration",
+]);
+
+/** The requests in the audit log. A new request is audited by default if it needs a permission and is not a read. */
+export const AUDITED_KINDS: readonly ClientRequest["kind"][] =
+  (Object.keys(PERMISSIONS) as ClientRequest["kind"][]).filter((kind) =>
+    PERMISSIONS[kind][0] !== "login" && !NOT_AUDITED.has(kind) && !isReading(kind as RequestKind)
+  );
 
 /** The first publish or consumer makes its queue. So each of them may also ask for it. */
 const FIRST_USE: Row<RequestOf<"createQueue">> = ["queue", "publish", "consume", "manage"];

@@ -17,6 +17,8 @@ import type { Calendar } from "../cluster/calendar_clock.ts";
 import type { NodeConfig } from "../common/config.ts";
 import type { InternalClient } from "../cluster/internal_client.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
+import { tokenId } from "../clients/audited_request.ts";
+import { logAudit } from "../common/audit_entry.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Logins } from "../connections/logins.ts";
 
@@ -128,15 +130,22 @@ export class Admins {
     const { nodeId, client, log } = this.#host;
     const admins = users.filter(({ allow }) => allow.includes("admin"));
     const admin = admins.find(({ name }) => name === "admin") ?? admins[0]!;
+    const room = this.#roomFor(admin);
     await client.setUser({
       kind: "setUser",
       name: admin.name,
       create: false,
       addToken: { hash: tokenHash, label: `secure admin on node ${nodeId}`, createdAtMs: 0 },
-      ...this.#roomFor(admin),
+      ...room,
     });
-    const fields = { user: admin.name, token: tokenHash.slice(0, 12) };
+    const fields = { user: admin.name, token: tokenId(tokenHash) };
     log.warn("An admin has a new token, which was made on this machine", fields);
+    const target = `user:${admin.name}`;
+    logAudit(
+      log,
+      { user: null, client: "local", action: "secureAdmin", target, outcome: "success" },
+      { addToken: fields.token, removeToken: tokenId(room.removeToken) },
+    );
   }
 
   /** A user has so many tokens at most. If there is no room, the one has to go that has ended, or is the oldest. */

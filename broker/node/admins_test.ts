@@ -73,7 +73,7 @@ Deno.test("a token that was left on the machine becomes one of an admin, and cou
   assertEquals(here.request, undefined);
   assertEquals(machine.access.login(hash("c"), 0), "ann");
   assertEquals(machine.access.find("ann")!.tokens.at(-1)!.label, "secure admin on node 2");
-  assertEquals(log, ["An admin has a new token, which was made on this machine"]);
+  assertEquals(log, ["An admin has a new token, which was made on this machine", "audit"]);
 
   make("admin", ["admin"], hash("d"));
   here.request = hash("e");

@@ -21,6 +21,7 @@ import { LogThrottle } from "../common/log_throttle.ts";
 import { silentLogger } from "../common/logger.ts";
 import { restMsMax, Rounds } from "../common/rounds.ts";
 import { version } from "../common/version.ts";
+import { AuditLog } from "../connections/audit_log.ts";
 import { ClientListener } from "../connections/client_listener.ts";
 import { Logins } from "../connections/logins.ts";
 import { Relays } from "../connections/relay.ts";
@@ -91,6 +92,7 @@ export class NodeThread {
   readonly internal: InternalClient;
   readonly #host: ThreadHost;
   readonly #router: RequestRouter;
+  readonly #audit: AuditLog;
   readonly #relayHost: Pick<RelayHost, "random" | "log">;
   readonly #relays: Relays[] = [];
 
@@ -170,8 +172,17 @@ export class NodeThread {
       peerLogin,
       address,
     });
+    const audit = new AuditLog({
+      router,
+      clock,
+      log,
+      userOf: (tokenHash) => this.logins.userOf(tokenHash),
+      queueOf: (shard, partitionId) => this.#queueOf(shard, partitionId),
+    });
+    this.#audit = audit;
     this.clients = new ClientListener({
-      ...router,
+      request: (link, frame) => audit.request(link, frame),
+      closed: (link) => audit.closed(link),
       get welcome() {
         const { clusterId, isNew } = host.cluster.hello;
         return {
@@ -253,6 +264,7 @@ export class NodeThread {
     const closed = [this.clients.close(), this.#host.peers.close()];
     this.runner.stopWork();
     this.internal.close();
+    this.#audit.close();
     await Promise.all(closed);
   }
 
@@ -272,6 +284,13 @@ export class NodeThread {
     }
     for (const { outgoing } of this.#relays) room ??= outgoing.room(link);
     return room?.then(() => this.#roomFor(link));
+  }
+
+  /** Searches the catalog only if another thread runs the shard, or the replica lags. */
+  #queueOf(shard: number, partitionId: number): string | undefined {
+    return this.runner.get(shard)?.machine.identity(partitionId)?.queueName ??
+      this.runner.get(0)?.machine.catalog?.list()
+        .find(({ partitions }) => partitions.some(({ id }) => id === partitionId))?.name;
   }
 
   #linkClosed(link: ClientLink): void {

@@ -1,0 +1,112 @@
+/**
+ * Describes a request and its reply for the audit log. Fields are copied from an allowlist, so a new field never
+ * reaches the log by accident: no secret, message body or header is on it.
+ *
+ * @module
+ */
+
+import type { ClientRequest, ServerReply } from "../../wire/mod.ts";
+import type { AuditOutcome } from "../common/audit_entry.ts";
+import type { LogFields } from "../common/logger.ts";
+
+/** Requests are logged even if they are invalid, so their strings and lists can have any length. */
+const TEXT_LENGTH_MAX = 256;
+const LIST_LENGTH_MAX = 32;
+
+/** The length of a token ID, as `flowmq token ls` shows it. */
+const TOKEN_ID_LENGTH = 12;
+
+/** Request fields that are logged unchanged. */
+const PLAIN_FIELDS = [
+  "partitionId",
+  "offset",
+  "id",
+  "paused",
+  "shards",
+  "to",
+  "diedIn",
+  "sinceMs",
+  "create",
+  "allow",
+  "peerAddress",
+  "isDrained",
+  "lost",
+  "queues",
+  "isPartial",
+  "restoration",
+  "replace",
+] as const;
+
+const DENIALS: ReadonlySet<string> = new Set(["permissionDenied", "loginRequired", "loginFailed"]);
+
+/** The object of a request. `queueOf` resolves a partition, if this node can. */
+export function targetOf(
+  request: ClientRequest,
+  shard: number,
+  queueOf: (partitionId: number) => string | undefined,
+): string {
+  switch (request.kind) {
+    case "setUser":
+    case "setUserWithKey":
+    case "removeUser":
+      return `user:${clipped(request.name)}`;
+    case "captureState":
+      return `shard:${shard}`;
+  }
+  if ("name" in request) return `queue:${clipped(request.name)}`;
+  if ("node" in request) return `node:${request.node}`;
+  if (!("partitionId" in request)) return "cluster";
+  const queue = queueOf(request.partitionId);
+  return queue === undefined ? `partition:${request.partitionId}` : `queue:${queue}`;
+}
+
+/** The arguments of a request that are safe to log. */
+export function requestDetails(request: ClientRequest): LogFields {
+  const fields: LogFields = { ...request };
+  const details: LogFields = {};
+  for (const name of PLAIN_FIELDS) details[name] = clipped(fields[name]);
+  // Names only: tags and filters are application data.
+  const settings = "settings" in request ? Object.keys(request.settings) : [];
+  if (settings.length > 0) details["settings"] = clipped(settings);
+  if ("users" in request) details["users"] = clipped(request.users.map(({ name }) => name));
+  if (request.kind === "setUser" || request.kind === "setUserWithKey") {
+    details["addToken"] = tokenId(request.addToken?.hash);
+    details["removeToken"] = tokenId(request.removeToken);
+  }
+  return details;
+}
+
+/** The results of a reply that are safe to log. Error messages are not: they can quote the request. */
+export function replyDetails(reply: ServerReply): LogFields {
+  if (reply.kind === "error") return { error: reply.name };
+  if (reply.kind === "joinReply") return { joinedNode: reply.node };
+  return reply.kind === "purged" || reply.kind === "replayed" ? { count: reply.count } : {};
+}
+
+export function outcomeOf(reply: ServerReply): AuditOutcome {
+  if (reply.kind !== "error") return "success";
+  if (reply.maybeApplied) return "unknown";
+  return DENIALS.has(reply.name) ? "denied" : "failed";
+}
+
+/** Whether a reply shows that a request was no action: the client retries it at the leader, or its queue exists. */
+export function isNoAction(request: ClientRequest, reply: ServerReply): boolean {
+  if (reply.kind === "queueReply") return request.kind === "createQueue" && !reply.created;
+  return reply.kind === "error" && !reply.maybeApplied &&
+    (reply.name === "notLeader" || reply.name === "noLeader");
+}
+
+/** A string that is not a hash may be a token that was pasted by mistake. */
+export function tokenId(hash: string | undefined): string | undefined {
+  if (hash === undefined) return undefined;
+  return /^[0-9a-f]+$/.test(hash) ? hash.slice(0, TOKEN_ID_LENGTH) : "invalid";
+}
+
+function clipped(value: unknown): unknown {
+  if (typeof value === "string" && value.length > TEXT_LENGTH_MAX) {
+    return `${value.slice(0, TEXT_LENGTH_MAX).toWellFormed()}…`;
+  }
+  if (!Array.isArray(value)) return value;
+  const more = value.length - LIST_LENGTH_MAX;
+  return [...value.slice(0, LIST_LENGTH_MAX).map(clipped), ...(more > 0 ? [`${more} more`] : [])];
+}

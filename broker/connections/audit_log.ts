@@ -1,0 +1,220 @@
+/**
+ * Logs the administrative requests of the clients that are connected to this thread. Relayed requests and those of the
+ * internal client do not pass through here, so an action is logged once, by the node that has the caller's address.
+ *
+ * Each audited request is served over a link of its own. Its reply is therefore identified without the correlation ID,
+ * which a client could reuse to forge the outcome, and it still arrives if the client disconnects.
+ *
+ * @module
+ */
+
+import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import {
+  type ClientRequest,
+  decodeFrame,
+  decodeReply,
+  decodeRequest,
+  type Frame,
+  MalformedFrameError,
+  RequestType,
+  type ServerReply,
+} from "../../wire/mod.ts";
+import {
+  isNoAction,
+  outcomeOf,
+  replyDetails,
+  requestDetails,
+  targetOf,
+} from "../clients/audited_request.ts";
+import { AUDITED_KINDS } from "../clients/permissions.ts";
+import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
+import { logAudit } from "../common/audit_entry.ts";
+import type { Logger } from "../common/logger.ts";
+
+/** The dependencies of {@linkcode AuditLog}. */
+export interface AuditHost {
+  readonly router: RequestRouter;
+  readonly clock: Clock;
+  readonly log: Logger;
+  userOf(tokenHash: string | undefined): string | undefined;
+  /** The queue of a partition, if this thread has its shard or the catalog. */
+  queueOf(shard: number, partitionId: number): string | undefined;
+}
+
+/** Indexed by frame type, so that a publish or an ack pays for one array read. */
+const IS_AUDITED = new Uint8Array(256);
+for (const kind of AUDITED_KINDS) IS_AUDITED[RequestType[kind]] = 1;
+
+/** How long to wait for the outcome of a request after its client has disconnected. */
+export const ORPHAN_MS_MAX = 5_000;
+
+/** The rate limit of denied and failed requests. Callers beyond `callersMax` share one budget. */
+export const REJECTIONS = { windowMs: 60_000, perCaller: 10, callersMax: 100 } as const;
+
+/** The link of one audited request. */
+class AuditedLink implements ClientLink {
+  readonly name: string;
+  readonly relayed = false;
+  readonly tokenHash: string | undefined;
+  readonly localAddress: string | undefined;
+  closed = false;
+  isLogged = false;
+  orphanTimer: TimerId | undefined;
+
+  constructor(
+    readonly client: ClientLink,
+    readonly user: string | null,
+    readonly request: ClientRequest,
+    readonly shard: number,
+    private readonly onReply: (link: AuditedLink, reply: ServerReply) => void,
+  ) {
+    this.name = client.name;
+    this.tokenHash = client.tokenHash;
+    this.localAddress = client.localAddress;
+  }
+
+  get waitingBytes(): number {
+    return this.client.waitingBytes;
+  }
+
+  flushed(): Promise<void> {
+    return this.client.flushed();
+  }
+
+  /** Only deliveries are sent in two parts. */
+  send(frame: Uint8Array): void {
+    if (this.closed) return;
+    const { type, payload } = decodeFrame(frame);
+    this.onReply(this, decodeReply(type, payload));
+    this.client.send(frame);
+  }
+
+  close(): void {
+    if (!this.closed) this.client.close();
+  }
+}
+
+/** The rejected requests of one user from one host in the current window. */
+interface Rejections {
+  readonly user: string | null;
+  readonly client: string;
+  count: number;
+}
+
+/** A router for client connections that logs audited requests and passes all others through. */
+export class AuditLog implements RequestRouter {
+  readonly #host: AuditHost;
+  /** The open links of each client. */
+  readonly #links = new Map<ClientLink, Set<AuditedLink>>();
+  readonly #rejections = new Map<string, Rejections>();
+  #windowTimer: TimerId | undefined;
+
+  constructor(host: AuditHost) {
+    this.#host = host;
+  }
+
+  request(client: ClientLink, frame: Frame): void {
+    const { router } = this.#host;
+    const request = IS_AUDITED[frame.type] === 1 ? decoded(frame) : undefined;
+    if (request === undefined) return router.request(client, frame);
+    if (isCapture(request)) this.#endCapture(client, frame.shard);
+    const user = this.#host.userOf(client.tokenHash) ?? null;
+    const link = new AuditedLink(client, user, request, frame.shard, this.#onReply);
+    this.#links.set(client, (this.#links.get(client) ?? new Set<AuditedLink>()).add(link));
+    router.request(link, frame);
+  }
+
+  closed(client: ClientLink): void {
+    const { router, clock } = this.#host;
+    router.closed(client);
+    for (const link of this.#links.get(client) ?? []) {
+      if (isCapture(link.request)) this.#end(link);
+      else link.orphanTimer ??= clock.setTimeout(() => this.#end(link), ORPHAN_MS_MAX);
+    }
+  }
+
+  /** Logs the requests in flight as `unknown`, and the counts of suppressed lines. */
+  close(): void {
+    for (const links of this.#links.values()) for (const link of links) this.#end(link);
+    this.#endWindow();
+  }
+
+  readonly #onReply = (link: AuditedLink, reply: ServerReply): void => {
+    this.#log(link, reply);
+    if (reply.kind !== "stateCaptured") this.#end(link);
+  };
+
+  /** A client reads one capture of a shard at a time. */
+  #endCapture(client: ClientLink, shard: number): void {
+    for (const link of this.#links.get(client) ?? []) {
+      if (isCapture(link.request) && link.shard === shard) this.#end(link);
+    }
+  }
+
+  #end(link: AuditedLink): void {
+    const { router, clock } = this.#host;
+    this.#log(link, undefined);
+    link.closed = true;
+    if (link.orphanTimer !== undefined) clock.clearTimeout(link.orphanTimer);
+    const links = this.#links.get(link.client)!;
+    links.delete(link);
+    if (links.size === 0) this.#links.delete(link.client);
+    // The shard or the relay that is sending the reply must not be reentered.
+    queueMicrotask(() => router.closed(link));
+  }
+
+  #log(link: AuditedLink, reply: ServerReply | undefined): void {
+    if (link.isLogged) return;
+    link.isLogged = true;
+    const { user, name: client, request, shard } = link;
+    if (reply !== undefined && isNoAction(request, reply)) return;
+    const outcome = reply === undefined ? "unknown" : outcomeOf(reply);
+    if ((outcome === "denied" || outcome === "failed") && !this.#allowsRejection(link)) return;
+    const target = targetOf(request, shard, (id) => this.#host.queueOf(shard, id));
+    logAudit(this.#host.log, { user, client, action: request.kind, target, outcome }, {
+      ...requestDetails(request),
+      ...(reply && replyDetails(reply)),
+    });
+  }
+
+  /** Counts a rejected request, and returns whether it is within the rate limit. */
+  #allowsRejection({ user, name }: AuditedLink): boolean {
+    const all = this.#rejections;
+    this.#windowTimer ??= this.#host.clock.setTimeout(() => this.#endWindow(), REJECTIONS.windowMs);
+    const client = name.replace(/:\d+$/, "");
+    const own = `${user ?? ""} ${client}`;
+    const key = all.has(own) || all.size < REJECTIONS.callersMax ? own : "";
+    const caller = all.get(key) ??
+      (key === own ? { user, client, count: 0 } : { user: null, client: "others", count: 0 });
+    all.set(key, caller);
+    return ++caller.count <= REJECTIONS.perCaller;
+  }
+
+  #endWindow(): void {
+    const { clock, log } = this.#host;
+    if (this.#windowTimer !== undefined) clock.clearTimeout(this.#windowTimer);
+    this.#windowTimer = undefined;
+    for (const { user, client, count } of this.#rejections.values()) {
+      if (count <= REJECTIONS.perCaller) continue;
+      logAudit(log, { user, client, action: "suppressed", target: "cluster", outcome: "failed" }, {
+        count: count - REJECTIONS.perCaller,
+      });
+    }
+    this.#rejections.clear();
+  }
+}
+
+/** A shard keeps a captured state for as long as the link that requested it is open. */
+function isCapture({ kind }: ClientRequest): boolean {
+  return kind === "captureState";
+}
+
+/** `undefined` for a malformed request, which the router rejects. */
+function decoded({ type, payload }: Frame): ClientRequest | undefined {
+  try {
+    return decodeRequest(type, payload);
+  } catch (error) {
+    if (error instanceof MalformedFrameError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,140 @@
+import { assert, assertEquals } from "@std/assert";
+import { ManualClock } from "../../runtime/_testing.ts";
+import { type ClientRequest, decodeFrame, encodeRequest, type Frame } from "../../wire/mod.ts";
+import { answer, refuse, refuseNotLeader } from "../clients/answers.ts";
+import { AUDITED_KINDS } from "../clients/permissions.ts";
+import type { ClientLink } from "../cluster/client_link.ts";
+import { type LogFields, silentLogger } from "../common/logger.ts";
+import { AuditLog, ORPHAN_MS_MAX, REJECTIONS } from "./audit_log.ts";
+
+const DELETE = { kind: "deleteQueue", name: "jobs" } as const;
+const DONE = { kind: "done", term: 1, index: 1 } as const;
+
+function setUp() {
+  const clock = new ManualClock();
+  const lines: LogFields[] = [];
+  const closed: ClientLink[] = [];
+  const replies: Uint8Array[] = [];
+  let routed: [ClientLink, Frame];
+  const audit = new AuditLog({
+    router: { request: (...call) => routed = call, closed: (link) => closed.push(link) },
+    clock,
+    log: { ...silentLogger, info: (_, fields) => lines.push(fields!) },
+    userOf: () => "ann",
+    queueOf: (_, partitionId) => partitionId === 7 ? "jobs" : undefined,
+  });
+  const connect = (name: string): ClientLink => ({
+    name,
+    relayed: false,
+    closed: false,
+    waitingBytes: 0,
+    send: (frame) => replies.push(frame),
+    close() {},
+    flushed: () => Promise.resolve(),
+  });
+  const client = connect("10.0.0.1:5000");
+  /** Every request has the same correlation ID. */
+  const send = (request: ClientRequest, from = client): [ClientLink, Frame] => {
+    audit.request(from, decodeFrame(encodeRequest(request, 0, 1)));
+    return routed;
+  };
+  const outcomes = () => lines.map(({ outcome }) => outcome);
+  return { audit, clock, lines, closed, replies, client, connect, send, outcomes };
+}
+
+Deno.test("the permission table determines the audited requests", () => {
+  const expected = `abortRestoration addSchedule cancelMove cancelRedrive captureState
+    commitRestoration createQueue deleteQueue drainNode editCluster editQueue emptyPartition
+    endRestoration ensureSchedule finishUpgrade joinCluster moveQueue pauseSchedule purgePartition
+    recordBackup removeMessage removeNode removeSchedule removeUser replay restoreQueue restoreUsers
+    resumeSchedule setUser setUserWithKey stageQueue startRedrive`;
+  assertEquals(AUDITED_KINDS.toSorted(), expected.split(/\s+/));
+});
+
+Deno.test("an action is logged with its reply, and its link is released", async () => {
+  const { send, lines, replies, closed, clock } = setUp();
+  const [link, frame] = send({ kind: "purgePartition", partitionId: 7 });
+  assertEquals(lines, []);
+  answer(link, frame, { kind: "purged", count: 3, term: 1, index: 1 });
+  assertEquals(lines, [{
+    user: "ann",
+    client: "10.0.0.1:5000",
+    action: "purgePartition",
+    target: "queue:jobs",
+    outcome: "success",
+    partitionId: 7,
+    count: 3,
+  }]);
+  await clock.advance(0);
+  assertEquals([replies.length, closed, clock.timerCount], [1, [link], 0]);
+});
+
+Deno.test("publishes pass through, and redirects to the leader are not logged", () => {
+  const { send, lines, client } = setUp();
+  assert(send({ kind: "publish", command: new Uint8Array(40) })[0] === client);
+  refuseNotLeader(...send(DELETE), 2);
+  assertEquals(lines, []);
+});
+
+Deno.test("a reused correlation ID cannot forge the outcome", () => {
+  const { send, outcomes } = setUp();
+  const deletion = send(DELETE);
+  refuseNotLeader(...send({ kind: "findQueue", name: "jobs" }), 2);
+  answer(...deletion, DONE);
+  assertEquals(outcomes(), ["success"]);
+});
+
+Deno.test("an action is logged after its client has disconnected, and at shutdown", async () => {
+  const { audit, send, client, clock, outcomes } = setUp();
+  const answered = send(DELETE);
+  const late = send(DELETE);
+  audit.closed(client);
+  answer(...answered, DONE);
+  await clock.advance(ORPHAN_MS_MAX);
+  answer(...late, DONE);
+  refuse(...send(DELETE), "leadershipLost", "", true);
+  send(DELETE);
+  audit.close();
+  assertEquals(outcomes(), ["success", "unknown", "unknown", "unknown"]);
+  assertEquals(clock.timerCount, 0);
+});
+
+Deno.test("rejections are rate-limited per caller and counted; successes never are", async () => {
+  const { send, connect, clock, lines, outcomes } = setUp();
+  const deny = (from: string) => refuse(...send(DELETE, connect(from)), "permissionDenied", "");
+  for (let port = 1; port <= 25; port++) deny(`10.0.0.1:${port}`);
+  deny("10.0.0.2:1");
+  answer(...send(DELETE), DONE);
+  assertEquals(outcomes(), [...Array(REJECTIONS.perCaller + 1).fill("denied"), "success"]);
+  await clock.advance(REJECTIONS.windowMs);
+  const { action, client, count } = lines.splice(0).at(-1)!;
+  assertEquals([action, client, count], ["suppressed", "10.0.0.1", 15]);
+  for (let host = 0; host < 1_000; host++) deny(`host-${host}:1`);
+  assertEquals(lines.length, REJECTIONS.callersMax + REJECTIONS.perCaller);
+});
+
+Deno.test("a line has no secret, and long values are truncated", () => {
+  const { send, lines } = setUp();
+  const addToken = { hash: "ab".repeat(32), createdAtMs: 0, secret: "SECRET", label: "SECRET" };
+  const name = "x".repeat(5_000);
+  const call = send({
+    kind: "setUserWithKey",
+    name,
+    create: false,
+    addToken,
+    removeToken: "SECRET",
+  });
+  refuse(...call, "invalidArgument", "No token SECRET");
+  const line = JSON.stringify(lines);
+  assert(!line.includes("SECRET") && line.length < 500, line);
+  assertEquals(lines[0]!["addToken"], "abababababab");
+});
+
+Deno.test("a capture stays open until the next one, or until its client disconnects", () => {
+  const { audit, send, client, outcomes } = setUp();
+  const [first] = send({ kind: "captureState", mark: 1 });
+  const [second] = send({ kind: "captureState", mark: 2 });
+  assertEquals([first.closed, second.closed], [true, false]);
+  audit.closed(client);
+  assertEquals([second.closed, outcomes()], [true, ["unknown", "unknown"]]);
+});
