@@ -33,7 +33,7 @@ import {
 import { verifyHardState } from "./verify_hard_state.ts";
 import { verifyLog } from "./verify_log.ts";
 
-const directoryNames = new Set(["lock", "meta", "admin-request"]);
+const directoryNames = new Set(["lock", "meta", "admin-request", "audit.log"]);
 
 const shardNames = new Set(["configuration", "hard-state-a", "hard-state-b"]);
 

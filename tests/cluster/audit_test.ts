@@ -24,8 +24,8 @@ for (const threads of [1, 2]) {
     const follower = await cluster.leader() % 3 + 1;
     await using anonymous = await cluster.connect(follower);
     const { token } = await anonymous.users.add("ann", ["admin"]);
-    // The client may repeat this request with the new token.
-    assertEquals(take()[0], "null setUser user:ann success");
+    // The first user ends anonymous connections, so the client may have to retry with the new token.
+    assertMatch(take()[0]!, /^null setUser user:ann (success|unknown)$/);
     await using ann = await connect(cluster.server(follower), { token });
     const { token: bobs } = await ann.users.add("bob", ["publish=jobs"]);
     await using bob = await connect(cluster.server(follower), { token: bobs });

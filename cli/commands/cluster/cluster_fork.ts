@@ -10,6 +10,7 @@ import { jsonFlag } from "../../flags/common_arguments.ts";
 import { textFlag } from "../../flags/flags.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { checkOwner, explained } from "./cluster_recover.ts";
+import { audited } from "./offline_audit.ts";
 
 /** `flowmq cluster fork`. */
 export const clusterFork = defineCommand({
@@ -52,7 +53,8 @@ export const clusterFork = defineCommand({
       for (const { directory } of forks) checkOwner(directory);
       const text: string[] = [];
       for (const fork of forks) {
-        await forkNode(runtime, fork);
+        const details = { name, clusterId: fork.clusterId };
+        await audited("clusterFork", fork, details, () => forkNode(runtime, fork));
         text.push(
           `Node ${fork.node} (${fork.directory}) now belongs to cluster ${fork.clusterId}.`,
         );

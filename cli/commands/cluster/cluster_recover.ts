@@ -19,6 +19,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatMoment } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
 import { namesOf } from "../../messages/node_names.ts";
+import { audited } from "./offline_audit.ts";
 
 const flags = {
   survivor: textFlag({
@@ -100,7 +101,10 @@ export const clusterRecover = defineCommand({
         checkStopped(one.directory, holders.get(one.directory));
       }
       if (dryRun) return dryRunResult(recovery);
-      for (const one of here) await parts.recoverNode(runtime, one.directory, one, plan);
+      for (const one of here.filter((one) => isPending(one, plan))) {
+        const recover = () => parts.recoverNode(runtime, one.directory, one, plan);
+        await audited("clusterRecover", one, { lost }, recover);
+      }
       return result(recovery);
     } catch (error) {
       throw explained(error);
@@ -121,7 +125,9 @@ async function undoOn(paths: readonly string[], isDryRun: boolean): Promise<Answ
     checkOwner(node.directory);
     return node;
   });
-  if (!isDryRun) { for (const node of nodes) await undoRecovery(denoNodeRuntime(), node); }
+  for (const node of isDryRun ? [] : nodes.filter(({ isStopped }) => isStopped)) {
+    await audited("clusterRecoverUndo", node, {}, () => undoRecovery(denoNodeRuntime(), node));
+  }
   const line = ({ node, isStopped, messages }: LeftOutNode): string =>
     isStopped
       ? `Node ${node} ${isDryRun ? "would return" : "returns"} to its original cluster with ${

@@ -7,6 +7,30 @@ import { until } from "../../../tests/waiting.ts";
 import { flowmq } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
+/** The action, target and outcome of each line in the audit log of a data directory. */
+function auditOf(directory: string): string[] {
+  return Deno.readTextFileSync(`${directory}/audit.log`).trimEnd().split("\n").map((line) => {
+    const { action, target, outcome } = JSON.parse(line);
+    return `${action} ${target} ${outcome}`;
+  });
+}
+
+Deno.test("cluster fork appends to the audit log of the directory, which stays valid", async () => {
+  await using machines = await Machines.start(3);
+  {
+    await using client = await machines.cluster.connect();
+    await publish(client, "first");
+    await machines.has(1, 6);
+  }
+  await machines.stop(1, 2, 3);
+  const path = machines.path(1);
+  const forked = await flowmq(["cluster", "fork", path, "--name", "a\nb"]);
+  assertEquals([forked.code, forked.stderr], [ExitCode.ok, []]);
+  assertEquals(auditOf(path), ["clusterFork node:1 success"]);
+  const { code, stdout } = await flowmq(["log", "verify", path]);
+  assertEquals([code, stdout.includes("audit.log")], [ExitCode.ok, false]);
+});
+
 Deno.test("two survivors of five are recovered by what the command says", async () => {
   await using machines = await Machines.start(5);
   const { cluster } = machines;
@@ -50,6 +74,7 @@ Deno.test("two survivors of five are recovered by what the command says", async 
     assertMatch(stdout, /never takes nodes 3, 4 and 5 back/);
   }
   assertMatch((await flowmq(commands[0]!)).stdout, /Node 1 had done its part before/);
+  assertEquals(auditOf(machines.path(1)), ["clusterRecover node:1 success"]);
   await Promise.all([cluster.startNode(1), cluster.startNode(2)]);
   await using client = await cluster.connect();
   await publish(client, "third");
@@ -115,6 +140,7 @@ Deno.test("--undo revives a majority that 0.3.0 marked as removed, and status re
   assertMatch((await recover("--undo", "--dry-run")).stdout, /Node 2 would return .* 12 messages/);
   assertMatch((await recover()).stderr.join(), /--undo/);
   assertEquals((await recover("--undo")).code, ExitCode.ok);
+  assertEquals(auditOf(machines.path(2)), ["clusterRecoverUndo node:2 success"]);
 
   await cluster.startNode(1);
   await Promise.all([cluster.startNode(2), cluster.startNode(3)]);
