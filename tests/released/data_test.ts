@@ -1,5 +1,5 @@
 /**
- * Today's version opens the data of the released one.
+ * The current version opens the data directories and the backups of released versions.
  *
  * @module
  */
@@ -166,6 +166,66 @@ for (const release of releases) {
       const { acked } = await remembered.info();
       assertEquals((await remembered.replay({ since: 0 })).count, acked);
       await test.shell.output(`flowmq log verify ${node.settings.dataDirectory}`);
+    },
+  );
+}
+
+/**
+ * The contents that a restore preserves. Log positions are new, and a leased message is ready again. Delays resume
+ * where they were at the backup, so due times are relative to the earliest one in their queue.
+ */
+async function restorableContentsOf(client: Client): Promise<Record<string, unknown>> {
+  const contents: Record<string, unknown> = {};
+  for (const { name, settings, paused, partitions } of await client.queues()) {
+    const queue = client.queue(name);
+    const peeked = await Array.fromAsync(queue.peek({ pageSize: 1_000 }));
+    const firstDueAtMs = Math.min(...peeked.map(({ dueAtMs }) => dueAtMs ?? Infinity));
+    const messages = peeked.map((message) => {
+      const { key, headers, options, deliveryCount, publishedAtMs, dueAtMs } = message;
+      return {
+        ...{ key, headers, options, deliveryCount, publishedAtMs },
+        state: message.state === "leased" ? "ready" : message.state,
+        dueAfterMs: dueAtMs === undefined ? undefined : dueAtMs - firstDueAtMs,
+        body: message.text(),
+      };
+    });
+    const schedules = await queue.schedules.list();
+    contents[name] = { settings, paused, partitions: partitions.length, messages, schedules };
+  }
+  return contents;
+}
+
+// Backups were introduced in 0.3.0.
+for (const release of releases.slice(2)) {
+  const versions = new Versions(release);
+  processTest(
+    `a backup made by ${release.version} restores every queue, message, schedule and user`,
+    { nodes: 1, adapt: versions.adapt },
+    async (test) => {
+      const { connect } = await release.client();
+      const source = await test.connect("released", { sessionTimeoutMs: dayMs }, connect);
+      await fill(source);
+      const before = await restorableContentsOf(source);
+      const { token } = await source.users.add("ann", ["admin"]);
+      const { path, args } = release.program;
+      const released = [path, ...args].map((word) => `'${word}'`).join(" ");
+      await test.shell.output(`FLOWMQ_TOKEN=${token} ${released} backup old.backup`);
+      await test.closeClients(100);
+
+      const node = test.cluster.node(1);
+      await node.kill();
+      await Deno.remove(node.settings.dataDirectory, { recursive: true });
+      versions.set(1, "today");
+      await node.start();
+      await test.shell.output("flowmq backup check old.backup");
+      await test.shell.output("flowmq restore old.backup");
+
+      const target = await test.connect("restored", { token }, connect);
+      assertEquals(await restorableContentsOf(target), before);
+      assertEquals((await target.users.list()).map(({ name }) => name), ["ann"]);
+      const again = await target.queue("plain")
+        .publish("another body", { key: "a key", unique: "only once" });
+      assert(again.duplicate, "the deduplication key was restored");
     },
   );
 }
