@@ -48,7 +48,9 @@ export async function keepSchedules(application: Application, client: Client): P
           ]),
           ...(random.chance(0.2) ? { delayMs: random.below(2_000) } : {}),
         };
-        const schedule = { body, ...timing, ...asked, ...options };
+        // Adding these options to a schedule that exists without them prints a compatibility warning.
+        const extras = id === "schedule-0" ? { unique: id, ...asked } : what === "add" ? {} : asked;
+        const schedule = { body, ...timing, ...extras, ...options };
         if (what === "add") await schedules.add({ id, ...schedule });
         else await schedules.ensure(id, schedule);
         // A new version of the program says something else at the same times.
