@@ -250,8 +250,7 @@ Deno.test("each request is there for those who have the permission, and for nobo
     pauseSchedule: "publish manage admin",
     resumeSchedule: "publish manage admin",
     listSchedules: whoSees,
-    // It also needs the publish permission for the queue that the dead letters return to.
-    startRedrive: "admin",
+    startRedrive: "consume admin",
     cancelRedrive: "consume manage admin",
     listRedrives: "consume manage admin",
     peek: "consume admin",

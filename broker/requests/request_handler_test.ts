@@ -18,6 +18,7 @@ import { RequestHandler, type RequestHost } from "./request_handler.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Shard } from "../shard/shard.ts";
 import { ShardClients } from "../shard/shard_clients.ts";
+import { ShardCounters } from "../shard/shard_counters.ts";
 
 /** A handler of a leader whose machine would refuse every publish as its queue is full. */
 function fullQueue(hasBegunTerm: boolean) {
@@ -28,6 +29,7 @@ function fullQueue(hasBegunTerm: boolean) {
     hasBegunTerm,
     full: false,
     configuration: {},
+    counters: new ShardCounters(),
     machine: {
       earlyRefusal: () => refusal,
       access: new AccessTable(),

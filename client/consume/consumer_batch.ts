@@ -136,7 +136,7 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
    *
    * @ignore
    */
-  leave(maxDeliveries: number): void {
+  leave(maxDeliveries?: number): void {
     if (this.#isSpokenFor) return;
     for (const delivery of this.deliveries) delivery.leave(maxDeliveries);
   }

@@ -351,7 +351,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @ignore
    */
-  leave(maxDeliveries: number): void {
+  leave(maxDeliveries?: number): void {
     if (this.said !== undefined || !this.isHeld) return;
     // A `break` looks like an error, and must not dead-letter a message that may never have been processed.
     if (maxDeliveries === 1 && this.deliveryCount === 1) {

@@ -41,7 +41,7 @@ Deno.test("release() gives a message back with a delay and a reason, and never t
     [release, [1], undefined, undefined],
     [release, [2], 1_000, undefined],
   ]);
-  d.leave(10);
+  d.leave();
   await client.close();
   assertEquals((await a.release()).failure === undefined, false, "the client is closed");
 });
