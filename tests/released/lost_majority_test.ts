@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { processTest } from "../process/process_test_case.ts";
 import { releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
@@ -31,7 +31,8 @@ for (const release of releases) {
 
       const recover = `flowmq cluster recover ${dataDirectory}`;
       // Since 0.3.0, the data directory has the member list.
-      if (["0.1.0", "0.2.0"].includes(release.version)) {
+      const hasMemberList = !["0.1.0", "0.2.0"].includes(release.version);
+      if (!hasMemberList) {
         assertMatch((await shell.run(recover)).stderr, /say --cluster as flowmq serve has it/);
       }
       const members = serveArguments.find((word) => word.startsWith("--cluster="));
@@ -42,8 +43,9 @@ for (const release of releases) {
       for (const queue of queues) assertEquals((await queue.info()).ready, 22);
       assertEquals((await shell.run("flowmq cluster status")).code, 0);
 
-      // As a released node it does not know that it is lost. Nobody listens to it.
-      await lost[0]!.start();
+      // A lost node that returns stops if it understands the removal notice, and is ignored otherwise.
+      if (hasMemberList) await assertRejects(() => lost[0]!.start(), Error, "was removed");
+      else await lost[0]!.start();
       await publish();
       assertEquals((await shell.run(`flowmq verify --server ${last!.clientAddress}`)).code, 0);
     },

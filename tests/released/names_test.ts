@@ -17,6 +17,12 @@ import { importCli, releases } from "./released_version.ts";
 const prelude = `
 type Method = (...args: never[]) => unknown;
 type Arguments<C> = { [K in keyof C as C[K] extends Method ? K : never]: C[K] extends Method ? Parameters<C[K]> : never };
+// Private fields make each version's Delivery a distinct type. After an upgrade, callbacks receive the new one.
+type Deliveries<A> = { [I in keyof A]: A[I] extends R.Delivery ? T.Delivery : A[I] };
+type Callback<F> = F extends (...args: infer A) => infer Result ? (...args: Extract<Deliveries<A>, unknown[]>) => Result : F;
+type Upgraded<V> = V extends Method ? Callback<V> : "onFailure" extends keyof V ? { [K in keyof V]: Callback<V[K]> } : V;
+type EachUpgraded<A> = { [I in keyof A]: Upgraded<A[I]> };
+type UpgradedArguments<C> = { [K in keyof Arguments<C>]: EachUpgraded<Arguments<C>[K]> };
 type Lost<Old, New> = Exclude<keyof Old, keyof New>;
 type Kept<Old, New> = Pick<New, keyof Old & keyof New>;
 `;
@@ -24,6 +30,8 @@ type Kept<Old, New> = Pick<New, keyof Old & keyof New>;
 interface Declaration {
   readonly name: string;
   readonly kinds: readonly string[];
+  /** Such as `<string>`, for a type whose parameters have no default. */
+  readonly typeArguments: string;
 }
 
 async function deno(...args: string[]): Promise<{ success: boolean; text: string }> {
@@ -40,16 +48,20 @@ async function deno(...args: string[]): Promise<{ success: boolean; text: string
 async function exportsOf(module: string): Promise<Declaration[]> {
   const { text } = await deno("doc", "--json", module);
   const [{ symbols }] = Object.values(JSON.parse(text).nodes) as [{
-    symbols: { name: string; declarations: { kind: string }[] }[];
+    symbols: { name: string; declarations: { kind: string; def?: { typeParams?: object[] } }[] }[];
   }];
   return symbols.map(({ name, declarations }) => {
-    return { name, kinds: declarations.map(({ kind }) => kind) };
+    const required = declarations.filter(({ kind }) => kind !== "function")
+      .flatMap(({ def }) => def?.typeParams ?? [])
+      .filter((parameter) => !("default" in parameter));
+    const typeArguments = required.length === 0 ? "" : `<${required.map(() => "string").join()}>`;
+    return { name, kinds: declarations.map(({ kind }) => kind), typeArguments };
   });
 }
 
 /** Lines that the compiler accepts if a program written with the released type goes on working. */
-function checksOf({ name, kinds }: Declaration): string[] {
-  const [released, today] = [`R.${name}`, `T.${name}`];
+function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
+  const [released, today] = [`R.${name}${typeArguments}`, `T.${name}${typeArguments}`];
   const lines: string[] = [];
   const check = (type: string, value: string) => {
     lines.push(`export const ${name}_${lines.length}: ${type} = null! as ${value};`);
@@ -60,11 +72,11 @@ function checksOf({ name, kinds }: Declaration): string[] {
     } else if (kind === "variable") {
       check(`typeof ${released}`, `typeof ${today}`);
     } else if (kind === "typeAlias") {
-      check(today, released);
+      check(today, `Upgraded<${released}>`);
     } else {
       check("never", `Lost<${released}, ${today}>`);
-      check(`Arguments<Kept<${released}, ${today}>>`, `Arguments<${released}>`);
-      if (name.endsWith("Options")) check(today, released);
+      check(`Arguments<Kept<${released}, ${today}>>`, `UpgradedArguments<${released}>`);
+      if (name.endsWith("Options")) check(today, `Upgraded<${released}>`);
     }
   }
   return lines;

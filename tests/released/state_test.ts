@@ -10,13 +10,7 @@
 import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { type CommandDeclaration, COMMANDS } from "../../queue/format/command_table.ts";
-import {
-  type Command,
-  type CommandMeta,
-  type CommandOf,
-  type PublishDetails,
-  SettleOperation,
-} from "../../queue/format/commands.ts";
+import type { Command, CommandMeta } from "../../queue/format/commands.ts";
 import type { SnapshotPart } from "../../queue/format/machine_snapshot.ts";
 import { levelOfSettings, type QueueSettings, queueSettings } from "../../queue/format/settings.ts";
 import { ShardMachine } from "../../queue/machine/machine.ts";
@@ -39,12 +33,14 @@ const LIMITS = {
 };
 const OPTIONS = { shard: 0, limits: LIMITS };
 const { root, version } = releases.at(-1)!;
-const released: { ShardMachine: typeof ShardMachine } = await import(`${root}queue/machine.ts`);
+const released: { ShardMachine: typeof ShardMachine } = await import(
+  `${root}queue/machine/machine.ts`
+);
 const { FEATURE_LEVEL: level }: { FEATURE_LEVEL: number } = await import(
-  `${root}queue/feature_level.ts`
+  `${root}queue/format/feature_level.ts`
 );
 const { queueSettings: releasedSettings }: { queueSettings: Fill } = await import(
-  `${root}queue/settings.ts`
+  `${root}queue/format/settings.ts`
 );
 const releasedNames = new Set(Object.keys(releasedSettings({})));
 const laterNames = new Set(Object.keys(queueSettings())).difference(releasedNames);
@@ -52,16 +48,7 @@ const laterNames = new Set(Object.keys(queueSettings())).difference(releasedName
 /** Whether a command is in the log of a cluster only when all nodes are of a later version. */
 function isLater(command: Command): boolean {
   const { level: needed = 0 }: CommandDeclaration = COMMANDS[command.kind];
-  if (needed > level) return true;
-  if (command.kind === "settle") {
-    return command.sessionId === 0 || command.operation === SettleOperation.return;
-  }
-  if (command.kind === "purgePartition") return command.leased === true;
-  const { details } = command as { readonly details?: PublishDetails };
-  const { count = 1 } = command as { readonly count?: number };
-  return details !== undefined &&
-    Array.from({ length: count }, (_, i) => details.at(i))
-      .some((one) => "uniqueForMs" in one || "uniqueUntil" in one);
+  return needed > level;
 }
 
 type Fill = (settings: Partial<QueueSettings>) => QueueSettings;
@@ -73,11 +60,9 @@ function withSettings(command: Command, fill: Fill): Command {
     releasedNames.has(name) && levelOfSettings({ [name]: value }) <= level
   );
   const settings = Object.fromEntries(known);
-  // Without the setting `feeds`, nobody has to know of other queues.
-  const { feedPartitions: _, ...others } = command as CommandOf<"updatePartition">;
   // An edit has only what is to be changed.
   return {
-    ...others,
+    ...command,
     settings: command.kind === "editQueue" ? settings : fill(settings),
   } as Command;
 }
@@ -92,15 +77,11 @@ function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
   });
 }
 
-/**
- * The released version knows nothing of those who wait for messages without a session, nor of later settings. It always
- * says whom to deliver what.
- */
+/** Omits the settings that the released version does not have. */
 function textOf(outcome: unknown): string {
   return JSON.stringify(
     outcome,
-    (name, value) =>
-      name === "available" || name === "hasClients" || laterNames.has(name) ? undefined : value,
+    (name, value) => laterNames.has(name) ? undefined : value,
   );
 }
 
