@@ -36,7 +36,7 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
   // It takes from one queue, and publishes to another.
   "queue dlq redrive Q": [],
   // What a user may not publish stays.
-  "queue dlq redrive Q --background": ["consume"],
+  "queue dlq redrive Q --background": [],
   "queue dlq redrives Q": ["consume", "manage"],
   "queue dlq cancel Q": ["consume", "manage"],
   "queue dlq purge Q": ["manage"],
