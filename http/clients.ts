@@ -1,8 +1,9 @@
 /**
- * The node as a client of its cluster, in the name of those who send requests: one client for each token.
+ * Authenticates requests, and gives each token a client of the cluster.
  *
- * Each goes through this node, which brings its requests to the leaders. So a request gets what its user may have, by
- * the same rules as over the protocol.
+ * Each client goes through this node, which relays its requests to the leaders. So a request gets what its user may have,
+ * by the same rules as over the client protocol. A token is checked before it gets a client: a wrong one holds nothing
+ * but its own connection.
  *
  * @module
  */
@@ -11,116 +12,140 @@ import type { RunningNode } from "../broker/mod.ts";
 import { type Client, connect, ErrorCode, FlowMQError } from "../client/mod.ts";
 import { localStreams } from "../runtime/local_streams.ts";
 import type { NodeRuntime, TimerId } from "../runtime/runtime.ts";
-import { httpLimits } from "./common/limits.ts";
+import { hashToken } from "../wire/format/token_hash.ts";
+import type { HttpRequest } from "./common/host.ts";
+import type { Exchange } from "./transport/exchange.ts";
 
-/** How many clients there are at most; with more, one is closed that nobody has used lately. */
-const CLIENTS_MAX = 256;
+/** Beyond this number, the client that has been unused longest is closed. One that is in use never is. */
+const CLIENTS_KEPT = 256;
 
-/** How many log in at a time: whoever guesses tokens must not push out those who have one. */
-const LOGINS_MAX = 64;
+/** How often unused clients are closed, in milliseconds. */
+const SWEEP_MS = 300_000;
 
-/** How often clients are closed that nobody uses, in milliseconds. A request takes less time. */
-const LOOK_MS = httpLimits.timeoutMsMax + httpLimits.waitMsMax;
-
-/** How long a request waits for the login. */
+/** How long a request waits for a node that does not know the users yet, in milliseconds. */
 const CONNECT_MS = 5_000;
 
+/** The buffers of a client and of its connection within the node. */
+const CLIENT_BYTES = 128 * 1024;
+
 interface Entry {
+  readonly tokenHash: string | undefined;
   readonly client: Promise<Client>;
-  /** Since it was last looked after. */
-  isUsed: boolean;
+  /** The requests that use it. */
+  readonly users: Set<Exchange>;
+  /** Since the last sweep. */
+  wasUsed: boolean;
 }
 
-/** See the module comment. */
+type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
+
+/** The clients of one port. */
 export class Clients {
   readonly #node: RunningNode;
-  readonly #runtime: Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
-  /** By token. */
+  readonly #runtime: Runtime;
+  /** By token, the oldest first. */
   readonly #entries = new Map<string, Entry>();
-  #logins = 0;
   #timer: TimerId | undefined;
   #isClosed = false;
 
-  constructor(node: RunningNode, runtime: Pick<NodeRuntime, "clock" | "random" | "secureRandom">) {
+  constructor(node: RunningNode, runtime: Runtime) {
     this.#node = node;
     this.#runtime = runtime;
   }
 
   /** See `HttpHost.clientOf()`. */
-  of(token: string): Promise<Client> {
-    const entry = this.#entries.get(token) ?? this.#add(token);
-    entry.isUsed = true;
-    return entry.client;
+  async of(token: string, exchange: Exchange): Promise<Client> {
+    const { logins, isOpen } = this.#node;
+    // A cluster without users accepts any string as a token, so their number has no limit.
+    if (isOpen && this.#entries.size >= CLIENTS_KEPT && !this.#entries.has(token)) token = "";
+    const tokenHash = this.#entries.get(token)?.tokenHash ?? hashOf(token);
+    if (!logins.holds(tokenHash)) await this.#authenticate(tokenHash, exchange);
+    exchange.logIn(logins.userOf(tokenHash));
+    const entry = this.#entries.get(token) ?? this.#add(token, tokenHash);
+    entry.wasUsed = true;
+    if (!entry.users.has(exchange)) {
+      entry.users.add(exchange);
+      exchange.defer(() => entry.users.delete(exchange));
+    }
+    return await entry.client;
   }
 
   /** See `HttpHost.ownClientFor()`. */
-  open(token: string): Promise<Client> {
-    return this.#connect(token);
+  async open(token: string, exchange: Exchange): Promise<Client> {
+    const tokenHash = hashOf(token);
+    if (!this.#node.logins.holds(tokenHash)) await this.#authenticate(tokenHash, exchange);
+    exchange.logIn(this.#node.logins.userOf(tokenHash));
+    exchange.hold(CLIENT_BYTES);
+    return await this.#connect(token, `http ${exchange.remoteAddress}`);
   }
 
-  /** Closes all clients, which may wait so long for answers. */
+  /** Closes all clients, which may wait so long for responses. */
   async close(timeoutMs: number): Promise<void> {
     this.#isClosed = true;
     if (this.#timer !== undefined) this.#runtime.clock.clearTimeout(this.#timer);
     await Promise.all([...this.#entries.keys()].map((token) => this.#end(token, timeoutMs)));
   }
 
-  #add(token: string): Entry {
-    const client = this.#connect(token);
-    // A login that failed is tried again with the next request.
-    client.catch(() => this.#entries.delete(token));
-    if (this.#timer === undefined) this.#watch();
-    if (this.#entries.size >= CLIENTS_MAX) {
-      const tokens = [...this.#entries.keys()];
-      void this.#end(tokens.find((one) => !this.#entries.get(one)!.isUsed) ?? tokens[0]!);
+  /** Gives the node time to learn of a new token. @throws {FlowMQError} If it does not. */
+  async #authenticate(tokenHash: string | undefined, { remoteAddress }: Exchange): Promise<void> {
+    const { clock } = this.#runtime;
+    const endMs = clock.monotonic() + CONNECT_MS;
+    for (;;) {
+      const denial = await this.#node.logins.denial(tokenHash, remoteAddress);
+      if (denial === undefined) return;
+      if (denial.name === "noLeader" && clock.monotonic() < endMs && !this.#isClosed) continue;
+      throw new FlowMQError(denial.message, { code: ErrorCode[denial.name] });
     }
-    const entry = { client, isUsed: true };
+  }
+
+  #add(token: string, tokenHash: string | undefined): Entry {
+    if (this.#entries.size >= CLIENTS_KEPT) {
+      const unused = [...this.#entries].filter(([, { users }]) => users.size === 0);
+      const [oldest] = unused.find(([, { wasUsed }]) => !wasUsed) ?? unused[0] ?? [];
+      if (oldest !== undefined) void this.#end(oldest);
+    }
+    const client = this.#connect(token, "http");
+    const entry: Entry = { tokenHash, client, users: new Set(), wasUsed: true };
     this.#entries.set(token, entry);
+    // The next request retries a login that failed.
+    client.catch(() => this.#entries.get(token) === entry && this.#entries.delete(token));
+    if (this.#timer === undefined && !this.#isClosed) this.#sweepLater();
     return entry;
   }
 
-  async #connect(token: string): Promise<Client> {
+  /** @param name What the node calls the connection. */
+  async #connect(token: string, name: string): Promise<Client> {
     if (this.#isClosed) throw new FlowMQError("The node stops", { code: ErrorCode.shuttingDown });
-    if (this.#logins >= LOGINS_MAX) {
-      const message = "Too many tokens are being checked: try again";
-      throw new FlowMQError(message, { code: ErrorCode.overloaded });
-    }
-    this.#logins++;
     const { clock, random, secureRandom } = this.#runtime;
-    try {
-      return await connect("127.0.0.1:7400", {
-        name: "http",
-        connectTimeoutMs: CONNECT_MS,
-        ...(token === "" ? {} : { token }),
-        runtime: {
-          clock,
-          random,
-          secureRandom,
-          dialer: {
-            staysWithServers: true,
-            connect: () => {
-              const [ours, theirs] = localStreams("http");
-              this.#node.take(theirs);
-              return Promise.resolve(ours);
-            },
+    return await connect("127.0.0.1:7400", {
+      name: "http",
+      connectTimeoutMs: CONNECT_MS,
+      ...(token === "" ? {} : { token }),
+      runtime: {
+        clock,
+        random,
+        secureRandom,
+        dialer: {
+          staysWithServers: true,
+          connect: () => {
+            const [ours, theirs] = localStreams(name);
+            void this.#node.serveClient(theirs);
+            return Promise.resolve(ours);
           },
         },
-      });
-    } finally {
-      this.#logins--;
-    }
+      },
+    });
   }
 
-  /** Closes clients that nobody has used since it looked last, until none is left. */
-  #watch(): void {
+  #sweepLater(): void {
     this.#timer = this.#runtime.clock.setTimeout(() => {
       this.#timer = undefined;
       for (const [token, entry] of this.#entries) {
-        if (entry.isUsed) entry.isUsed = false;
+        if (entry.wasUsed || entry.users.size > 0) entry.wasUsed = false;
         else void this.#end(token);
       }
-      if (this.#entries.size > 0) this.#watch();
-    }, LOOK_MS);
+      if (this.#entries.size > 0) this.#sweepLater();
+    }, SWEEP_MS);
   }
 
   async #end(token: string, timeoutMs?: number): Promise<void> {
@@ -130,8 +155,12 @@ export class Clients {
   }
 }
 
+function hashOf(token: string): string | undefined {
+  return token === "" ? undefined : hashToken(token);
+}
+
 /** The token of `Authorization: Bearer`; empty where there is none. */
-export function tokenOf({ headers }: Request): string {
+export function tokenOf({ headers }: HttpRequest): string {
   const authorization = headers.get("authorization");
   return authorization === null ? "" : /^Bearer +(\S+) *$/i.exec(authorization)?.[1] ?? "";
 }

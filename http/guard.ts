@@ -16,6 +16,7 @@
  * @module
  */
 
+import type { HttpRequest, RequestHeaders } from "./common/host.ts";
 import { refusal } from "./common/problem.ts";
 
 /** What the guard knows of its node. */
@@ -45,7 +46,7 @@ export class Guard {
   }
 
   /** Has a request answered, unless it is of a page that gets nothing. */
-  async answer(request: Request, answer: () => Promise<Response>): Promise<Response> {
+  async answer(request: HttpRequest, answer: () => Promise<Response>): Promise<Response> {
     const { headers } = request;
     const origin = headers.get("origin");
     const site = headers.get("sec-fetch-site");
@@ -63,7 +64,7 @@ export class Guard {
   }
 
   #refusal(
-    { headers, method, url }: Request,
+    { headers, method, url }: HttpRequest,
     origin: string | null,
     site: string | null,
   ): Response | undefined {
@@ -102,7 +103,7 @@ function sharedWith(origin: string): [string, string][] {
 }
 
 /** Answers a browser that asks whether a page may send a request. */
-function preflight({ headers, method }: Request): Response | undefined {
+function preflight({ headers, method }: HttpRequest): Response | undefined {
   const asked = headers.get("access-control-request-method");
   if (method !== "OPTIONS" || asked === null) return undefined;
   return new Response(null, {
@@ -120,7 +121,7 @@ function preflight({ headers, method }: Request): Response | undefined {
  * change the languages, but not leave them out. Node.js and Deno send some as well, and besides what a browser does not
  * send over plain HTTP.
  */
-function isPlainlyOfBrowser(headers: Headers): boolean {
+function isPlainlyOfBrowser(headers: RequestHeaders): boolean {
   return headers.has("accept-language") && !headers.has("sec-fetch-mode") &&
     !/\bbr\b/.test(headers.get("accept-encoding") ?? "");
 }

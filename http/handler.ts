@@ -4,7 +4,13 @@
  * @module
  */
 
-import { type Handler, type HttpHost, pathOf, type Sender } from "./common/host.ts";
+import {
+  type Handler,
+  type HttpHost,
+  type HttpRequest,
+  pathOf,
+  type Sender,
+} from "./common/host.ts";
 import { describeProblem, notFound, problemResponse } from "./common/problem.ts";
 import type { Guard } from "./guard.ts";
 
@@ -29,7 +35,10 @@ const PARTS: readonly [RegExp, (host: HttpHost) => Promise<Handler>][] = [
 const loadSqs = async (host: HttpHost) => (await import("./sqs/mod.ts")).sqsHandler(host);
 
 /** Whether a request is for the SQS API, which has the path `/` and those of its queues. */
-function isOfSqs({ method, url }: Request, path: string): boolean {
+function isOfSqs({ method, url, headers }: HttpRequest, path: string): boolean {
+  // A proxy may leave its path prefix in place.
+  const isSqsJson = headers.get("x-amz-target")?.startsWith("AmazonSQS.") === true;
+  if (isSqsJson && !PARTS.some(([paths]) => paths.test(path))) return true;
   if (path !== "/") return /^\/\d{12}\/[^/]+\/?$/.test(path);
   return method === "POST" || /[?&]Action=/.test(url);
 }
@@ -38,7 +47,7 @@ function isOfSqs({ method, url }: Request, path: string): boolean {
 export function makeHandler(host: HttpHost, guard: Guard): Handler {
   const loaded = new Map<RegExp, Promise<Handler>>();
   let sqs: Promise<Handler> | undefined;
-  async function answer(request: Request, from: Sender): Promise<Response> {
+  async function answer(request: HttpRequest, from: Sender): Promise<Response> {
     const path = pathOf(request);
     try {
       if (isOfSqs(request, path)) return await (await (sqs ??= loadSqs(host)))(request, from);

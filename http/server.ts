@@ -1,19 +1,32 @@
 /**
- * The HTTP port of a node.
+ * The HTTP port of a node: joins its connections to the handlers, and counts and logs their requests.
  *
  * @module
  */
 
-import type { Logger, RunningNode } from "../broker/mod.ts";
-import { formatAddress } from "../runtime/address.ts";
+import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
 import type { Renewable } from "../runtime/renewable.ts";
-import type { Address, NodeRuntime, ServerTls } from "../runtime/runtime.ts";
-import { inTime, sleep } from "../runtime/waiting.ts";
+import type { Address, Clock, NodeRuntime, ServerTls, TimerId } from "../runtime/runtime.ts";
+import { inTime } from "../runtime/waiting.ts";
 import { defaultLimits } from "../wire/format/limits.ts";
 import { Clients, tokenOf } from "./clients.ts";
 import { Guard } from "./guard.ts";
 import { makeHandler } from "./handler.ts";
-import type { Handler, Sender } from "./common/host.ts";
+import { type Handler, type HttpRequest, pathOf } from "./common/host.ts";
+import { LimitError } from "./common/limit_error.ts";
+import { defaultTimeouts, httpLimits, type Timeouts } from "./common/limits.ts";
+import { describeProblem, problemResponse, RequestError } from "./common/problem.ts";
+import { type HttpStats, increment } from "./common/stats.ts";
+import {
+  DISCONNECTED,
+  type Exchange,
+  type HttpConnection,
+  type Transport,
+} from "./transport/exchange.ts";
+import { Http1Connection } from "./transport/http1.ts";
+import { hasHttp2, Http2Connection } from "./transport/http2.ts";
+import { MemoryLimit } from "./transport/memory.ts";
+import { Scheduler } from "./transport/scheduler.ts";
 
 /** Settings of the port. */
 export interface HttpOptions {
@@ -24,14 +37,13 @@ export interface HttpOptions {
   /** What others call the machine of the node. */
   readonly names?: readonly string[] | undefined;
   readonly messageBytesMax?: number | undefined;
+  /** The memory that all requests and responses may hold together. */
+  readonly bufferBytes?: number | undefined;
+  /** Whether each request is logged. */
+  readonly hasAccessLog?: boolean | undefined;
+  readonly timeouts?: Partial<Timeouts> | undefined;
   readonly log: Logger;
 }
-
-/** How long requests may take to end when the node stops, in milliseconds. */
-const CLOSE_MS = 1_000;
-
-/** How often a port is tried that is about to be free, in milliseconds. */
-const REOPEN_MS = 10;
 
 /** A port that takes requests. */
 export interface HttpServer {
@@ -40,84 +52,171 @@ export interface HttpServer {
   close(): Promise<void>;
 }
 
+type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
+
+/** How long requests may take to end when the node stops, in milliseconds. */
+const CLOSE_MS = 1_000;
+
+/** How often the time limits are checked, in milliseconds. */
+const CHECK_MS = 500;
+
+/** One user's share of the buffers has to fit the largest request: an SQS form, which can be nine times its message. */
+const BUFFERED_MESSAGES_MIN = 16;
+
+/** Without a limit the kernel buffers megabytes for each client that does not read, and hides its progress. */
+const UNSENT_BYTES_MAX = 128 * 1024;
+
+/** Probes of Kubernetes and load balancers cannot present a client certificate. */
+const PROBE_PATHS: ReadonlySet<string> = new Set(["/livez", "/readyz"]);
+
 /**
  * Opens the port of a node.
  *
- * @throws {Deno.errors.AddrInUse} And other errors of the system, where the address cannot be had.
+ * @throws {ListenError} If the address cannot be had.
  */
-export function serveHttp(
-  node: RunningNode,
-  runtime: Pick<NodeRuntime, "clock" | "random" | "secureRandom">,
-  options: HttpOptions,
-): HttpServer {
-  const { listen, tls, origins = [], names = [], log } = options;
-  const { messageBytesMax = defaultLimits.messageBytesMax } = options;
-  const { clock } = runtime;
-  const clients = new Clients(node, runtime);
-  const closing = new AbortController();
-  const guard = new Guard({ origins, names, isOpen: () => node.isOpen });
-  const handler = makeHandler({
-    node,
-    log,
-    messageBytesMax,
-    closed: closing.signal,
-    clientFor: (request) => clients.of(tokenOf(request)),
-    clientOf: (token) => clients.of(token),
-    ownClientFor: (request) => clients.open(tokenOf(request)),
-  }, guard);
-  let server = open(listen, tls?.current, handler);
-  const { hostname, port } = server.addr;
-  const address = { hostname, port };
-  node.tellHttpPort(port);
-  // Deno cannot change the certificate of a server. The old one answers what it has begun to.
-  const forget = tls?.watch(async () => {
-    void server.shutdown();
-    while (!closing.signal.aborted) {
-      try {
-        server = open(address, tls.current, handler);
-        return;
-      } catch (error) {
-        if (!(error instanceof Deno.errors.AddrInUse)) throw error;
-        // The old one leaves the port in a moment.
-        await sleep(clock, REOPEN_MS);
-      }
+export function serveHttp(node: RunningNode, runtime: Runtime, options: HttpOptions): HttpServer {
+  return new Server(node, runtime, options);
+}
+
+class Server implements HttpServer, Transport {
+  readonly address: Address;
+  readonly scheme: "http" | "https";
+  readonly clock: Clock;
+  readonly timeouts: Timeouts;
+  readonly memory: MemoryLimit;
+  readonly scheduler: Scheduler;
+  readonly #options: HttpOptions;
+  readonly #stats: HttpStats;
+  readonly #clients: Clients;
+  readonly #handler: Handler;
+  readonly #closing = new AbortController();
+  readonly #closePort: () => Promise<void>;
+  /** Each with the promise of its end. */
+  readonly #connections = new Map<HttpConnection, Promise<unknown>>();
+  #timer: TimerId | undefined;
+
+  constructor(node: RunningNode, runtime: Runtime, options: HttpOptions) {
+    const { listen, tls, origins = [], names = [], log } = options;
+    const { messageBytesMax = defaultLimits.messageBytesMax } = options;
+    const { bufferBytes = httpLimits.bufferBytesDefault } = options;
+    const { clock } = runtime;
+    this.#options = options;
+    this.scheme = tls === undefined ? "http" : "https";
+    this.clock = clock;
+    this.timeouts = { ...defaultTimeouts, ...options.timeouts };
+    const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * messageBytesMax);
+    this.memory = new MemoryLimit(bytesMax, clock);
+    this.scheduler = new Scheduler(clock);
+    this.#stats = { responses: new Map(), rejections: new Map(), inFlight: 0, memory: this.memory };
+    const clients = this.#clients = new Clients(node, runtime);
+    // Handlers pass back the request that they were given.
+    const exchangeOf = (request: HttpRequest) => request as Exchange;
+    this.#handler = makeHandler({
+      node,
+      log,
+      messageBytesMax,
+      closed: this.#closing.signal,
+      stats: this.#stats,
+      clientFor: (request) => clients.of(tokenOf(request), exchangeOf(request)),
+      clientOf: (token, request) => clients.of(token, exchangeOf(request)),
+      ownClientFor: (request) => clients.open(tokenOf(request), exchangeOf(request)),
+    }, new Guard({ origins, names, isOpen: () => node.isOpen }));
+    const port = node.listen("http", listen, (connection) => this.#serveConnection(connection), {
+      tls,
+      alpnProtocols: hasHttp2 ? ["http/1.1", "h2"] : ["http/1.1"],
+      unsentBytesMax: UNSENT_BYTES_MAX,
+    });
+    this.address = port.address;
+    this.#closePort = () => port.close();
+    node.tellHttpPort(port.address.port);
+  }
+
+  async close(): Promise<void> {
+    const reason = "The node is shutting down: retry on another node";
+    const closed = this.#closePort();
+    this.#closing.abort();
+    for (const connection of this.#connections.keys()) {
+      connection.drain(new RequestError(reason, "shuttingDown", 503));
     }
-  });
-  return {
-    address,
-    async close() {
-      forget?.();
-      closing.abort();
-      // Deno cannot end requests whose clients do not read the answers. They end with the process.
-      const closed = Promise.all([clients.close(CLOSE_MS), server.shutdown()]);
-      await inTime(closed, clock, CLOSE_MS, undefined);
-    },
-  };
-}
-
-function open(
-  { hostname, port }: Address,
-  tls: ServerTls | undefined,
-  handler: Handler,
-): Deno.HttpServer<Deno.NetAddr> {
-  const options = {
-    hostname,
-    port,
-    onListen() {},
-    ...(tls === undefined ? {} : { cert: tls.cert, key: tls.key }),
-  };
-  return Deno.serve(options, (request, info) => handler(request, new Origin(info)));
-}
-
-/** Where a request is from. Few ask for it. */
-class Origin implements Sender {
-  readonly #info: Deno.ServeHandlerInfo<Deno.NetAddr>;
-
-  constructor(info: Deno.ServeHandlerInfo<Deno.NetAddr>) {
-    this.#info = info;
+    const ended = Promise.all([
+      closed,
+      this.#clients.close(CLOSE_MS),
+      ...this.#connections.values(),
+    ]);
+    await inTime(ended, this.clock, CLOSE_MS, undefined);
+    for (const connection of this.#connections.keys()) connection.destroy();
+    if (this.#timer !== undefined) this.clock.clearTimeout(this.#timer);
   }
 
-  get remoteAddress(): string {
-    return formatAddress(this.#info.remoteAddr);
+  async serve(exchange: Exchange): Promise<void> {
+    const { log, hasAccessLog } = this.#options;
+    const startMs = hasAccessLog ? this.clock.monotonic() : 0;
+    this.#stats.inFlight++;
+    let response: Response;
+    try {
+      const { refusal } = exchange.connection;
+      if (
+        refusal !== undefined && (!PROBE_PATHS.has(pathOf(exchange)) || exchange.url.includes("?"))
+      ) {
+        throw new RequestError(refusal, "permissionDenied", 403);
+      }
+      exchange.hold(exchange.headBytes);
+      response = await this.#handler(exchange, exchange);
+    } catch (error) {
+      response = problemResponse(describeProblem(error, exchange, log));
+    }
+    const hasLeft = exchange.failure === DISCONNECTED && response.status >= 400;
+    await exchange.respond(response);
+    this.#stats.inFlight--;
+    const status = hasLeft ? 499 : exchange.status!;
+    increment(this.#stats.responses, status);
+    if (exchange.failure instanceof LimitError) this.rejected(exchange.failure);
+    else if (status === 413) increment(this.#stats.rejections, "body_size");
+    if (!hasAccessLog) return;
+    // The query is left out: it may have leases, or the signature of a presigned URL.
+    const forwardedFor = exchange.headers.get("x-forwarded-for");
+    const action = exchange.headers.get("x-amz-target");
+    log.info("HTTP request", {
+      client: exchange.remoteAddress,
+      ...(forwardedFor !== null && { forwardedFor: forwardedFor.slice(0, 256) }),
+      ...(exchange.user !== undefined && { user: exchange.user }),
+      method: exchange.method,
+      path: pathOf(exchange).slice(0, 1_024),
+      ...(action !== null && { action: action.slice(0, 256) }),
+      status,
+      bytes: exchange.sentBytes,
+      durationMs: Math.round(this.clock.monotonic() - startMs),
+      ...(exchange.failure instanceof LimitError && { limit: exchange.failure.reason }),
+    });
   }
+
+  rejected({ reason }: LimitError): void {
+    increment(this.#stats.rejections, reason);
+  }
+
+  async #serveConnection(connection: PortConnection): Promise<unknown> {
+    if (this.#closing.signal.aborted) return connection.stream.close();
+    const http1 = new Http1Connection(connection, this);
+    const stream = await this.#track(http1, http1.run());
+    if (stream === undefined) return http1.failure;
+    const http2 = new Http2Connection(stream, connection, this);
+    return await this.#track(http2, http2.run());
+  }
+
+  async #track<T>(connection: HttpConnection, ended: Promise<T>): Promise<T> {
+    this.#connections.set(connection, ended);
+    this.#timer ??= this.clock.setTimeout(this.#check, CHECK_MS);
+    try {
+      return await ended;
+    } finally {
+      this.#connections.delete(connection);
+    }
+  }
+
+  readonly #check = (): void => {
+    const nowMs = this.clock.monotonic();
+    for (const connection of this.#connections.keys()) connection.check(nowMs);
+    const isIdle = this.#connections.size === 0;
+    this.#timer = isIdle ? undefined : this.clock.setTimeout(this.#check, CHECK_MS);
+  };
 }

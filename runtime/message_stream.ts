@@ -48,6 +48,15 @@ export class MessageStream implements AcceptedStream {
     this.remoteAddress = remoteAddress;
   }
 
+  get unreadBytes(): number {
+    return this.#unreadBytes;
+  }
+
+  /** In how many parts the unread bytes are kept. */
+  get unreadParts(): number {
+    return this.#unread.length;
+  }
+
   async read(buffer: Uint8Array): Promise<number | null> {
     while (this.#unread.length === 0) {
       if (this.#failure !== undefined) throw this.#failure;
@@ -86,6 +95,7 @@ export class MessageStream implements AcceptedStream {
 
   close(): void {
     this.#unread = [];
+    this.#unreadBytes = 0;
     this.ended();
   }
 

@@ -92,6 +92,8 @@ export interface AcceptedStream extends ByteStream {
   readonly localAddress?: string;
   /** Sends the end of the stream, and lets the other side go on, where the system can do that. */
   closeWrite?(): Promise<void>;
+  /** Reports how many bytes the writer has queued for this stream, where that counts against a memory limit. */
+  noteBacklog?(bytes: number): void;
 }
 
 /** A listening socket. */
@@ -105,6 +107,16 @@ export interface Listener {
   accept(): Promise<AcceptedStream | null>;
   /** Takes no more connections. May be called again. */
   close(): void;
+}
+
+/** What the protocol of a port needs of its listener. */
+export interface ListenOptions {
+  /** The protocols to offer in the TLS handshake, the preferred one first. */
+  readonly alpnProtocols?: readonly string[];
+  /** Limits the unsent bytes that the kernel buffers for each connection, where the system can do that. */
+  readonly unsentBytesMax?: number;
+  /** How many sockets the listener may have that its caller cannot count: in a mutual TLS handshake, or being closed. */
+  readonly uncountedMax?: number;
 }
 
 /** What a server encrypts with. Certificates and keys are texts in PEM. */
@@ -134,7 +146,7 @@ export interface ThreadPort {
 /** What a node needs. */
 export interface NodeRuntime extends ClientRuntime {
   /** @param tls Encrypts the connections. Those that are there when it is renewed go on as they are. */
-  listen(address: Address, tls?: Renewable<ServerTls>): Listener;
+  listen(address: Address, tls?: Renewable<ServerTls>, options?: ListenOptions): Listener;
   secureRandom(length: number): Uint8Array;
   readonly files: FileSystem;
   /** Noted in the lock of the data directory: the error of a second process names the first one. */

@@ -1,13 +1,14 @@
 /**
- * The client's side of a WebSocket over a stream of bytes (RFC 6455), for Deno and Node.
+ * A WebSocket over a stream of bytes (RFC 6455), for Deno and Node.
  *
- * Their own WebSocket would keep a program alive that is done, and Node 20 has none.
+ * Their own WebSocket would keep a program alive that is done, and Node 20 has none. On the server, Deno's WebSocket and
+ * the libraries assemble whole messages in memory, while this code passes each part on as it arrives.
  *
  * @module
  */
 
 import { MessageStream } from "./message_stream.ts";
-import type { ByteStream } from "./runtime.ts";
+import type { AcceptedStream, ByteStream } from "./runtime.ts";
 
 /** What a frame is. */
 const Opcode = { text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
@@ -17,6 +18,18 @@ const HEAD_BYTES_MAX = 16 * 1024;
 
 /** Bytes are read in pieces of this size. */
 const PIECE_BYTES = 64 * 1024;
+
+/** A server has many connections, each with such a buffer. */
+const SERVER_PIECE_BYTES = 16 * 1024;
+
+/** An estimate of what a queued part holds besides its bytes: tiny ones must count, too. */
+const PART_OVERHEAD_BYTES = 128;
+
+/** Pongs are outside the window of `MessageStream`, so they need their own limit. */
+const UNSENT_FRAMES_MAX = 4_096;
+
+/** Counts memory that a connection holds, or releases it. It throws when there is too little. */
+type Hold = (bytes: number) => void;
 
 /** The server has none at this address. */
 export class NoWebSocketError extends Error {}
@@ -56,16 +69,62 @@ export async function openWebSocket(stream: ByteStream, url: URL): Promise<Messa
   return messages;
 }
 
-/** Sends messages in frames, one after the other. */
+/**
+ * The server's side, once the handshake is over.
+ *
+ * @param hold Counts all that waits in either direction. If it throws, the connection is closed.
+ */
+export function acceptWebSocket(
+  stream: AcceptedStream,
+  hold: Hold,
+): AcceptedStream {
+  const held = { unread: 0, backlog: 0 };
+  const count = (bytes: number): void => {
+    try {
+      hold(bytes);
+    } catch (error) {
+      stream.close();
+      messages.ended(error);
+    }
+  };
+  const note = (what: keyof typeof held, bytes: number): void => {
+    const growth = bytes - held[what];
+    held[what] = bytes;
+    if (growth !== 0) count(growth);
+  };
+  const noteUnread = () =>
+    note("unread", messages.unreadBytes + messages.unreadParts * PART_OVERHEAD_BYTES);
+  const frames = new FrameSocket(stream, count);
+  const messages = new MessageStream(frames, stream.remoteAddress);
+  void frames.run(new Source(stream, SERVER_PIECE_BYTES), messages, noteUnread);
+  return {
+    remoteAddress: stream.remoteAddress,
+    read: (buffer) => messages.read(buffer).finally(noteUnread),
+    async write(bytes) {
+      const written = await messages.write(bytes);
+      note("backlog", Math.max(0, held.backlog - written));
+      return written;
+    },
+    noteBacklog: (bytes) => note("backlog", bytes),
+    closeWrite: () => messages.closeWrite(),
+    close: () => messages.close(),
+  };
+}
+
+/** Sends messages in frames, in order, and reads frames. */
 class FrameSocket {
   readonly #stream: ByteStream;
+  readonly #hold: Hold | undefined;
   #sent: Promise<unknown> = Promise.resolve();
   /** How many frames are not sent yet. */
   #waitingCount = 0;
   #isClosed = false;
+  #isBroken = false;
 
-  constructor(stream: ByteStream) {
+  /** @param hold Only a server has it. */
+  constructor(stream: ByteStream, hold?: Hold) {
     this.#stream = stream;
+    this.#hold = hold;
   }
 
   send(message: string | Uint8Array): void {
@@ -84,7 +143,7 @@ class FrameSocket {
   }
 
   /** Hands out what comes, until the end. */
-  async run(source: Source, to: MessageStream): Promise<void> {
+  async run(source: Source, to: MessageStream, onPart?: () => void): Promise<void> {
     try {
       for (;;) {
         const [first, second] = await source.exactly(2) as Uint8Array & [number, number];
@@ -94,21 +153,31 @@ class FrameSocket {
           const bytes = await source.exactly(length === 126 ? 2 : 8);
           length = bytes.reduce((value, byte) => value * 256 + byte, 0);
         }
-        if (opcode === Opcode.close) return to.ended();
+        const mask = second >= 128 ? await source.exactly(4) : undefined;
+        if (opcode === Opcode.close) break;
+        if (this.#hold !== undefined && mask === undefined) {
+          throw new Error("it sent a frame without a mask");
+        }
         // A proxy may have cut a message of bytes into several.
         if (opcode === Opcode.binary || opcode === 0) {
           for (let left = length; left > 0;) {
             const part = await source.some(left);
+            // The copy of a masked part also frees the piece that it was read in.
+            to.received(mask === undefined ? part : masked(part, mask, length - left));
             left -= part.length;
-            to.received(part);
+            onPart?.();
           }
           continue;
         }
         if (length > 125) throw new Error("it does not speak our protocol over WebSocket");
-        const content = await source.exactly(length);
+        const sent = await source.exactly(length);
+        const content = mask === undefined ? sent : masked(sent, mask);
         if (opcode === Opcode.text) to.received(new TextDecoder().decode(content));
-        if (opcode === Opcode.ping) this.#send(Opcode.pong, content);
+        if (opcode !== Opcode.ping) continue;
+        if (this.#waitingCount > UNSENT_FRAMES_MAX) throw new Error("it pings, and reads nothing");
+        this.#send(Opcode.pong, content);
       }
+      to.ended();
     } catch (error) {
       to.ended(this.#isClosed ? undefined : error);
     }
@@ -116,29 +185,51 @@ class FrameSocket {
 
   #send(opcode: number, content: Uint8Array): void {
     if (this.#isClosed) return;
-    const frame = maskedFrame(opcode, content);
+    const frame = frameOf(opcode, content, this.#hold === undefined);
+    const bytes = frame.length + PART_OVERHEAD_BYTES;
     this.#waitingCount++;
-    this.#sent = this.#sent.then(() => writeAll(this.#stream, frame))
-      // Who reads finds out that the connection is lost.
-      .catch(() => {})
-      .finally(() => this.#waitingCount--);
+    this.#hold?.(bytes);
+    this.#sent = this.#sent.then(() => this.#isBroken ? undefined : writeAll(this.#stream, frame))
+      // The reader reports the lost connection. An error for each queued frame would take quadratic time.
+      .catch(() => this.#isBroken = true)
+      .finally(() => {
+        this.#waitingCount--;
+        this.#hold?.(-bytes);
+      });
   }
 }
 
 /** Makes a frame. Those of clients are masked, so that no proxy takes them for something else. */
-function maskedFrame(opcode: number, content: Uint8Array): Uint8Array {
+function frameOf(opcode: number, content: Uint8Array, isMasked: boolean): Uint8Array {
   const { length } = content;
   const lengthBytes = length < 126 ? 0 : length < 65_536 ? 2 : 8;
-  const frame = new Uint8Array(6 + lengthBytes + length);
+  const start = 2 + lengthBytes + (isMasked ? 4 : 0);
+  const frame = new Uint8Array(start + length);
   frame[0] = 128 | opcode;
-  frame[1] = 128 | (lengthBytes === 0 ? length : lengthBytes === 2 ? 126 : 127);
+  frame[1] = (isMasked ? 128 : 0) | (lengthBytes === 0 ? length : lengthBytes === 2 ? 126 : 127);
   for (let i = 0, rest = length; i < lengthBytes; i++, rest = Math.floor(rest / 256)) {
     frame[1 + lengthBytes - i] = rest % 256;
   }
-  const start = 6 + lengthBytes;
-  const mask = crypto.getRandomValues(frame.subarray(start - 4, start));
-  for (let i = 0; i < length; i++) frame[start + i] = content[i]! ^ mask[i & 3]!;
+  if (!isMasked) frame.set(content, start);
+  else {masked(
+      content,
+      crypto.getRandomValues(frame.subarray(start - 4, start)),
+      0,
+      frame.subarray(start),
+    );}
   return frame;
+}
+
+/** Masks or unmasks a part of a frame's content that begins at `offset`. */
+function masked(
+  part: Uint8Array,
+  mask: Uint8Array,
+  offset = 0,
+  into: Uint8Array = new Uint8Array(part.length),
+): Uint8Array {
+  const shift = offset % 4;
+  for (let i = 0; i < part.length; i++) into[i] = part[i]! ^ mask[shift + i & 3]!;
+  return into;
 }
 
 async function writeAll(stream: ByteStream, bytes: Uint8Array): Promise<void> {
@@ -148,16 +239,18 @@ async function writeAll(stream: ByteStream, bytes: Uint8Array): Promise<void> {
 /** Reads as much of a stream as is asked for. */
 class Source {
   readonly #stream: ByteStream;
+  readonly #pieceBytes: number;
   #unread = new Uint8Array();
 
-  constructor(stream: ByteStream) {
+  constructor(stream: ByteStream, pieceBytes = PIECE_BYTES) {
     this.#stream = stream;
+    this.#pieceBytes = pieceBytes;
   }
 
   /** From 1 to `max` bytes. */
   async some(max: number): Promise<Uint8Array> {
     if (this.#unread.length === 0) {
-      const piece = new Uint8Array(PIECE_BYTES);
+      const piece = new Uint8Array(this.#pieceBytes);
       const count = await this.#stream.read(piece);
       if (count === null) throw new Error("it closed the connection");
       this.#unread = piece.subarray(0, count);

@@ -223,15 +223,16 @@ export function storageLimits({ storage }: NodeConfig, shards: number): StorageL
 }
 
 /**
- * How many clients a node serves at a time: up to 10,000, if the process may have that many files and connections
- * open. Some are kept for the log: a node that cannot open a segment has to end, and its clients would do the same
- * to the next node.
+ * How many file descriptors a node has for the connections of its client and HTTP ports. The rest is kept for the log
+ * and for peers: a node that cannot open a segment has to end, and its clients would do the same to the next node.
  */
-export function clientsMax(shards: number, openFilesMax = Infinity): number {
-  return Math.max(1, Math.min(CLIENTS_MAX, openFilesMax - FILES_OF_NODE - FILES_OF_SHARD * shards));
+export function connectionsMax(shards: number, openFilesMax = Infinity): number {
+  // A tenth is for sockets in a handshake or being closed, which the ports do not count (`deno_node_runtime.ts`).
+  return Math.max(1, Math.floor(openFilesMax * 0.9) - FILES_OF_NODE - FILES_OF_SHARD * shards);
 }
 
-const CLIENTS_MAX = 10_000;
+/** How many logged-in connections one port serves at most. */
+export const CLIENTS_MAX = 10_000;
 
 /**
  * What strangers can take of a node. A connection is a stranger's until the client has said hello and has logged in:
@@ -246,8 +247,8 @@ export const STRANGERS = {
   loginMsMax: 1_000,
 } as const;
 
-/** The most files and connections that a node has open besides those of clients, and that each shard has. */
-const FILES_OF_NODE = 64;
+/** The most files and peer connections that a node has open, including 64 peers without a handshake, and that each shard has. */
+const FILES_OF_NODE = 128;
 const FILES_OF_SHARD = 8;
 
 /**

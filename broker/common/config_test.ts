@@ -1,10 +1,10 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import {
   checkConfig,
-  clientsMax,
   clusterIdOf,
   clusterIdsOf,
   type ClusterMember,
+  connectionsMax,
   type NodeConfig,
   SHARDS_MAX,
   storageLimits,
@@ -70,5 +70,9 @@ Deno.test("all shards share the memory for their logs, and clients leave files t
   };
   assertEquals([sizes(1), sizes(4), sizes(256)], [[4, 8], [1, 2], [1, 1]]);
   assertEquals(storageLimits(config({ storage: { recentBytesMax: 7 } }), 1).recentBytesMax, 7);
-  assertEquals([clientsMax(1), clientsMax(2, 1_024), clientsMax(256, 1_024)], [10_000, 944, 1]);
+  assertEquals([connectionsMax(1), connectionsMax(2, 1_024), connectionsMax(256, 1_024)], [
+    Infinity,
+    777,
+    1,
+  ]);
 });

@@ -5,7 +5,13 @@
  */
 
 import type { Renewable } from "../../runtime/renewable.ts";
-import type { Address, Listener, NodeRuntime, ServerTls } from "../../runtime/runtime.ts";
+import type {
+  Address,
+  Listener,
+  ListenOptions,
+  NodeRuntime,
+  ServerTls,
+} from "../../runtime/runtime.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 
@@ -26,9 +32,10 @@ export function listenOn(
   runtime: NodeRuntime,
   address: Address,
   tls?: Renewable<ServerTls>,
+  options?: ListenOptions,
 ): Listener {
   try {
-    return runtime.listen(address, tls);
+    return runtime.listen(address, tls, options);
   } catch (error) {
     throw new ListenError(address, error);
   }

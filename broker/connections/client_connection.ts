@@ -24,6 +24,7 @@ import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import { STRANGERS, WAITING_BYTES_MAX } from "../common/config.ts";
 import type { FrameRoom } from "./frame_room.ts";
 import type { Logger } from "../common/logger.ts";
+import type { PortConnection } from "../listeners/port.ts";
 import type { ClientLogins } from "./logins.ts";
 
 /** What the node does with a connection. */
@@ -68,6 +69,7 @@ export class ClientConnection implements ClientLink {
   readonly #frameRoom: FrameRoom;
   readonly #clock: Clock;
   readonly #log: Logger;
+  readonly #via: PortConnection | undefined;
   /** When something was last heard. */
   #heardAtMs: number;
   /** When the client last took some of the bytes that waited for it, or none waited. */
@@ -96,6 +98,7 @@ export class ClientConnection implements ClientLink {
     frameRoom: FrameRoom,
     clock: Clock,
     log: Logger,
+    via?: PortConnection,
   ) {
     this.name = stream.remoteAddress;
     this.localAddress = stream.localAddress;
@@ -105,17 +108,14 @@ export class ClientConnection implements ClientLink {
     this.#frameRoom = frameRoom;
     this.#clock = clock;
     this.#log = log;
+    this.#via = via;
+    if (via !== undefined) via.onEvicted = () => this.close();
     this.#heardAtMs = this.#tookAtMs = clock.monotonic();
     this.#writer = new FrameWriter(stream, () => this.close());
   }
 
   get closed(): boolean {
     return this.#closed;
-  }
-
-  /** Whether its client has not logged in, or not even said hello. */
-  get isStranger(): boolean {
-    return !this.#greeted;
   }
 
   get waitingBytes(): number {
@@ -127,7 +127,9 @@ export class ClientConnection implements ClientLink {
   }
 
   send(head: Uint8Array, body?: Uint8Array): void {
-    if (!this.#closed) this.#writer.send(head, body);
+    if (this.#closed) return;
+    this.#writer.send(head, body);
+    this.#stream.noteBacklog?.(this.#writer.waitingBytes);
   }
 
   close(): void {
@@ -221,8 +223,13 @@ export class ClientConnection implements ClientLink {
   }
 
   #greet(correlationId: number): void {
-    this.#greeted = true;
     const user = this.#events.logins.userOf(this.tokenHash);
+    const message = this.#via?.logIn(user);
+    if (message !== undefined) {
+      const error = { code: ErrorCode.limitReached, message, maybeApplied: false };
+      return void this.#sayLast(encodeError(error, 0, 0));
+    }
+    this.#greeted = true;
     const welcome = { ...this.#welcome, ...(user === undefined ? {} : { user }) };
     this.send(encodeReply({ kind: "welcome", ...welcome }, 0, correlationId));
   }

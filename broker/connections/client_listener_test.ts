@@ -13,12 +13,14 @@ import { STRANGERS } from "../common/config.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { RefusedStreamError } from "../../runtime/refused_stream.ts";
 import type { AcceptedStream, Listener } from "../../runtime/runtime.ts";
+import { Ports } from "../listeners/ports.ts";
 import { silentLogger } from "../common/logger.ts";
 
 const { clock, listen } = denoNodeRuntime();
 
 /** Serves clients that come to a listener, and ignores their requests. */
-function serve(listener: Listener, clientsMax: number, warnings: string[] = []): ClientListener {
+function serve(listener: Listener, descriptors: number, warnings: string[] = []): ClientListener {
+  const log = { ...silentLogger, warn: (message: string) => warnings.push(message) };
   const clients = new ClientListener({
     welcome: {
       protocol: clientProtocolVersion,
@@ -28,9 +30,9 @@ function serve(listener: Listener, clientsMax: number, warnings: string[] = []):
       limits: defaultLimits,
       shardCount: 1,
     },
-    clientsMax,
+    ports: new Ports({ nodeId: 1, clock, log, descriptors: () => descriptors }),
     clock,
-    log: { ...silentLogger, warn: (message) => warnings.push(message) },
+    log,
     request() {},
     room: () => undefined,
     closed() {},
@@ -49,7 +51,7 @@ function serve(listener: Listener, clientsMax: number, warnings: string[] = []):
  *
  * @param refusal Why its listener refuses all connections.
  */
-function serveHere(clientsMax: number, refusal?: string) {
+function serveHere(descriptors: number, refusal?: string) {
   const warnings: string[] = [];
   const listener = listen({ hostname: "127.0.0.1", port: 0 });
   const { address } = listener;
@@ -59,12 +61,12 @@ function serveHere(clientsMax: number, refusal?: string) {
     throw new RefusedStreamError(stream, refusal);
   };
   const close = () => listener.close();
-  const clients = serve({ address, accept, close }, clientsMax, warnings);
+  const clients = serve({ address, accept, close }, descriptors, warnings);
   return { address, warnings, [Symbol.asyncDispose]: () => clients.close() };
 }
 
 Deno.test("clients that are too many are told so at once, and the log says it once", async () => {
-  await using server = serveHere(1);
+  await using server = serveHere(2);
   const first = await TestClient.connect(server.address);
   for (let i = 0; i < 5; i++) {
     using next = await TestClient.connectSilently(server.address);
@@ -80,7 +82,7 @@ Deno.test("clients that are too many are told so at once, and the log says it on
     ConnectionLostError,
     "Node 1 serves as many clients as it can: 1",
   );
-  assertEquals(server.warnings.length, 1);
+  assertEquals(server.warnings.filter((line) => line === "Too many clients").length, 1);
   first[Symbol.dispose]();
   await first.ended;
   // The node may notice the end of the first connection after the next one has come.

@@ -24,7 +24,9 @@ import { type Logger, silentLogger } from "../common/logger.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 import { version } from "../common/version.ts";
 import { advertisedAddress } from "../connections/advertise.ts";
-import type { Logins } from "../connections/logins.ts";
+import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.ts";
+import type { OpenPort, PortOptions } from "../listeners/ports.ts";
+import type { ClientLogins, Logins } from "../connections/logins.ts";
 import type { Relays } from "../connections/relay.ts";
 import { ClusterSplit } from "./cluster_split.ts";
 import { checkNotCopy, formerEntry } from "./copy_check.ts";
@@ -82,8 +84,8 @@ export interface RunningNode {
   readonly peerAddress: Address;
   /** Whether clients can do everything without a login, as far as the node knows. */
   readonly isOpen: boolean;
-  /** Who signs requests over HTTP. */
-  readonly signers: Pick<Logins, "findKey" | "refuseSignature">;
+  /** Authenticates the clients of every port. */
+  readonly logins: ClientLogins & Pick<Logins, "findKey" | "refuseSignature">;
   /**
    * Resolves with the reason when the node has to stop by itself: its disk failed, or it found itself
    * in a state that must not be. Nothing is confirmed after that; the process should exit.
@@ -96,11 +98,19 @@ export interface RunningNode {
   /** Measures the shards of all threads. While the node starts or ends, the answer may lack some, or never come. */
   measure(request: MeasureRequest): Promise<readonly ThreadMeasures[]>;
   /**
-   * Serves a client that speaks the protocol over this stream, as if it had come to the client address.
+   * Opens a port for another protocol, with the TLS settings of the client port and within the node's connection limits.
    *
-   * @param isFromOutside Whether it counts among the clients that the node can serve. @default {false}
+   * @throws {ListenError} If the address cannot be had.
    */
-  take(stream: AcceptedStream, isFromOutside?: boolean): void;
+  listen(name: string, address: Address, protocol: Protocol, options?: PortOptions): OpenPort;
+  /** The connections of the ports of the first thread. */
+  measurePorts(): readonly PortMeasures[];
+  /**
+   * Serves a client that speaks the client protocol over this stream, and resolves when it has ended.
+   *
+   * @param via The connection that carries the stream; none for a client within this process.
+   */
+  serveClient(stream: AcceptedStream, via?: PortConnection): Promise<unknown>;
   /** Notes where this node takes HTTP, so that all nodes can tell. */
   tellHttpPort(port: number): void;
   /** Resolves when clients get answers without delay: see `readiness.ts`. */
@@ -498,7 +508,7 @@ class Node implements RunningNode {
     return this.#thread.logins.holds(undefined);
   }
 
-  get signers(): Logins {
+  get logins(): Logins {
     return this.#thread.logins;
   }
 
@@ -561,8 +571,17 @@ class Node implements RunningNode {
     return [this.#thread.measure(request), ...await others];
   }
 
-  take(stream: AcceptedStream, isFromOutside = false): void {
-    this.#thread.clients.take(stream, isFromOutside);
+  listen(name: string, address: Address, protocol: Protocol, options: PortOptions = {}): OpenPort {
+    const listener = listenOn(this.#runtime, address, options.tls ?? this.#config.tls, options);
+    return this.#thread.ports.open(name, listener, protocol);
+  }
+
+  measurePorts(): readonly PortMeasures[] {
+    return this.#thread.ports.measure();
+  }
+
+  serveClient(stream: AcceptedStream, via?: PortConnection): Promise<unknown> {
+    return this.#thread.clients.serve(stream, via);
   }
 
   tellHttpPort(port: number): void {

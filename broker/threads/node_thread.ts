@@ -14,9 +14,10 @@ import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
 import type { KnownCluster } from "../cluster/cluster_identity.ts";
 import { ClusterKnowledge } from "../cluster/cluster_knowledge.ts";
 import { InternalClient } from "../cluster/internal_client.ts";
-import { clientsMax, DISK_RESERVE_BYTES, type NodeConfig } from "../common/config.ts";
+import { connectionsMax, DISK_RESERVE_BYTES, type NodeConfig } from "../common/config.ts";
 import { DISK_CHECK_MS, DISK_REST_MS, DiskSpace } from "../common/disk_space.ts";
 import { peerLoginOf } from "../common/peer_login.ts";
+import { Ports } from "../listeners/ports.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import { silentLogger } from "../common/logger.ts";
 import { restMsMax, Rounds } from "../common/rounds.ts";
@@ -86,6 +87,7 @@ export class NodeThread {
   readonly known: ClusterKnowledge;
   readonly standing: OwnStanding;
   readonly runner: ShardRunner;
+  readonly ports: Ports;
   readonly clients: ClientListener;
   readonly logins: Logins;
   /** The node as a client of its own cluster. */
@@ -180,6 +182,10 @@ export class NodeThread {
       queueOf: (shard, partitionId) => this.#queueOf(shard, partitionId),
     });
     this.#audit = audit;
+    // The first thread has the node's addresses and its HTTP port, so it gets half of the descriptors.
+    const share = threads === 1 ? 1 : thread === 0 ? 0.5 : 0.5 / (threads - 1);
+    const descriptors = () => Math.ceil(connectionsMax(shardCount(), openFilesMax) * share);
+    this.ports = new Ports({ nodeId, clock, log, descriptors });
     this.clients = new ClientListener({
       request: (link, frame) => audit.request(link, frame),
       closed: (link) => audit.closed(link),
@@ -195,11 +201,7 @@ export class NodeThread {
           ...(isNew && { isNew }),
         };
       },
-      get clientsMax() {
-        const all = clientsMax(shardCount(), openFilesMax);
-        // All of them may come to the address of the node.
-        return thread === 0 ? all : Math.ceil(all / threads);
-      },
+      ports: this.ports,
       clock,
       log,
       logins: this.logins,

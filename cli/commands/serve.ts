@@ -71,6 +71,14 @@ export const nodeSettings = {
   httpOrigin: originsFlag({
     help: "Let pages of this origin use the HTTP port, besides those that come from there.",
   }),
+  httpBufferBytes: sizeFlag({
+    help:
+      "How much memory HTTP requests and responses may hold together; at least 16 times --message-bytes-max is used.",
+    default: "64MiB",
+    minimum: 1 << 20,
+    maximum: 2 ** 36,
+  }),
+  httpAccessLog: switchFlag({ help: "Log each HTTP request." }),
   noHttp: switchFlag({ help: "Take no HTTP." }),
   peer: addressFlag({
     help: "Where the other nodes connect. In a cluster the default is this node's own entry.",
@@ -334,7 +342,13 @@ export const serve = defineCommand({
     const everyMs = watchdogMs(terminal.environment("WATCHDOG_USEC"));
     return await serveNode(config, {
       ended,
-      http: { listen: values.http, isOff: values.noHttp, origins: values.httpOrigin },
+      http: {
+        listen: values.http,
+        isOff: values.noHttp,
+        origins: values.httpOrigin,
+        bufferBytes: values.httpBufferBytes,
+        hasAccessLog: values.httpAccessLog,
+      },
       log: logger,
       ...(everyMs === undefined
         ? {}

@@ -5,11 +5,10 @@
  */
 
 import type { NodeConfig } from "../../broker/common/config.ts";
-import { ListenError, type Logger, type RunningNode } from "../../broker/mod.ts";
+import type { Logger, RunningNode } from "../../broker/mod.ts";
 import type { HttpServer } from "../../http/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
-import { UsageError } from "../terminal/failures.ts";
 import { sleep } from "../terminal/waiting.ts";
 
 /** Who listens here for clients takes HTTP at the next port, unless told otherwise. */
@@ -25,6 +24,8 @@ export interface HttpSettings {
   readonly isOff: boolean;
   /** Whose pages may use the port. */
   readonly origins: readonly string[];
+  readonly bufferBytes?: number | undefined;
+  readonly hasAccessLog?: boolean | undefined;
 }
 
 /** The HTTP port of a node. It is open before the node serves, as others want to know how it is. */
@@ -57,21 +58,9 @@ export class HttpPort {
    */
   async open(node: RunningNode): Promise<void> {
     const { listen, isOff } = this.#settings;
-    const { log, listen: { hostname }, tls } = this.#config;
+    const { log, listen: { hostname } } = this.#config;
     if (isOff) return;
-    if (tls?.current.clientCa !== undefined) {
-      // Whoever has no certificate would get in there.
-      const reason = "--tls-client-ca cannot be kept there";
-      if (listen !== undefined) throw new UsageError(`--http cannot be used, as ${reason}`);
-      return log.info(`No HTTP, as ${reason}`);
-    }
-    if (listen !== undefined) {
-      try {
-        return await this.#serve(node, listen);
-      } catch (error) {
-        throw new ListenError(listen, error);
-      }
-    }
+    if (listen !== undefined) return await this.#serve(node, listen);
     if (node.clientAddress.port !== CLIENT_PORT) return;
     const port = CLIENT_PORT + 1;
     // The other nodes may not be there yet, and this one goes on.
@@ -97,13 +86,16 @@ export class HttpPort {
     const { serveHttp } = await import("../../http/mod.ts");
     if (this.#closed.signal.aborted) return;
     const { tls, messageBytesMax, log, advertise, cluster } = this.#config;
+    const { origins, bufferBytes, hasAccessLog } = this.#settings;
     const addresses = [listen, ...cluster.map(({ peerAddress }) => peerAddress), advertise];
     this.#server = serveHttp(node, this.#runtime, {
       listen,
       tls,
       messageBytesMax,
       log,
-      origins: this.#settings.origins,
+      origins,
+      bufferBytes,
+      hasAccessLog,
       names: [Deno.hostname(), ...addresses.flatMap((one) => one?.hostname ?? [])],
     });
     const scheme = tls === undefined ? "http" : "https";

@@ -10,6 +10,8 @@ import { formatAddress } from "../../runtime/address.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 
+const HTTP_PORT_DEFAULT = 7401;
+
 /** An address and the flag it came from. */
 export interface ListenTarget {
   readonly flag: string;
@@ -31,9 +33,16 @@ export function listenFailure(
   // Another address would not help.
   if (error.cause instanceof Deno.errors.NotSupported) return new UsageError(error.cause.message);
   const flag = targets.find(({ address }) => address === error.address)!.flag;
+  const isHttpDefault = flag !== "--http" && error.address.port === HTTP_PORT_DEFAULT &&
+    error.cause instanceof Deno.errors.AddrInUse;
+  const hint = isHttpDefault
+    ? `. A FlowMQ node at port ${
+      HTTP_PORT_DEFAULT - 1
+    } takes this port for HTTP: start that node with --http or --no-http`
+    : "";
   return new CommandError(
     `cannot listen on ${formatAddress(error.address)} as ${reasonOf(error)}: ` +
-      `choose another with ${flag}`,
+      `choose another with ${flag}${hint}`,
     ExitCode.addressInUse,
     { cause: error },
   );

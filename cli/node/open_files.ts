@@ -8,8 +8,8 @@
  * @module
  */
 
-/** Enough for a node with 10,000 clients and as many shards as there may be. */
-export const openFilesWanted = 16_384;
+/** Enough for a node with 10,000 clients on each of its ports and as many shards as there may be. */
+export const openFilesWanted = 32_768;
 
 /** Some versions of macOS take no more, whatever the hard limit says (setrlimit(2)). */
 const openFilesOfDarwin = 10_240;

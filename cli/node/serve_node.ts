@@ -5,7 +5,7 @@
  */
 
 import type { NodeConfig } from "../../broker/common/config.ts";
-import { clientsMax } from "../../broker/common/config.ts";
+import { CLIENTS_MAX, connectionsMax } from "../../broker/common/config.ts";
 import { advertisedAddress, tellsWayIn } from "../../broker/connections/advertise.ts";
 import {
   ListenError,
@@ -232,8 +232,8 @@ function duplicateFailure(cause: DuplicateNodeError): CommandError {
 
 /** Warns when the limit on open files is too low for all the clients that a node can serve. */
 function tellOfFewFiles(shards: number, { openFilesMax }: NodeRuntime, log?: Logger): void {
-  const clients = clientsMax(shards, openFilesMax);
-  if (clients >= clientsMax(shards)) return;
+  const clients = connectionsMax(shards, openFilesMax);
+  if (clients >= CLIENTS_MAX) return;
   log?.warn(
     `Takes ${clients} clients at most, as it may have no more than ${openFilesMax} files open: raise the hard ` +
       `limit with ulimit -Hn ${openFilesWanted}, or LimitNOFILE=${openFilesWanted} in a unit of systemd`,

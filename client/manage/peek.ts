@@ -102,17 +102,24 @@ export class PeekedMessage extends ReceivedMessage {
   }
 }
 
-/** Looks at the messages of a queue without taking them: the oldest of all partitions first. */
+/**
+ * Looks at the messages of a queue without taking them: the oldest of all partitions first.
+ *
+ * @param hold Counts the bytes of the pages that are kept, and may throw. With it, the partitions share `pageSize`.
+ */
 export async function* peekQueue(
   core: ClientCore,
   name: string,
   options: PeekOptions,
+  hold?: (bytes: number) => void,
 ): AsyncGenerator<PeekedMessage, void> {
   const { partitions } = await core.queues.refresh(name, waitOf(options));
   const wanted = options.partition;
   const chosen = wanted === undefined ? partitions : [partitionOf({ name, partitions }, wanted)];
+  const { pageSize = 100 } = options;
+  const count = hold === undefined ? pageSize : Math.ceil(pageSize / chosen.length);
   const heads = await Promise.all(chosen.map(async (partition) => {
-    const messages = peekPartition(core, name, partition, options);
+    const messages = peekPartition(core, name, partition, { ...options, pageSize: count }, hold);
     return { messages, next: await messages.next() };
   }));
   for (;;) {
@@ -133,9 +140,10 @@ async function* peekPartition(
   core: ClientCore,
   name: string,
   { id, number, shard }: PartitionInfo,
-  options: PeekOptions,
+  options: PeekOptions & { readonly pageSize: number },
+  hold: ((bytes: number) => void) | undefined,
 ): AsyncGenerator<PeekedMessage, void> {
-  const { state, key, from, to, pageSize = 100 } = options;
+  const { state, key, from, to, pageSize } = options;
   const what = `look into queue ${JSON.stringify(name)}`;
   const query = {
     kind: "peek",
@@ -150,7 +158,10 @@ async function* peekPartition(
   while (next !== undefined) {
     const request = { ...query, fromOffset: next };
     const page: PeekedPage = await core.shards.ask(what, request, waitOf(options), shard);
+    const bytes = page.messages.reduce((sum, { record }) => sum + record.length, 0);
+    hold?.(bytes);
     for (const message of page.messages) yield new PeekedMessage(name, number, message);
+    hold?.(-bytes);
     next = page.nextOffset;
   }
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { peekQueue } from "../../client/manage/peek.ts";
 import {
   type Client,
   type DeathReason,
@@ -79,10 +80,13 @@ async function* deadLettersOf(
   reason: DeathReason | undefined,
   pageSize: number,
   wait: WaitOptions,
+  hold: (bytes: number) => void,
 ): AsyncGenerator<{ letter: IncomingMessage; place: object }, void> {
   const place = await placeOfDead(coreOf(client), queue, wait);
   try {
-    for await (const message of client.queue(place.queue).peek({ pageSize, ...wait })) {
+    for await (
+      const message of peekQueue(coreOf(client), place.queue, { pageSize, ...wait }, hold)
+    ) {
       if (!place.has(message)) continue;
       const letter = asPublished(message);
       const { id, offset } = message;
@@ -114,12 +118,13 @@ export const deadLetterOperations = [
     answers: {
       200: jsonAnswer("Dead letters", object({ deadLetters: listOf(named("DeadLetter")) })),
     },
-    async answer({ client, path, query: { reason, max = 100, preview }, wait }) {
+    async answer({ request, client, path, query: { reason, max = 100, preview }, wait }) {
       await requireQueue(client, path.queue, wait);
-      const letters = deadLettersOf(client, path.queue, reason, Math.min(max, 100), wait);
+      const hold = (bytes: number) => request.hold?.(bytes);
+      const letters = deadLettersOf(client, path.queue, reason, Math.min(max, 100), wait, hold);
       return await jsonList("deadLetters", letters, max, ({ letter, place }) => {
         return deadLetterJson(letter, place, preview);
-      });
+      }, hold);
     },
   }),
   operation({

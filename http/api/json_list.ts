@@ -15,14 +15,17 @@ const CHUNK_LENGTH = 32 * 1024;
  * Responds with `{"NAME":[…]}`. An error before the first item fails the request; a later one aborts the response.
  *
  * @param max The most items that the response has.
+ * @param hold Counts the memory of the unsent text, and may throw.
  */
 export async function jsonList<T>(
   name: string,
   items: AsyncGenerator<T, void>,
   max: number,
   jsonOf: (item: T) => object,
+  hold?: (bytes: number) => void,
 ): Promise<Response> {
   let unsent = `{${JSON.stringify(name)}:[`;
+  let held = 0;
   let count = 0;
   let isComplete = false;
   async function fetchItem(): Promise<void> {
@@ -31,6 +34,9 @@ export async function jsonList<T>(
       unsent += "]}\n";
       isComplete = true;
     } else unsent += (count++ === 0 ? "" : ",") + JSON.stringify(jsonOf(next.value));
+    // A slice keeps the whole string alive until the next item is joined to it.
+    hold?.(unsent.length - held);
+    held = unsent.length;
   }
   await fetchItem();
   return streamedResponse("application/json", {

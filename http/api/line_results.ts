@@ -29,6 +29,11 @@ export class LineResults {
     this.#bytesMax = bytesMax;
   }
 
+  /** The memory that the results hold. */
+  get bytes(): number {
+    return this.#bytes + this.#tail.length;
+  }
+
   /** Leaves a reader time to start before results are omitted. */
   get isNearlyFull(): boolean {
     return this.#bytes >= this.#bytesMax * 0.75;

@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { RequestHeaders } from "../common/host.ts";
 import type { MessageHeaders } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
 import { decodeHeader } from "./text_decoding.ts";
@@ -20,7 +21,7 @@ const TOTAL_BYTES_MAX = 24 * 1024;
 
 /** The message headers of a request; `undefined` if there are none. */
 export function headersFrom(
-  request: Headers,
+  request: RequestHeaders,
   others: MessageHeaders | undefined,
 ): MessageHeaders | undefined {
   let headers: Record<string, string> | undefined;

@@ -9,7 +9,7 @@
  */
 
 import type { PublishMessageOptions } from "../../client/mod.ts";
-import type { HttpHost } from "../common/host.ts";
+import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import {
   describeProblem,
@@ -21,7 +21,6 @@ import {
 import { publishedMessage, withProperties } from "../common/published_message.ts";
 import { receiptJson } from "../common/json_forms.ts";
 import { readLines } from "../common/body.ts";
-import { isTurnUsedUp, nextPoll } from "../common/other_requests.ts";
 import { LineResults } from "./line_results.ts";
 import { streamedResponse } from "./operation.ts";
 import type { Warn } from "./warnings.ts";
@@ -37,6 +36,9 @@ interface Line {
 /** A sender that pauses this long may be waiting for the response. */
 const PAUSE_MS = 1_000;
 
+/** An estimate of the objects that each unconfirmed line holds besides its bytes. */
+const PENDING_LINE_BYTES = 512;
+
 /** Errors about a single line. Any other error would also fail the lines after it. */
 const LINE_STATUSES: ReadonlySet<number> = new Set([400, 413, 422]);
 
@@ -44,7 +46,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Publishes each line of a request. */
 export function publishLines(
-  request: Request,
+  request: HttpRequest,
   host: HttpHost,
   queue: string,
   options: PublishMessageOptions,
@@ -60,6 +62,7 @@ class MessageStream {
   /** Lines whose results are not in `#results` yet, in order. */
   readonly #pending: Line[] = [];
   #pendingBytes = 0;
+  #heldBytes = 0;
   #lineCount = 0;
   #stored = 0;
   #rejected = 0;
@@ -74,7 +77,7 @@ class MessageStream {
   #wakeReader: (() => void) | undefined;
 
   constructor(
-    readonly request: Request,
+    readonly request: HttpRequest,
     readonly host: HttpHost,
     readonly queue: string,
     readonly options: PublishMessageOptions,
@@ -122,21 +125,30 @@ class MessageStream {
     const { unconfirmedMax, unconfirmedBytesMax } = httpLimits;
     // Escapes and Base64 make a line longer than its message.
     const lineBytesMax = 2 * this.host.messageBytesMax + httpLimits.jsonBytesMax;
-    const { body } = this.request;
-    const { closed: signal } = this.host;
-    const messages = (body ?? new Blob().stream()).pipeThrough(new TransformStream(), { signal });
-    for await (const line of readLines(messages, lineBytesMax)) {
+    for await (const line of readLines(this.request, lineBytesMax)) {
       if (this.#isCancelled) return;
       this.#lineCount++;
+      this.#hold(line.length);
       this.#publish(line);
       // Rejected and blank lines wait for no I/O, and would starve the event loop.
-      if (isTurnUsedUp()) await nextPoll();
+      const pause = this.request.step?.();
+      if (pause !== undefined) await pause;
       while (
         this.#pending.length >= unconfirmedMax || this.#pendingBytes >= unconfirmedBytesMax ||
         this.#isFailing && this.#pending.length > 0
       ) await this.#progress();
       if (this.#isFailing) return;
     }
+  }
+
+  /** Counts the unconfirmed lines and unread results against the port's memory limit, with a line that is to be added. */
+  #hold(lineBytes: number): void {
+    const bytes = this.#pendingBytes + lineBytes + this.#pending.length * PENDING_LINE_BYTES +
+      this.#results.bytes;
+    // Lines that were confirmed only release memory. Results that outgrow their lines are counted with the next line.
+    if (lineBytes === 0 && bytes > this.#heldBytes) return;
+    this.request.hold?.(bytes - this.#heldBytes);
+    this.#heldBytes = bytes;
   }
 
   #publish(bytes: Uint8Array): void {
@@ -177,10 +189,7 @@ class MessageStream {
   }
 
   #reject(line: Line, error: unknown): void {
-    const cause = error === this.host.closed.reason
-      ? new RequestError("The node is shutting down: retry on another node", "shuttingDown", 503)
-      : error;
-    line.error = describeProblem(cause, this.request, this.host.log);
+    line.error = describeProblem(error, this.request, this.host.log);
     this.#settled(line);
   }
 
@@ -206,6 +215,7 @@ class MessageStream {
       count++;
     }
     this.#pending.splice(0, count);
+    this.#hold(0);
     if (!this.#hasResponded && !this.#isUploaded) {
       if (this.#stored > 0) {
         if (this.#isChunked || this.#results.isNearlyFull) this.#startResults();

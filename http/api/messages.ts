@@ -4,6 +4,8 @@
  * @module
  */
 
+import { coreOf } from "../../client/client.ts";
+import { peekQueue } from "../../client/manage/peek.ts";
 import { formatMessageId } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
@@ -59,12 +61,16 @@ export const messageOperations = [
       preview,
     },
     answers: { 200: jsonAnswer("Messages", object({ messages: listOf(named("Message")) })) },
-    async answer({ client, path, query, wait }) {
+    async answer({ request, client, path, query, wait }) {
       const { state, key, partition, offset, from, to, max = 100, preview } = query;
       const pageSize = Math.min(max, 100);
       const which = { state, key, partition, offset, from, to, pageSize };
-      const messages = client.queue(path.queue).peek({ ...which, ...wait });
-      return await jsonList("messages", messages, max, (one) => messageJson(one, preview));
+      const hold = (bytes: number) => request.hold?.(bytes);
+      const messages = peekQueue(coreOf(client), client.queue(path.queue).name, {
+        ...which,
+        ...wait,
+      }, hold);
+      return await jsonList("messages", messages, max, (one) => messageJson(one, preview), hold);
     },
   }),
   operation({

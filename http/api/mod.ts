@@ -15,7 +15,6 @@ import { json } from "./operation.ts";
 import { publishMessage } from "./publishing.ts";
 import { queueOperations } from "./queues.ts";
 import { receivingOperations } from "./receiving.ts";
-import { RequestRoom } from "../common/request_room.ts";
 import { makeRequest } from "./requests.ts";
 import { scheduleOperations } from "./schedules.ts";
 import { userOperations } from "./users.ts";
@@ -43,14 +42,13 @@ const ROUTES = OPERATIONS.map((operation) => {
 
 /** Makes what answers the requests. */
 export function apiHandler(host: HttpHost): Handler {
-  const room = new RequestRoom(host.messageBytesMax);
   return async (request) => {
     const path = pathOf(request);
     const method = request.method === "HEAD" ? "GET" : request.method;
     for (const { operation, pattern } of ROUTES) {
       const match = operation.method === method ? pattern.exec(path) : null;
       if (match === null) continue;
-      return await room.answer(request, () => operation.run(request, host, match.slice(1)));
+      return await operation.run(request, host, match.slice(1));
     }
     if (path === "/openapi.json" && method === "GET") {
       return json(describeApi(OPERATIONS, host.node.version, publicUrlOf(request)));

@@ -7,7 +7,7 @@
 
 import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
 import type { Client, WaitOptions } from "../../client/mod.ts";
-import type { HttpHost } from "../common/host.ts";
+import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { readBytes } from "../common/body.ts";
@@ -18,7 +18,7 @@ import { type Warn, Warnings } from "./warnings.ts";
 
 /** A request whose parts are read. */
 export interface Call<Path extends string, Query, Body> {
-  readonly request: Request;
+  readonly request: HttpRequest;
   readonly host: HttpHost;
   /** The cluster, in the name of whoever has sent the request. */
   readonly client: Client;
@@ -62,7 +62,7 @@ export interface Operation {
   /** What the request holds, by content type. */
   readonly takes?: { readonly [type: string]: { readonly schema: Schema } };
   readonly answers: { readonly [status: number]: Answer };
-  run(request: Request, host: HttpHost, path: readonly string[]): Promise<Response>;
+  run(request: HttpRequest, host: HttpHost, path: readonly string[]): Promise<Response>;
 }
 
 /** How an operation is written down. `B` is what its JSON stands for. */
@@ -135,7 +135,7 @@ type Timed = { readonly timeout?: number };
 
 class ReadCall implements Call<string, Timed, unknown> {
   constructor(
-    readonly request: Request,
+    readonly request: HttpRequest,
     readonly host: HttpHost,
     readonly client: Client,
     readonly path: Record<string, string>,
@@ -172,7 +172,7 @@ function validatorOf(schema: Schema): Validator {
 const EMPTY_BYTES_MAX = 64;
 
 /** Whether a request has a body, other than the empty JSON that some clients always send. */
-async function hasContent(request: Request): Promise<boolean> {
+async function hasContent(request: HttpRequest): Promise<boolean> {
   const length = Number(request.headers.get("content-length"));
   if (length === 0 && !request.headers.has("transfer-encoding")) return false;
   if (request.method === "GET" || request.method === "HEAD") return length > 0;
@@ -181,7 +181,7 @@ async function hasContent(request: Request): Promise<boolean> {
   return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
 }
 
-async function readJson(request: Request, schema: Schema, warn: Warn): Promise<unknown> {
+async function readJson(request: HttpRequest, schema: Schema, warn: Warn): Promise<unknown> {
   const text = decodeText(
     await readBytes(request, httpLimits.jsonBytesMax),
     () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),

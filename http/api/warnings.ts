@@ -8,7 +8,7 @@
  */
 
 import type { Logger } from "../../broker/mod.ts";
-import { pathOf } from "../common/host.ts";
+import { type HttpRequest, pathOf } from "../common/host.ts";
 
 /** Stable codes, listed in docs/HTTP.md. */
 export type WarningCode =
@@ -32,11 +32,11 @@ const loggedAtMs = new WeakMap<Logger, Map<WarningCode, number>>();
 
 /** Collects the warnings of one request: the first of each code. */
 export class Warnings {
-  readonly #request: Request;
+  readonly #request: HttpRequest;
   readonly #log: Logger;
   #details: Map<WarningCode, string> | undefined;
 
-  constructor(request: Request, log: Logger) {
+  constructor(request: HttpRequest, log: Logger) {
     this.#request = request;
     this.#log = log;
   }

@@ -6,7 +6,7 @@
  */
 
 import type { Client } from "../../client/mod.ts";
-import type { HttpHost } from "../common/host.ts";
+import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { type Overview, Overviews } from "../common/overview.ts";
 import { describeProblem } from "../common/problem.ts";
 import { operation, streamedResponse } from "./operation.ts";
@@ -58,7 +58,7 @@ const encoder = new TextEncoder();
 
 /** Sends events to one who watches. */
 class Watch implements UnderlyingDefaultSource<Uint8Array> {
-  readonly #request: Request;
+  readonly #request: HttpRequest;
   readonly #host: HttpHost;
   readonly #everyMs: number;
   readonly #isForBrowser: boolean;
@@ -69,7 +69,7 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
   #isOver = false;
   #close = () => {};
 
-  constructor(request: Request, host: HttpHost, everyMs: number, isForBrowser: boolean) {
+  constructor(request: HttpRequest, host: HttpHost, everyMs: number, isForBrowser: boolean) {
     this.#request = request;
     this.#host = host;
     this.#everyMs = everyMs;

@@ -1,73 +1,97 @@
 /**
- * Reads what a request holds, up to a limit.
+ * Reads request bodies, within the limits on size, time and memory.
  *
  * @module
  */
 
-import { RequestError } from "./problem.ts";
+import type { HttpRequest } from "./host.ts";
+import { LimitError } from "./limit_error.ts";
+
+const NO_BYTES = new Uint8Array();
 
 /**
- * Reads all of it.
+ * Reads the whole body. Its memory counts against the port's limit until the response is sent.
  *
- * @throws {RequestError} If it is longer than it may be.
+ * @throws {LimitError} If it is too long, too slow, or does not fit into the port's memory.
  */
-export async function readBytes(request: Request, bytesMax: number): Promise<Uint8Array> {
-  const announced = request.headers.get("content-length");
-  if (announced !== null) {
-    if (Number(announced) > bytesMax) throw tooLarge(bytesMax);
-    return await request.bytes();
-  }
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of request.body ?? []) {
-    length += chunk.length;
-    if (length > bytesMax) throw tooLarge(bytesMax);
-    chunks.push(chunk);
-  }
-  const bytes = new Uint8Array(length);
-  let at = 0;
-  for (const chunk of chunks) {
-    bytes.set(chunk, at);
-    at += chunk.length;
-  }
-  return bytes;
-}
-
-function tooLarge(bytesMax: number): RequestError {
-  return new RequestError(
-    `Cannot take a request with more than ${bytesMax} bytes`,
-    "messageTooLarge",
-    413,
-  );
+export async function readBytes(request: HttpRequest, bytesMax: number): Promise<Uint8Array> {
+  const announced = Number(request.headers.get("content-length") ?? Infinity);
+  if (announced > bytesMax && announced !== Infinity) throw tooLarge(bytesMax);
+  request.limitRead?.("body");
+  const body = new Collector(request, Math.min(announced, bytesMax));
+  for await (const chunk of request.body ?? []) body.add(chunk);
+  return body.bytes;
 }
 
 /**
- * Cuts a stream into lines. The last one need not end.
+ * Splits the body into lines. The last one needs no line feed. The client may pause between lines for any time.
  *
- * @throws {RequestError} If a line is longer than it may be.
+ * @throws {LimitError} If a line is too long, too slow, or does not fit into the port's memory.
  */
 export async function* readLines(
-  stream: ReadableStream<Uint8Array>,
+  request: HttpRequest,
   bytesMax: number,
 ): AsyncGenerator<Uint8Array, void> {
-  let rest = new Uint8Array();
-  for await (const chunk of stream) {
+  const partial = new Collector(request, bytesMax);
+  for await (const chunk of request.body ?? []) {
     let start = 0;
     for (let end = chunk.indexOf(10); end !== -1; end = chunk.indexOf(10, start)) {
       const part = chunk.subarray(start, end);
-      yield rest.length === 0 ? part : joined(rest, part);
-      rest = new Uint8Array();
       start = end + 1;
+      if (partial.bytes.length === 0) yield part;
+      else {
+        partial.add(part);
+        request.limitRead?.("none");
+        yield partial.take();
+      }
     }
-    if (rest.length + chunk.length - start > bytesMax) throw tooLarge(bytesMax);
-    rest = joined(rest, chunk.subarray(start));
+    if (start === chunk.length) continue;
+    if (partial.bytes.length === 0) request.limitRead?.("line");
+    partial.add(chunk.subarray(start));
   }
-  if (rest.length > 0) yield rest;
+  if (partial.bytes.length > 0) yield partial.take();
 }
 
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array<ArrayBuffer> {
-  const bytes = new Uint8Array(first.length + second.length);
-  bytes.set(first);
-  bytes.set(second, first.length);
-  return bytes;
+/** Joins chunks in linear time, and counts the memory that it allocates. */
+class Collector {
+  bytes: Uint8Array = NO_BYTES;
+  #buffer: Uint8Array = NO_BYTES;
+  readonly #request: HttpRequest;
+  readonly #bytesMax: number;
+
+  constructor(request: HttpRequest, bytesMax: number) {
+    this.#request = request;
+    this.#bytesMax = bytesMax;
+  }
+
+  add(chunk: Uint8Array): void {
+    const length = this.bytes.length + chunk.length;
+    if (length > this.#bytesMax) throw tooLarge(this.#bytesMax);
+    // Most bodies arrive in one chunk, and need no copy.
+    if (this.#buffer.length === 0) {
+      this.#request.hold?.(length);
+      this.bytes = this.#buffer = chunk;
+      return;
+    }
+    if (length > this.#buffer.length) {
+      const capacity = Math.min(this.#bytesMax, Math.max(length, 2 * this.#buffer.length));
+      this.#request.hold?.(capacity - this.#buffer.length);
+      this.#buffer = new Uint8Array(capacity);
+      this.#buffer.set(this.bytes);
+    }
+    this.#buffer.set(chunk, this.bytes.length);
+    this.bytes = this.#buffer.subarray(0, length);
+  }
+
+  /** Hands the bytes over to the caller, who counts them from now on. */
+  take(): Uint8Array {
+    const { bytes } = this;
+    this.#request.hold?.(-this.#buffer.length);
+    this.bytes = this.#buffer = NO_BYTES;
+    return bytes;
+  }
+}
+
+function tooLarge(bytesMax: number): LimitError {
+  return new LimitError("body_size", `Cannot take a request with more than ${bytesMax} bytes`);
 }

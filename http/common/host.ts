@@ -4,8 +4,10 @@
  * @module
  */
 
-import type { Logger, RunningNode } from "../../broker/mod.ts";
+import type { Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
 import type { Client } from "../../client/mod.ts";
+import type { AcceptedStream } from "../../runtime/runtime.ts";
+import type { HttpStats } from "./stats.ts";
 
 /** The node that the port belongs to. */
 export interface HttpHost {
@@ -15,30 +17,77 @@ export interface HttpHost {
   readonly messageBytesMax: number;
   /** Aborted when the port closes: answers that would go on for long end then. */
   readonly closed: AbortSignal;
+  readonly stats: HttpStats;
   /**
-   * A client of the cluster that has logged in as the request says. It is shared: nobody closes it, and whoever needs it
-   * for long asks again now and then, as one that nobody uses is closed.
+   * A client of the cluster that has logged in as the request says. It is shared, and stays open at least until the
+   * response has ended.
    *
    * @throws {FlowMQError} With code `loginRequired` or `loginFailed`.
    */
-  clientFor(request: Request): Promise<Client>;
+  clientFor(request: HttpRequest): Promise<Client>;
   /** The same for a token; an empty one is none. */
-  clientOf(token: string): Promise<Client>;
+  clientOf(token: string, request: HttpRequest): Promise<Client>;
   /** The same, but one that nobody else uses, and that the caller closes. */
-  ownClientFor(request: Request): Promise<Client>;
+  ownClientFor(request: HttpRequest): Promise<Client>;
 }
+
+/** The headers of a request. */
+export interface RequestHeaders extends Iterable<[string, string]> {
+  get(name: string): string | null;
+  has(name: string): boolean;
+  keys(): Iterable<string>;
+}
+
+/** Which time limits hold while the body is read: for a whole body, for one line of a stream, or none between lines. */
+export type ReadLimits = "body" | "line" | "none";
+
+/** A request. A standard `Request` is one without limits, which is enough for tests. */
+export interface HttpRequest {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: RequestHeaders;
+  /** Read it with the functions of `body.ts`, which apply the limits. */
+  readonly body: AsyncIterable<Uint8Array> | null;
+  /** Aborted when the client disconnects, or the request is evicted. */
+  readonly signal: AbortSignal;
+  /**
+   * Counts memory that the handler holds; a negative number releases some. The end of the response releases all.
+   *
+   * @throws {LimitError} If the port has too little left.
+   */
+  hold?(bytes: number): void;
+  limitRead?(limits: ReadLimits): void;
+  /** For loops that wait for no I/O: returns a promise to await when they have to yield to the event loop. */
+  step?(): Promise<void> | undefined;
+}
+
+/** The memory of a connection that another protocol has taken over. */
+export interface ConnectionMemory {
+  /** See `HttpRequest.hold()`. */
+  hold(bytes: number): void;
+  owner: string;
+}
+
+/** Serves a connection after the status 101, and resolves when it has ended. */
+export type Upgrade = (
+  stream: AcceptedStream,
+  memory: ConnectionMemory,
+  connection: PortConnection,
+) => Promise<unknown>;
 
 /** Who sends a request. */
 export interface Sender {
   /** The address of the other end, as `host:port`. */
   readonly remoteAddress: string;
+  /** Set by a handler that responds with 101. */
+  upgrade?: Upgrade | undefined;
 }
 
 /** Answers requests. */
-export type Handler = (request: Request, from: Sender) => Response | Promise<Response>;
+export type Handler = (request: HttpRequest, from: Sender) => Response | Promise<Response>;
 
 /** The path of a request, as it was sent. */
-export function pathOf({ url }: Request): string {
+export function pathOf({ url }: HttpRequest): string {
   const start = url.indexOf("/", url.indexOf("//") + 2);
   const end = url.indexOf("?", start);
   return url.slice(start, end === -1 ? undefined : end);

@@ -17,10 +17,11 @@ export const httpLimits = {
   timeoutMsMax: 300_000,
   /** How long an `Idempotency-Key` counts, unless the request says otherwise. */
   keyMsDefault: 300_000,
-  /** Requests that are being answered, with those that wait for messages. */
-  requestsMax: 10_000,
-  /** What the bodies of these have together. */
-  bodiesBytesMax: 256 * 1024 * 1024,
+  /** The request line and the headers. */
+  headBytesMax: 128 * 1024,
+  headersMax: 256,
+  /** What all requests and responses hold together, unless `--http-buffer-bytes` says otherwise. */
+  bufferBytesDefault: 64 * 1024 * 1024,
   /** Messages of a stream that are not confirmed yet: beyond that, no more of the stream is read. */
   unconfirmedMax: 1_024,
   /** The same in bytes. */
@@ -30,3 +31,22 @@ export const httpLimits = {
   /** Headers of a message that are in one header of the answer; longer ones are in JSON only. */
   headerBytesMax: 8 * 1024,
 } as const;
+
+/** How long the port waits for a client, in milliseconds. */
+export interface Timeouts {
+  /** For the head of a request, from its first byte or from the start of the connection. */
+  readonly headMs: number;
+  /** For any progress, while a body is read or a response is written. */
+  readonly stallMs: number;
+  /** For a whole body, or one line of a stream. */
+  readonly bodyMs: number;
+  /** For the next request. Proxies have to close idle connections first, and many wait 60 seconds. */
+  readonly idleMs: number;
+}
+
+export const defaultTimeouts: Timeouts = {
+  headMs: 10_000,
+  stallMs: 30_000,
+  bodyMs: 300_000,
+  idleMs: 120_000,
+};

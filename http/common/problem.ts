@@ -8,10 +8,10 @@ import type { Logger } from "../../broker/mod.ts";
 import { FlowMQError } from "../../client/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { ErrorCode, type ErrorName, errorName } from "../../wire/format/error_codes.ts";
-import { pathOf } from "./host.ts";
+import { type HttpRequest, pathOf } from "./host.ts";
 
 /** The titles that RFC 9457 wants: those of the status codes. */
-const TITLES: Readonly<Record<number, string>> = {
+export const TITLES: Readonly<Record<number, string>> = {
   400: "Bad Request",
   401: "Unauthorized",
   403: "Forbidden",
@@ -111,12 +111,10 @@ export class RequestError extends Error {
 }
 
 /** Describes an error. If it is a bug, the log gets the details, and the description has none of them. */
-export function describeProblem(error: unknown, request: Request, log: Logger): Problem {
+export function describeProblem(error: unknown, request: HttpRequest, log: Logger): Problem {
   const known = knownProblem(error);
   if (known !== undefined) return known;
-  // Deno reports a broken upload before it aborts the signal.
-  const isBroken = error instanceof Deno.errors.BadResource || error instanceof Deno.errors.Http;
-  if (request.signal.aborted || isBroken) {
+  if (request.signal.aborted) {
     log.debug("An HTTP client disconnected", { path: pathOf(request), reason: messageOf(error) });
     return DISCONNECTED;
   }
@@ -129,7 +127,7 @@ export function describeProblem(error: unknown, request: Request, log: Logger): 
 }
 
 function knownProblem(error: unknown): Problem | undefined {
-  if (error instanceof RequestError) return problem(error.status, error.errorName, error.message);
+  if (error instanceof RequestError) return requestProblem(error);
   const isOfValue = error instanceof TypeError || error instanceof RangeError;
   if (isOfValue && REFUSAL.test(error.message)) {
     return problem(400, "invalidArgument", error.message);
@@ -148,6 +146,10 @@ function detailOf(name: ErrorName, message: string): string {
   return name === "loginRequired"
     ? "This cluster requires a token. Send it in the header Authorization: Bearer TOKEN"
     : "The token is unknown, expired or revoked. Send a valid one in the header Authorization: Bearer TOKEN";
+}
+
+export function requestProblem({ status, errorName, message }: RequestError): Problem {
+  return problem(status, errorName, message);
 }
 
 function problem(status: number, name: ErrorName, detail: string): Problem {

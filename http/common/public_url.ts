@@ -4,8 +4,10 @@
  * @module
  */
 
+import type { HttpRequest, RequestHeaders } from "./host.ts";
+
 /** The base URL without a trailing slash, as in `https://example.com/flowmq`. */
-export function publicUrlOf({ url, headers }: Request): string {
+export function publicUrlOf({ url, headers }: HttpRequest): string {
   const { protocol, host } = new URL(url);
   const scheme = forwarded(headers, "proto") ?? protocol.slice(0, -1);
   const name = forwarded(headers, "host") ?? host;
@@ -16,12 +18,12 @@ export function publicUrlOf({ url, headers }: Request): string {
 }
 
 /** The path prefix that a proxy has removed, without a trailing slash; empty if there is none. */
-export function pathPrefixOf(headers: Headers): string {
+export function pathPrefixOf(headers: RequestHeaders): string {
   const prefix = forwarded(headers, "prefix") ?? "";
   return /^\/[^?#]*$/.test(prefix) ? prefix.replace(/\/$/, "") : "";
 }
 
 /** Each proxy may append its own value. The first is the client's. */
-function forwarded(headers: Headers, name: string): string | undefined {
+function forwarded(headers: RequestHeaders, name: string): string | undefined {
   return /^[^,\s]+/.exec(headers.get(`x-forwarded-${name}`) ?? "")?.[0];
 }

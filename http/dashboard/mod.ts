@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
+import { type Handler, type HttpHost, pathOf, type RequestHeaders } from "../common/host.ts";
 import { notFound, refusal } from "../common/problem.ts";
 import { dashboardFiles, type ServedFile } from "./files.ts";
 
@@ -67,7 +67,10 @@ export function dashboardHandler({ log }: HttpHost): Handler {
   };
 }
 
-async function answerWith({ type, gzipped, tag }: ServedFile, asked: Headers): Promise<Response> {
+async function answerWith(
+  { type, gzipped, tag }: ServedFile,
+  asked: RequestHeaders,
+): Promise<Response> {
   const headers = new Headers({
     "content-type": type,
     "content-security-policy": POLICY,

@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { HttpRequest } from "../common/host.ts";
+
 /** What a metric is: a number that only grows, one that goes up and down, or numbers counted in classes. */
 export type MetricType = "counter" | "gauge" | "histogram";
 
@@ -50,7 +52,7 @@ const PROMETHEUS = "text/plain; version=0.0.4; charset=utf-8";
 const OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
 /** Answers with metrics, in the format that the request prefers. */
-export function metricsResponse({ headers }: Request, metrics: readonly Metric[]): Response {
+export function metricsResponse({ headers }: HttpRequest, metrics: readonly Metric[]): Response {
   const isOpen = headers.get("accept")?.includes("application/openmetrics-text") === true;
   const text = metrics.map((metric) => textOf(metric, isOpen)).join("") + (isOpen ? "# EOF\n" : "");
   return new Response(text, { headers: { "content-type": isOpen ? OPEN_METRICS : PROMETHEUS } });

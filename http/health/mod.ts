@@ -10,10 +10,11 @@
 import { type Client, FlowMQError, QueueNotFoundError } from "../../client/mod.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import { matches } from "../../queue/tables/access.ts";
-import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
+import { type Handler, type HttpHost, type HttpRequest, pathOf } from "../common/host.ts";
 import { refusal, RequestError } from "../common/problem.ts";
 import { metricsResponse } from "./exposition.ts";
 import { nodeMetrics, partitionMetrics } from "./metrics.ts";
+import { portMetrics } from "./port_metrics.ts";
 import { allIsWell, type Check, liveness, readiness } from "./readiness.ts";
 
 /** How many partitions can be measured one by one at a time. */
@@ -25,7 +26,7 @@ const NAMES_MAX = 20;
 /** How long the cluster may take to say who somebody is, and which queues there are, in milliseconds. */
 const ANSWER_MS = 5_000;
 
-type Serve = (host: HttpHost, request: Request, query: URLSearchParams) => Promise<Response>;
+type Serve = (host: HttpHost, request: HttpRequest, query: URLSearchParams) => Promise<Response>;
 
 const SERVES: { readonly [path: string]: Serve } = {
   async "/livez"(host, request, query) {
@@ -42,7 +43,10 @@ const SERVES: { readonly [path: string]: Serve } = {
     const isRestricted = !await seesAllQueues(await host.clientFor(request));
     const threads = await node.measure({ alive: true });
     const facts = { status: node.status(), clusterId: node.clusterId, threads };
-    return metricsResponse(request, nodeMetrics({ ...facts, isRestricted }));
+    return metricsResponse(request, [
+      ...nodeMetrics({ ...facts, isRestricted }),
+      ...portMetrics(node.measurePorts(), host.stats),
+    ]);
   },
 
   /** The HTTP ports of all nodes, in the format of Prometheus's HTTP service discovery. */
@@ -118,7 +122,7 @@ export function healthHandler(host: HttpHost): Handler {
 
 async function healthResponse(
   host: HttpHost,
-  request: Request,
+  request: HttpRequest,
   query: URLSearchParams,
   word: string,
   checks: readonly Check[],
@@ -133,7 +137,7 @@ async function healthResponse(
   return new Response(`${lines.join("\n")}\n`, { status: isWell ? 200 : 503 });
 }
 
-async function mayMonitor(host: HttpHost, request: Request): Promise<boolean> {
+async function mayMonitor(host: HttpHost, request: HttpRequest): Promise<boolean> {
   try {
     await checkMayMonitor(host, request);
     return true;
@@ -148,6 +152,6 @@ async function mayMonitor(host: HttpHost, request: Request): Promise<boolean> {
  *
  * @throws {FlowMQError} If the sender may not.
  */
-async function checkMayMonitor(host: HttpHost, request: Request): Promise<void> {
+async function checkMayMonitor(host: HttpHost, request: HttpRequest): Promise<void> {
   await (await host.clientFor(request)).nodeStatus(undefined, { timeoutMs: ANSWER_MS });
 }

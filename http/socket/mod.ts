@@ -4,24 +4,56 @@
  * @module
  */
 
-import { webSocketStream } from "../../runtime/message_stream.ts";
+import { acceptWebSocket } from "../../runtime/web_socket.ts";
 import type { Handler, HttpHost } from "../common/host.ts";
+import { otherRequests } from "../common/other_requests.ts";
+import { refusal } from "../common/problem.ts";
+
+/** From RFC 6455, section 4.2.2. */
+const ACCEPT_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
+
+/** The read buffers of the WebSocket and of the client protocol, before any large frame. */
+const CONNECTION_BYTES = 32 * 1024;
+
+const UPGRADE = { connection: "upgrade", upgrade: "websocket" } as const;
 
 /** Makes what answers the requests. */
 export function socketHandler({ node }: HttpHost): Handler {
-  return (request, { remoteAddress }) => {
-    const { headers } = request;
-    if (
-      headers.get("upgrade")?.toLowerCase() !== "websocket" || !headers.has("sec-websocket-key")
-    ) {
-      return new Response("Clients of FlowMQ come here, by WebSocket\n", {
+  return async ({ method, headers }, from) => {
+    const key = headers.get("sec-websocket-key");
+    const isUpgrade = headers.get("upgrade")?.toLowerCase() === "websocket" &&
+      /\bupgrade\b/i.test(headers.get("connection") ?? "");
+    if (!isUpgrade || key === null || headers.get("sec-websocket-version") !== "13") {
+      const text = "FlowMQ clients connect here by WebSocket, version 13. A proxy has to pass on " +
+        "the headers Upgrade and Connection.\n";
+      return new Response(text, {
         status: 426,
-        headers: { connection: "upgrade", upgrade: "websocket" },
+        headers: { ...UPGRADE, "sec-websocket-version": "13" },
       });
     }
-    // Clients and nodes have signs of life of their own.
-    const { socket, response } = Deno.upgradeWebSocket(request, { idleTimeout: 0 });
-    socket.addEventListener("open", () => node.take(webSocketStream(socket, remoteAddress), true));
-    return response;
+    if (method !== "GET") {
+      const detail = `Cannot open a WebSocket with ${method}: use GET`;
+      return refusal(405, "unknownRequest", detail, { allow: "GET" });
+    }
+    from.upgrade = async (stream, memory, connection) => {
+      memory.hold(CONNECTION_BYTES);
+      const socket = acceptWebSocket(stream, (bytes) => {
+        // The client logs in within the WebSocket.
+        if (connection.owner !== undefined) memory.owner = connection.owner;
+        memory.hold(bytes);
+      });
+      await node.serveClient(socket, connection);
+      // Lets the close frame go out, without waiting for a client that does not read.
+      await otherRequests();
+    };
+    const digest = await crypto.subtle.digest(
+      "SHA-1",
+      new TextEncoder().encode(key + ACCEPT_SUFFIX),
+    );
+    const accept = new Uint8Array(digest).toBase64();
+    return new Response(null, {
+      status: 101,
+      headers: { ...UPGRADE, "sec-websocket-accept": accept },
+    });
   };
 }

@@ -7,10 +7,9 @@
  * @module
  */
 
-import type { Handler, HttpHost, Sender } from "../common/host.ts";
+import type { Handler, HttpHost, HttpRequest, Sender } from "../common/host.ts";
 import { pathOf } from "../common/host.ts";
 import { readBytes } from "../common/body.ts";
-import { RequestRoom } from "../common/request_room.ts";
 import { callerOf, signerOf } from "./protocol/caller.ts";
 import { Call } from "./protocol/call.ts";
 import { missing, SqsError, sqsErrorOf } from "./protocol/errors.ts";
@@ -24,16 +23,10 @@ const ESCAPED_MAX = 9;
 
 /** Makes what answers the requests. */
 export function sqsHandler(host: HttpHost): Handler {
-  const room = new RequestRoom(host.messageBytesMax);
-  return (request, from) =>
-    room.answer(
-      request,
-      () => answer(request, host, from),
-      (why) => errorAnswer(new SqsError("ServiceUnavailable", why, 503), request),
-    );
+  return (request, from) => answer(request, host, from);
 }
 
-async function answer(request: Request, host: HttpHost, from: Sender): Promise<Response> {
+async function answer(request: HttpRequest, host: HttpHost, from: Sender): Promise<Response> {
   try {
     const jsonAction = jsonActionOf(request);
     const isJson = jsonAction !== undefined;
@@ -54,7 +47,7 @@ async function answer(request: Request, host: HttpHost, from: Sender): Promise<R
   }
 }
 
-function errorAnswer(error: SqsError, request: Request): Response {
+function errorAnswer(error: SqsError, request: HttpRequest): Response {
   const write = jsonActionOf(request) === undefined ? xmlError : jsonError;
   return write(error, crypto.randomUUID());
 }

@@ -1,18 +1,22 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import type { HttpHost } from "../common/host.ts";
-import { httpLimits } from "../common/limits.ts";
+import { LimitError } from "../common/limit_error.ts";
 import { sqsHandler } from "./mod.ts";
 
 Deno.test("clients of SQS understand it when the node has too much to do", async () => {
-  // Whoever comes first waits to be let in.
-  const signers = { findKey: () => new Promise(() => {}) };
-  const handler = sqsHandler({ messageBytesMax: 1_024, node: { signers } } as unknown as HttpHost);
+  const logins = { findKey: () => Promise.resolve(undefined) };
+  const handler = sqsHandler({ messageBytesMax: 1_024, node: { logins } } as unknown as HttpHost);
   const ask = async (headers: Record<string, string>) => {
-    const all = { "content-length": `${httpLimits.bodiesBytesMax}`, ...headers };
-    const request = new Request("http://node/", { method: "POST", headers: all });
+    const request = Object.assign(
+      new Request("http://node/", { method: "POST", headers, body: "x" }),
+      {
+        hold() {
+          throw new LimitError("memory", "The buffers are full");
+        },
+      },
+    );
     return await handler(request, { remoteAddress: "127.0.0.1:1" });
   };
-  void ask({});
   const xml = await ask({});
   assertEquals(xml.status, 503);
   assertStringIncludes(await xml.text(), "<Type>Receiver</Type><Code>ServiceUnavailable</Code>");

@@ -4,12 +4,14 @@
  * @module
  */
 
+import type { Socket } from "node:net";
 import { formatAddress } from "../address.ts";
+import { limitUnsentBytes } from "./deno_libc.ts";
 import { isDenoBefore } from "./deno_version.ts";
 import { nodeByteStream } from "./node_stream.ts";
 import type { Renewable } from "../renewable.ts";
 import { RefusedStreamError } from "../refused_stream.ts";
-import type { AcceptedStream, Address, Listener, ServerTls } from "../runtime.ts";
+import type { AcceptedStream, Address, Listener, ListenOptions, ServerTls } from "../runtime.ts";
 
 /** In earlier versions of Deno, servers take clients without a certificate, whatever they are told. */
 const denoMin = "2.9.6";
@@ -17,8 +19,14 @@ const denoMin = "2.9.6";
 /** How long a client may take until its connection is encrypted, in milliseconds. */
 const HANDSHAKE_MS_MAX = 10_000;
 
+const HANDSHAKES_MAX = 1_000;
+
 /** Listens for connections of clients with a certificate of `clientCa`. */
-export function listenForCertified(asked: Address, tls: Renewable<ServerTls>): Listener {
+export function listenForCertified(
+  asked: Address,
+  tls: Renewable<ServerTls>,
+  options: ListenOptions,
+): Listener {
   if (isDenoBefore(denoMin)) {
     const reason =
       `--tls-client-ca needs Deno ${denoMin} or later, and this is Deno ${Deno.version.deno}`;
@@ -30,7 +38,7 @@ export function listenForCertified(asked: Address, tls: Renewable<ServerTls>): L
   probe.close();
   const address = { hostname, port };
   const closing = new AbortController();
-  let streams = certified(address, tls, closing.signal);
+  let streams = certified(address, tls, options, closing.signal);
   return {
     address,
     async accept() {
@@ -38,7 +46,7 @@ export function listenForCertified(asked: Address, tls: Renewable<ServerTls>): L
       try {
         next = (await streams.next()).value;
       } catch (error) {
-        streams = certified(address, tls, closing.signal);
+        streams = certified(address, tls, options, closing.signal);
         throw error;
       }
       if (next instanceof RefusedStreamError) throw next;
@@ -51,6 +59,7 @@ export function listenForCertified(asked: Address, tls: Renewable<ServerTls>): L
 async function* certified(
   { hostname, port }: Address,
   tls: Renewable<ServerTls>,
+  options: ListenOptions,
   signal: AbortSignal,
 ): AsyncGenerator<AcceptedStream | RefusedStreamError, undefined> {
   // Loaded when they are needed: they take a while, and hardly any node needs them.
@@ -67,16 +76,28 @@ async function* certified(
     requestCert: true,
     rejectUnauthorized: false,
     handshakeTimeout: HANDSHAKE_MS_MAX,
+    ...(options.alpnProtocols && { ALPNProtocols: [...options.alpnProtocols] }),
   };
   const server = createServer({ ...context(), ...asking });
   const forget = tls.watch(() => server.setSecureContext(context()));
+  const handshakes = new Map<string, Socket>();
+  server.on("connection", (socket: Socket) => {
+    const client = place(socket.remoteAddress, socket.remotePort);
+    handshakes.set(client, socket);
+    socket.once("close", () => handshakes.delete(client));
+    if (handshakes.size <= Math.min(HANDSHAKES_MAX, options.uncountedMax ?? Infinity)) return;
+    const [name, oldest] = handshakes.entries().next().value!;
+    handshakes.delete(name);
+    oldest.destroy();
+  });
   try {
-    server.listen(port, hostname);
+    server.listen(port, hostname, () => limitUnsentBytes(port, options));
     for await (const [socket] of EventEmitter.on(server, "secureConnection", { signal })) {
       // Node ends the process for an error that nobody listens to. Reads and writes reject with it as well.
       socket.on("error", () => {});
       socket.setNoDelay(true);
       const { remoteAddress, remotePort, localAddress, localPort } = socket;
+      handshakes.delete(place(remoteAddress, remotePort));
       const stream: AcceptedStream = {
         ...nodeByteStream(socket, place(remoteAddress, remotePort)),
         localAddress: place(localAddress, localPort),

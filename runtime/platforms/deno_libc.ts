@@ -5,14 +5,24 @@
  * @module
  */
 
+import type { Address, ListenOptions } from "../runtime.ts";
+
 /** The flags are the same on all machines with 64 bits. */
 const openFlags = { readOnly: 0, readWrite: 2, closeOnExec: 0o2000000 } as const;
 const lockFlags = { shared: 1, exclusive: 2, neverWait: 4 } as const;
 /** Datagrams of UNIX sockets, which Deno offers behind an unstable flag only. */
-const sockets = { unix: 1, datagram: 2, closeOnExec: 0o2000000, noSignal: 0x4000 } as const;
+const sockets = {
+  unix: 1,
+  datagram: 2,
+  closeOnExec: 0o2000000,
+  noSignal: 0x4000,
+  readAndWrite: 2,
+} as const;
 const errors = { noEntry: 2, wouldBlock: 11, isDirectory: 21 } as const;
 
-const tcp = { level: 6, noDelay: 1 } as const;
+const tcpLevel = 6;
+/** `TCP_NODELAY` and `TCP_NOTSENT_LOWAT` of tcp(7). */
+const tcpOptions = { noDelay: 1, unsentBytesMax: 25 } as const;
 /** The families of addresses that have a port, in the same place. */
 const internetFamilies = [2, 10];
 
@@ -30,6 +40,9 @@ const symbols = {
     result: "isize",
   },
   getsockname: { parameters: ["i32", "buffer", "buffer"], result: "i32" },
+  getpeername: { parameters: ["i32", "buffer", "buffer"], result: "i32" },
+  inet_ntop: { parameters: ["i32", "buffer", "buffer", "u32"], result: "pointer" },
+  shutdown: { parameters: ["i32", "i32"], result: "i32" },
   setsockopt: { parameters: ["i32", "i32", "i32", "buffer", "u32"], result: "i32" },
   __errno_location: { parameters: [], result: "pointer" },
   // musl has none.
@@ -128,18 +141,63 @@ export function sendDatagram(socketName: string, text: string): void {
 }
 
 /**
- * Switches off Nagle's delay for all connections that come to a port of this process, now and later: they take it over
- * from the socket that listens. Deno can do that for connections without encryption only.
+ * Sets a TCP option for all connections that come to a port of this process, now and later: they inherit it from the
+ * listening socket. Deno offers only `noDelay`, and only without encryption.
  */
-export function sendAtOnce(port: number): void {
+export function setTcpOption(port: number, option: keyof typeof tcpOptions, value: number): void {
+  for (const descriptor of descriptorsOf(port)) {
+    libc().setsockopt(descriptor, tcpLevel, tcpOptions[option], new Int32Array([value]), 4);
+  }
+}
+
+/** Whether the functions of this module work without asking for a permission. */
+export function canCallLibc(): boolean {
+  return Deno.build.os === "linux" &&
+    Deno.permissions.querySync({ name: "ffi" }).state === "granted";
+}
+
+/** Applies `ListenOptions.unsentBytesMax`. A port works without it. */
+export function limitUnsentBytes(port: number, { unsentBytesMax }: ListenOptions): void {
+  if (unsentBytesMax === undefined || !canCallLibc()) return;
+  setTcpOption(port, "unsentBytesMax", unsentBytesMax);
+}
+
+/** The connections of this process that have a local port. */
+export function socketsOf(port: number): { descriptor: number; remote: Address }[] {
   const address = new Uint8Array(128);
-  const { buffer } = address;
-  for (const { name } of Deno.readDirSync("/proc/self/fd")) {
-    const descriptor = Number(name);
-    const length = new Uint32Array([address.length]);
-    if (libc().getsockname(descriptor, address, length) !== 0) continue;
-    const view = new DataView(buffer);
-    if (!internetFamilies.includes(view.getUint16(0, true)) || view.getUint16(2) !== port) continue;
-    libc().setsockopt(descriptor, tcp.level, tcp.noDelay, new Int32Array([1]), 4);
+  const view = new DataView(address.buffer);
+  const length = new Uint32Array(1);
+  const text = new Uint8Array(64);
+  return descriptorsOf(port).flatMap((descriptor) => {
+    length[0] = address.length;
+    if (libc().getpeername(descriptor, address, length) !== 0) return [];
+    const family = view.getUint16(0, true);
+    const host = address.subarray(family === internetFamilies[0] ? 4 : 8);
+    libc().inet_ntop(family, host, text, text.length);
+    const hostname = String.fromCharCode(...text.subarray(0, text.indexOf(0)));
+    return [{ descriptor, remote: { hostname, port: view.getUint16(2) } }];
+  });
+}
+
+/** Ends both directions of a socket, so that blocked reads and writes return. */
+export function shutDown(descriptor: number): void {
+  libc().shutdown(descriptor, sockets.readAndWrite);
+}
+
+/** The sockets that are bound to a port; none if the descriptors cannot be listed, for lack of one to do so. */
+function descriptorsOf(port: number): number[] {
+  const address = new Uint8Array(128);
+  const view = new DataView(address.buffer);
+  const length = new Uint32Array(1);
+  try {
+    return Array.from(Deno.readDirSync("/proc/self/fd"), ({ name }) => Number(name)).filter(
+      (descriptor) => {
+        length[0] = address.length;
+        return libc().getsockname(descriptor, address, length) === 0 &&
+          internetFamilies.includes(view.getUint16(0, true)) && view.getUint16(2) === port;
+      },
+    );
+  } catch {
+    return [];
   }
 }

@@ -5,12 +5,13 @@
  */
 
 import { formatAddress } from "../address.ts";
-import { sendAtOnce } from "./deno_libc.ts";
+import { limitUnsentBytes, setTcpOption } from "./deno_libc.ts";
+import { ClosedSockets } from "./deno_closed_sockets.ts";
 import { denoByteStream } from "./deno_stream.ts";
 import { tlsByteStream } from "./deno_tls.ts";
 import { listenForCertified } from "./deno_certified_listener.ts";
 import type { Renewable } from "../renewable.ts";
-import type { AcceptedStream, Address, Listener, ServerTls } from "../runtime.ts";
+import type { AcceptedStream, Address, Listener, ListenOptions, ServerTls } from "../runtime.ts";
 
 /**
  * Errors of `accept()` that are about one connection: it was reset before it was accepted, as health checks do, and
@@ -35,15 +36,30 @@ const errorsOfOneConnection: ReadonlySet<unknown> = new Set([
   "EOPNOTSUPP",
 ]);
 
+const UNCOUNTED_MAX = 1_000;
+
 /** Listens on an address, for plain connections or encrypted ones. */
-export function denoListen(address: Address, tls?: Renewable<ServerTls>): Listener {
-  if (tls?.current.clientCa !== undefined) return listenForCertified(address, tls);
+export function denoListen(
+  address: Address,
+  tls?: Renewable<ServerTls>,
+  options: ListenOptions = {},
+): Listener {
+  if (tls?.current.clientCa !== undefined) return listenForCertified(address, tls, options);
   const { hostname } = address;
   const open = (port: number) => {
-    return tls === undefined ? Deno.listen({ hostname, port }) : listenTls(hostname, port, tls);
+    const listener = tls === undefined
+      ? Deno.listen({ hostname, port })
+      : listenTls({ hostname, port }, tls, options);
+    limitUnsentBytes((listener.addr as Deno.NetAddr).port, options);
+    return listener;
   };
   let listener: Deno.Listener<Deno.TcpConn | Deno.TlsConn> | undefined = open(address.port);
   const bound = listener.addr as Deno.NetAddr;
+  const closed = ClosedSockets.of(
+    bound.port,
+    tls !== undefined,
+    options.uncountedMax ?? UNCOUNTED_MAX,
+  );
   let isClosed = false;
   // Deno cannot change the certificate of a listener: accept() opens another one. Connections outlive their listener.
   const forget = tls?.watch(() => {
@@ -56,7 +72,7 @@ export function denoListen(address: Address, tls?: Renewable<ServerTls>): Listen
       while (!isClosed) {
         const current = listener ??= open(bound.port);
         try {
-          return acceptedStream(await current.accept());
+          return acceptedStream(await current.accept(), closed);
         } catch (error) {
           if (current !== listener) continue;
           if (!errorsOfOneConnection.has((error as { code?: unknown }).code)) throw error;
@@ -74,20 +90,37 @@ export function denoListen(address: Address, tls?: Renewable<ServerTls>): Listen
   };
 }
 
-function listenTls(hostname: string, port: number, tls: Renewable<ServerTls>): Deno.TlsListener {
+function listenTls(
+  address: Address,
+  tls: Renewable<ServerTls>,
+  { alpnProtocols = [] }: ListenOptions,
+): Deno.TlsListener {
   const { cert, key } = tls.current;
-  const listener = Deno.listenTls({ hostname, port, cert, key });
-  if (Deno.build.os === "linux") sendAtOnce((listener.addr as Deno.NetAddr).port);
+  const listener = Deno.listenTls({ ...address, cert, key, alpnProtocols: [...alpnProtocols] });
+  if (Deno.build.os === "linux") setTcpOption((listener.addr as Deno.NetAddr).port, "noDelay", 1);
   return listener;
 }
 
 /** @throws The system's error if the client has left already; the connection is closed then. */
-function acceptedStream(conn: Deno.TcpConn | Deno.TlsConn): AcceptedStream {
+function acceptedStream(
+  conn: Deno.TcpConn | Deno.TlsConn,
+  closed: ClosedSockets | undefined,
+): AcceptedStream {
   try {
     const isPlain = "setNoDelay" in conn;
     if (isPlain) conn.setNoDelay(true);
     const { hostname, port } = conn.localAddr;
-    return Object.assign(isPlain ? denoByteStream(conn) : tlsByteStream(conn), {
+    const { remoteAddr } = conn;
+    const stream = isPlain ? denoByteStream(conn) : tlsByteStream(conn);
+    const { close } = stream;
+    let isOpen = true;
+    closed?.opened(remoteAddr);
+    return Object.assign(stream, {
+      close() {
+        close();
+        if (isOpen) closed?.closed(remoteAddr);
+        isOpen = false;
+      },
       // A socket that listens on all addresses shows IPv4 addresses in the form of IPv6.
       localAddress: formatAddress({ hostname: hostname.replace(/^::ffff:(?=[\d.]+$)/, ""), port }),
       closeWrite: () => conn.closeWrite(),

@@ -14,17 +14,20 @@ import type { NodeRuntime } from "../runtime.ts";
 
 /** Makes the runtime of a real node. */
 export function denoNodeRuntime(): NodeRuntime {
+  const files = openFilesMax();
+  // `connectionsMax()` keeps this much for each of the three ports.
+  const uncountedMax = (files.openFilesMax ?? 32_768) / 32;
   return {
     ...denoClientRuntime(),
     ...denoDialers(nameDialer(denoTcp, lookUp, denoClock)),
     files: denoFileSystem(),
     processId: Deno.pid,
-    listen: denoListen,
+    listen: (address, tls, options) => denoListen(address, tls, { uncountedMax, ...options }),
     secureRandom: (length) => crypto.getRandomValues(new Uint8Array(length)),
     startThread,
     memoryBytes: () => Deno.memoryUsage().rss,
     ...(Deno.build.os === "linux" && { giveBackMemory }),
-    ...openFilesMax(),
+    ...files,
   };
 }
 

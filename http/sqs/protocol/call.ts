@@ -5,7 +5,7 @@
  */
 
 import type { Client, Queue, WaitOptions } from "../../../client/mod.ts";
-import type { HttpHost } from "../../common/host.ts";
+import type { HttpHost, HttpRequest } from "../../common/host.ts";
 import { httpLimits } from "../../common/limits.ts";
 import { publicUrlOf } from "../../common/public_url.ts";
 import type { Caller } from "./caller.ts";
@@ -18,7 +18,7 @@ export class Call<Input = unknown> {
 
   constructor(
     readonly host: HttpHost,
-    readonly request: Request,
+    readonly request: HttpRequest,
     readonly caller: Caller,
     /** What the request says. What every request needs is there. */
     readonly input: Input,

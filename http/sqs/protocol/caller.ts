@@ -9,7 +9,7 @@
 
 import type { AccessKey } from "../../../queue/mod.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../../client/mod.ts";
-import type { HttpHost, Sender } from "../../common/host.ts";
+import type { HttpHost, HttpRequest, Sender } from "../../common/host.ts";
 import { SqsError } from "./errors.ts";
 import { isSignedWith, type Signature, signatureOf, timeProblem } from "./signature.ts";
 
@@ -36,14 +36,14 @@ export interface Signer {
  * @throws {SqsError | FlowMQError} If there has to be a key, and nobody has this one.
  */
 export async function signerOf(
-  request: Request,
+  request: HttpRequest,
   host: HttpHost,
   { remoteAddress }: Sender,
 ): Promise<Signer> {
   const { headers, method } = request;
   if (/^bearer /i.test(headers.get("authorization") ?? "")) return {};
   const signature = signatureOf(request);
-  const key = await host.node.signers.findKey(signature?.accessKeyId, remoteAddress);
+  const key = await host.node.logins.findKey(signature?.accessKeyId, remoteAddress);
   if (key !== undefined && "message" in key) {
     throw new FlowMQError(key.message, { code: ErrorCode[key.name] });
   }
@@ -65,7 +65,7 @@ export async function signerOf(
  */
 export async function callerOf(
   { signature, key }: Signer,
-  request: Request,
+  request: HttpRequest,
   body: Uint8Array,
   host: HttpHost,
   from: Sender,
@@ -77,13 +77,13 @@ export async function callerOf(
   const late = timeProblem(signature, Date.now());
   if (late !== undefined) throw mismatch(late);
   if (!isSignedWith(key.secret, signature, request, body)) {
-    await host.node.signers.refuseSignature(from.remoteAddress);
+    await host.node.logins.refuseSignature(from.remoteAddress);
     throw mismatch(
       "The request signature we calculated does not match the signature you provided. Check your secret access key. " +
         "A proxy has to leave the header Host as it is, or to tell it by X-Forwarded-Host.",
     );
   }
-  return { client: await host.clientOf(key.secret), region };
+  return { client: await host.clientOf(key.secret, request), region };
 }
 
 function mismatch(message: string): SqsError {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { HttpRequest } from "../../common/host.ts";
 import type { Logger } from "../../../broker/mod.ts";
 import type { ErrorName } from "../../../wire/format/error_codes.ts";
 import { describeProblem } from "../../common/problem.ts";
@@ -80,7 +81,7 @@ export function noSuchQueue(): SqsError {
 }
 
 /** Says in the words of SQS what went wrong. A bug goes into the log of the node. */
-export function sqsErrorOf(error: unknown, request: Request, log: Logger): SqsError {
+export function sqsErrorOf(error: unknown, request: HttpRequest, log: Logger): SqsError {
   if (error instanceof SqsError) return error;
   const { name, detail, status } = describeProblem(error, request, log);
   if (name === "queueNotFound") return noSuchQueue();

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { HttpRequest } from "../../common/host.ts";
 import { badValue, SqsError } from "./errors.ts";
 import { type ActionName, type Members, type Shape, shapeOf } from "./shapes.ts";
 
@@ -14,7 +15,7 @@ const TARGET = "AmazonSQS.";
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** The action that a request asks for; `undefined` if it is not in JSON. */
-export function jsonActionOf({ headers }: Request): string | undefined {
+export function jsonActionOf({ headers }: HttpRequest): string | undefined {
   const target = headers.get("x-amz-target");
   return target?.startsWith(TARGET) ? target.slice(TARGET.length) : undefined;
 }

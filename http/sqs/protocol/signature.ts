@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { HttpRequest } from "../../common/host.ts";
 import { Buffer } from "node:buffer";
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { pathPrefixOf } from "../../common/public_url.ts";
@@ -39,7 +40,7 @@ const PARTS = {
 const CREDENTIAL = /^([^/]+)\/(\d{8}\/([^/]+)\/sqs\/aws4_request)$/;
 
 /** Reads the signature of a request, from `Authorization` or from the query; `undefined` where none can be read. */
-export function signatureOf({ headers, url }: Request): Signature | undefined {
+export function signatureOf({ headers, url }: HttpRequest): Signature | undefined {
   const authorization = headers.get("authorization");
   if (authorization !== null) {
     if (!authorization.startsWith(ALGORITHM)) return undefined;
@@ -90,7 +91,7 @@ export function timeProblem({ time, lifeMs }: Signature, nowMs: number): string 
 export function isSignedWith(
   secret: string,
   signature: Signature,
-  request: Request,
+  request: HttpRequest,
   body: Uint8Array,
 ): boolean {
   const names = signature.headers.split(";");
@@ -109,7 +110,7 @@ export function isSignedWith(
 }
 
 /** The forms in which a client may have signed its request, the most usual first. */
-function* formsOf(request: Request, names: readonly string[]): Generator<string> {
+function* formsOf(request: HttpRequest, names: readonly string[]): Generator<string> {
   const { headers, method, url } = request;
   const start = url.indexOf("/", url.indexOf("//") + 2);
   const end = url.includes("?") ? url.indexOf("?") : url.length;
@@ -131,7 +132,7 @@ function* formsOf(request: Request, names: readonly string[]): Generator<string>
 }
 
 /** What a client may have called the node. Some leave out the port, and a proxy may put its own name in place. */
-function* hostsOf({ headers, url }: Request): Generator<string> {
+function* hostsOf({ headers, url }: HttpRequest): Generator<string> {
   // HTTP/2 has no such header.
   const host = headers.get("host") ?? url.split("/", 3)[2]!;
   const [forwarded] = (headers.get("x-forwarded-host") ?? host).split(",");

@@ -11,7 +11,7 @@ interface Example {
   readonly body?: string;
 }
 
-/** Headers as the signers of SDKs make them. */
+/** Headers as the logins of SDKs make them. */
 function signed(region: string, names: string, hex: string, headers: Record<string, string>) {
   const credential = `FMQ0A1B2C3D4E5F67890/20261224/${region}/sqs/aws4_request`;
   return {
@@ -23,7 +23,7 @@ function signed(region: string, names: string, hex: string, headers: Record<stri
 
 const date = { "x-amz-date": "20261224T203000Z" };
 
-/** Made by the signers of botocore 1.29 and of @smithy/signature-v4 5. */
+/** Made by the logins of botocore 1.29 and of @smithy/signature-v4 5. */
 const examples: Record<string, Example> = {
   "botocore, JSON": {
     url: "http://127.0.0.1:7401/",

@@ -1,0 +1,223 @@
+/**
+ * The layer that every listener of a node shares: it accepts connections, bounds their number, and hands them to a
+ * protocol.
+ *
+ * A connection is **anonymous** until its protocol reports a login. A new connection is always accepted, and evicts the
+ * oldest anonymous one of the host that has most: legitimate clients log in at once, so a flood only evicts itself.
+ * Logged-in connections are shared fairly among users (`runtime/fair_share.ts`).
+ *
+ * @module
+ */
+
+import { FairShare, type Holder } from "../../runtime/fair_share.ts";
+import { RefusedStreamError } from "../../runtime/refused_stream.ts";
+import type { AcceptedStream, Address, Clock, Listener } from "../../runtime/runtime.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import { TlsError } from "../../runtime/tls_failure.ts";
+import { sleep } from "../../runtime/waiting.ts";
+import { CLIENTS_MAX, STRANGERS } from "../common/config.ts";
+import { LogThrottle } from "../common/log_throttle.ts";
+import type { Logger } from "../common/logger.ts";
+
+/** The pause after `accept()` has failed, for example for lack of file descriptors, in milliseconds. */
+const RETRY_MS = 100;
+
+/** Logged-in connections leave a quarter of a port's capacity to anonymous ones, up to this number. */
+const ANONYMOUS_RESERVED = 64;
+
+/** A connection that a port has accepted. */
+export interface PortConnection {
+  readonly stream: AcceptedStream;
+  /** Why its client certificate is not accepted. The protocol reports that, and grants no access. */
+  readonly refusal: string | undefined;
+  /** The user or host that the connection counts for, once it has logged in. */
+  readonly owner: string | undefined;
+  /** Set by the protocol while the connection is idle, on the monotonic clock: idle connections are evicted first. */
+  waitingSinceMs: number | undefined;
+  /** Called before the port closes the stream to make space for another connection. */
+  onEvicted: ((reason: string) => void) | undefined;
+  /**
+   * Counts the connection as a user's from now on; in a cluster without users, as its host's.
+   *
+   * @returns Why the port cannot keep it; it stays anonymous then.
+   */
+  logIn(user: string | undefined): string | undefined;
+}
+
+/** Serves a connection until it ends, and resolves with the error that ended it, if any. Never rejects. */
+export type Protocol = (connection: PortConnection) => Promise<unknown>;
+
+/** What a port needs of its node. */
+export interface PortHost {
+  /** For logs, errors and metrics: `client` or `http`. */
+  readonly name: string;
+  readonly nodeId: number;
+  /** How many connections the port may have now. */
+  capacity(): number;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** The state of a port, for metrics. */
+export interface PortMeasures {
+  readonly name: string;
+  readonly anonymous: number;
+  readonly loggedIn: number;
+  readonly capacity: number;
+  /** Connections that were closed or refused because of a limit, since the start. */
+  readonly rejected: { readonly anonymous: number; readonly loggedIn: number };
+}
+
+interface Connection extends PortConnection, Holder {
+  waitingSinceMs: number | undefined;
+  owner: string | undefined;
+  hasEnded: boolean;
+}
+
+/** The host part of `host:port`. */
+export function hostOf(address: string): string {
+  return address.replace(/:\d+$/, "");
+}
+
+/** A listener and its connections. */
+export class Port {
+  readonly address: Address;
+  readonly #listener: Listener;
+  readonly #host: PortHost;
+  readonly #protocol: Protocol;
+  readonly #throttle: LogThrottle;
+  readonly #anonymous = new FairShare<Connection>();
+  readonly #loggedIn = new FairShare<Connection>();
+  readonly #rejected = { anonymous: 0, loggedIn: 0 };
+  readonly #accepting: Promise<void>;
+
+  /** Starts to accept connections. */
+  constructor(listener: Listener, host: PortHost, protocol: Protocol) {
+    this.address = listener.address;
+    this.#listener = listener;
+    this.#host = host;
+    this.#protocol = protocol;
+    this.#throttle = new LogThrottle(host.clock);
+    this.#accepting = this.#accept();
+  }
+
+  get connections(): number {
+    return this.#anonymous.total + this.#loggedIn.total;
+  }
+
+  measure(): PortMeasures {
+    return {
+      name: this.#host.name,
+      anonymous: this.#anonymous.total,
+      loggedIn: this.#loggedIn.total,
+      capacity: Math.min(this.#host.capacity(), CLIENTS_MAX + STRANGERS.countMax),
+      rejected: { ...this.#rejected },
+    };
+  }
+
+  /** Stops accepting, and resolves when the address is free. Open connections belong to the protocol, and stay. */
+  close(): Promise<void> {
+    this.#listener.close();
+    return this.#accepting;
+  }
+
+  async #accept(): Promise<void> {
+    const { clock, log, name: port } = this.#host;
+    for (;;) {
+      try {
+        const stream = await this.#listener.accept();
+        if (stream === null) return;
+        void this.#serve(stream, undefined);
+      } catch (error) {
+        if (error instanceof RefusedStreamError) {
+          void this.#serve(error.stream, error.message);
+          continue;
+        }
+        const reason = messageOf(error);
+        if (this.#throttle.allows(reason)) {
+          log.error("Cannot take connections for the moment", { port, reason });
+        }
+        await sleep(clock, RETRY_MS);
+      }
+    }
+  }
+
+  async #serve(stream: AcceptedStream, refusal: string | undefined): Promise<void> {
+    const connection: Connection = {
+      stream,
+      refusal,
+      waitingSinceMs: undefined,
+      onEvicted: undefined,
+      owner: undefined,
+      hasEnded: false,
+      logIn: (user) => this.#logIn(connection, user),
+    };
+    const client = hostOf(stream.remoteAddress);
+    this.#makeSpace();
+    this.#anonymous.set(connection, client, 1);
+    const failure = await this.#protocol(connection);
+    this.#forget(connection);
+    if (failure instanceof TlsError) {
+      this.#warn("Cannot encrypt a client's connection", client, failure.message);
+    }
+  }
+
+  /** Evicts anonymous connections until one more fits. */
+  #makeSpace(): void {
+    const free = this.#host.capacity() - this.#loggedIn.total;
+    const limit = Math.max(1, Math.min(STRANGERS.countMax, free));
+    while (this.#anonymous.total >= limit) {
+      const oldest = this.#anonymous.oldestOfLargest()!;
+      this.#rejected.anonymous++;
+      this.#warn("Too many connections without a login", "", `the limit is ${limit}`);
+      const reason = `Node ${this.#host.nodeId} has ${limit} connections without a login, ` +
+        "and this is the oldest: connect again";
+      this.#evict(oldest, reason);
+    }
+  }
+
+  #logIn(connection: Connection, user: string | undefined): string | undefined {
+    // User names have no spaces.
+    const owner = user ?? `host ${hostOf(connection.stream.remoteAddress)}`;
+    if (connection.hasEnded || connection.owner === owner) return undefined;
+    const { nodeId, clock } = this.#host;
+    const limit = loggedInMax(this.#host.capacity());
+    if (connection.owner === undefined && this.#loggedIn.total >= limit) {
+      const wanted = this.#loggedIn.totalOf(owner) + 1;
+      const victim = this.#loggedIn.victimFor(owner, wanted, clock.monotonic());
+      const reason = `Node ${nodeId} serves as many clients as it can: ${limit}`;
+      this.#rejected.loggedIn++;
+      this.#warn("Too many clients", "", `the limit is ${limit}`);
+      if (victim === undefined) return reason;
+      this.#evict(victim, reason);
+    }
+    this.#anonymous.delete(connection);
+    this.#loggedIn.set(connection, owner, 1);
+    connection.owner = owner;
+    return undefined;
+  }
+
+  #evict(connection: Connection, reason: string): void {
+    this.#forget(connection);
+    connection.onEvicted?.(reason);
+    connection.stream.close();
+  }
+
+  #forget(connection: Connection): void {
+    connection.hasEnded = true;
+    this.#anonymous.delete(connection);
+    this.#loggedIn.delete(connection);
+  }
+
+  /** Clients retry in a loop: one line a minute for each host is enough. */
+  #warn(message: string, client: string, reason: string): void {
+    if (!this.#throttle.allows(client === "" ? message : `${client} ${reason}`)) return;
+    this.#host.log.warn(message, { port: this.#host.name, ...(client && { client }), reason });
+  }
+}
+
+/** How many logged-in connections a port with this capacity serves. */
+export function loggedInMax(capacity: number): number {
+  const reserved = Math.min(ANONYMOUS_RESERVED, Math.ceil(capacity / 4));
+  return Math.max(1, Math.min(CLIENTS_MAX, capacity - reserved));
+}

@@ -1,0 +1,71 @@
+/**
+ * The ports of one thread, with the file descriptors that they share.
+ *
+ * The client port may use whatever is free. All other ports together may use half, so a flood on one of them never
+ * locks out the clients; and each keeps a few, so that health checks pass while the client port is full.
+ *
+ * @module
+ */
+
+import type { Renewable } from "../../runtime/renewable.ts";
+import type { Address, Listener, ListenOptions, ServerTls } from "../../runtime/runtime.ts";
+import { Port, type PortHost, type PortMeasures, type Protocol } from "./port.ts";
+
+/** The descriptors that are reserved for each port other than the client port. */
+const RESERVED = 32;
+
+const CLIENT_PORT = "client";
+
+/** What the ports need of their node. */
+export interface PortsHost extends Omit<PortHost, "name" | "capacity"> {
+  /** How many file descriptors the thread has for connections. More shards leave fewer. */
+  descriptors(): number;
+}
+
+/** How a port listens. */
+export interface PortOptions extends ListenOptions {
+  /** @default {that of the client port} */
+  readonly tls?: Renewable<ServerTls> | undefined;
+}
+
+/** A port that accepts connections. */
+export interface OpenPort {
+  readonly address: Address;
+  /** See `Port.close()`. */
+  close(): Promise<void>;
+}
+
+/** Opens ports, and keeps the sum of their connections within the descriptors. */
+export class Ports {
+  readonly #host: PortsHost;
+  readonly #ports = new Map<string, Port>();
+
+  constructor(host: PortsHost) {
+    this.#host = host;
+  }
+
+  /** Serves the connections of a listener. */
+  open(name: string, listener: Listener, protocol: Protocol): OpenPort {
+    const { nodeId, clock, log } = this.#host;
+    const capacity = () => this.#capacityOf(name);
+    const port = new Port(listener, { name, nodeId, clock, log, capacity }, protocol);
+    this.#ports.set(name, port);
+    return port;
+  }
+
+  measure(): PortMeasures[] {
+    return Array.from(this.#ports.values(), (port) => port.measure());
+  }
+
+  #capacityOf(name: string): number {
+    const descriptors = this.#host.descriptors();
+    const others = this.#ports.size - Number(this.#ports.has(CLIENT_PORT));
+    const share = Math.floor(descriptors / 2 / Math.max(1, others));
+    const reserved = Math.min(RESERVED, share);
+    let free = descriptors;
+    for (const [other, { connections }] of this.#ports) {
+      if (other !== name) free -= Math.max(other === CLIENT_PORT ? 0 : reserved, connections);
+    }
+    return name === CLIENT_PORT ? free : Math.min(share, Math.max(reserved, free));
+  }
+}

@@ -1,0 +1,37 @@
+/**
+ * The metrics of a node's ports: connections, HTTP requests, and what was rejected at a limit.
+ *
+ * @module
+ */
+
+import type { PortMeasures } from "../../broker/mod.ts";
+import { type Rejection, REJECTIONS } from "../common/limit_error.ts";
+import type { HttpStats } from "../common/stats.ts";
+import { gauge, labeled, type Metric, type Sample } from "./exposition.ts";
+
+export function portMetrics(ports: readonly PortMeasures[], http: HttpStats): Metric[] {
+  const byState = (countsOf: (port: PortMeasures) => PortMeasures["rejected"]): Sample[] =>
+    ports.flatMap((port) => [
+      { value: countsOf(port).anonymous, labels: { port: port.name, state: "anonymous" } },
+      { value: countsOf(port).loggedIn, labels: { port: port.name, state: "logged_in" } },
+    ]);
+  const limits = ports.map(({ name, capacity }) => ({ value: capacity, labels: { port: name } }));
+  const responses = Array.from(http.responses, ([code, value]) => ({ value, labels: { code } }));
+  const rejections = (Object.keys(REJECTIONS) as Rejection[])
+    .map((reason) => ({ value: http.rejections.get(reason) ?? 0, labels: { reason } }));
+  return [
+    labeled("connections", "gauge", "Open connections", byState((port) => port)),
+    labeled("connections_limit", "gauge", "Connections that the port may have now", limits),
+    labeled(
+      "connections_rejected_total",
+      "counter",
+      "Connections refused or evicted at the limit",
+      byState((port) => port.rejected),
+    ),
+    labeled("http_requests_total", "counter", "HTTP requests by status code", responses),
+    labeled("http_rejections_total", "counter", "HTTP requests rejected at a limit", rejections),
+    gauge("http_requests_in_flight", "HTTP requests that are being handled", http.inFlight),
+    gauge("http_buffered_bytes", "Memory held by HTTP requests and responses", http.memory.bytes),
+    gauge("http_buffered_bytes_limit", "The limit of that memory", http.memory.bytesMax),
+  ];
+}

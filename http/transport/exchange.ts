@@ -1,0 +1,323 @@
+/**
+ * One request and its response, with the limits on memory and time that hold for every version of HTTP.
+ *
+ * @module
+ */
+
+import type { PortConnection } from "../../broker/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import type { HttpRequest, ReadLimits, RequestHeaders, Sender, Upgrade } from "../common/host.ts";
+import { LimitError } from "../common/limit_error.ts";
+import type { Timeouts } from "../common/limits.ts";
+import { problemResponse, requestProblem } from "../common/problem.ts";
+import type { MemoryAccount, MemoryLimit } from "./memory.ts";
+import type { Scheduler } from "./scheduler.ts";
+
+/** What the connections of a port share. */
+export interface Transport {
+  readonly scheme: "http" | "https";
+  readonly clock: Clock;
+  readonly timeouts: Timeouts;
+  readonly memory: MemoryLimit;
+  readonly scheduler: Scheduler;
+  /** Handles a request and sends its response. Never rejects. */
+  serve(exchange: Exchange): Promise<void>;
+  /** Counts a connection that was ended outside a request. */
+  rejected(error: LimitError): void;
+}
+
+/** A connection, as its port controls it. */
+export interface HttpConnection {
+  /** Enforces the time limits; called about twice a second. */
+  check(nowMs: number): void;
+  /** Stops reading, and closes the connection when its current requests are answered. */
+  drain(reason: Error): void;
+  destroy(): void;
+}
+
+/** The protocol's side of one request. Reads and writes reject once the client has gone. */
+export interface Channel {
+  /** The next part of the request body; `null` at its end. */
+  read(): Promise<Uint8Array | null>;
+  /**
+   * Begins the response, which is sent with the first `write()`.
+   *
+   * @param length Of its body; `undefined` for a stream.
+   */
+  start(response: Response, length: number | undefined): void;
+  write(bytes: Uint8Array, isLast: boolean): Promise<void>;
+  /** Breaks the response off, so that the client cannot take it for complete. */
+  destroy(): void;
+}
+
+/** The parsed head of a request. Header names are in lower case, and values have one character for each byte. */
+export interface RequestHead {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+  readonly hasBody: boolean;
+  /** The memory that it holds. */
+  readonly bytes: number;
+}
+
+/** Responses are written in pieces of this size: each piece that the client takes counts as progress. */
+const PIECE_BYTES = 64 * 1024;
+
+const NO_BYTES = new Uint8Array();
+
+/** The client has gone: the reason of the request's signal, and the error of reads. */
+export const DISCONNECTED: Error = new DOMException("The client has disconnected", "AbortError");
+
+/** A request, from its head to the last byte of its response. */
+export class Exchange implements HttpRequest, Sender {
+  readonly method: string;
+  readonly url: string;
+  readonly headers: RequestHeaders;
+  readonly headBytes: number;
+  readonly connection: PortConnection;
+  readonly account: MemoryAccount;
+  /** Who has logged in. */
+  user: string | undefined;
+  /** Of the response, once it has begun. */
+  status: number | undefined;
+  sentBytes = 0;
+  /** The first limit or error that the request has met, or `DISCONNECTED`. */
+  failure: Error | undefined;
+  upgrade: Upgrade | undefined;
+  readonly #transport: Transport;
+  readonly #channel: Channel;
+  readonly #hasBody: boolean;
+  #abort: AbortController | undefined;
+  #isAborted = false;
+  /** Why no more of the body is read. */
+  #readError: Error | undefined;
+  #failRead: ((error: Error) => void) | undefined;
+  #readEndMs = Infinity;
+  #readStallMsMax = Infinity;
+  #isWriting = false;
+  #isEnded = false;
+  #onEnd: (() => void)[] | undefined;
+
+  constructor(
+    head: RequestHead,
+    channel: Channel,
+    connection: PortConnection,
+    transport: Transport,
+  ) {
+    this.method = head.method;
+    this.url = head.url;
+    this.headers = new ParsedHeaders(head.headers);
+    this.headBytes = head.bytes;
+    this.connection = connection;
+    this.account = transport.memory.open((error) => this.fail(error));
+    this.#transport = transport;
+    this.#channel = channel;
+    this.#hasBody = head.hasBody;
+  }
+
+  get remoteAddress(): string {
+    return this.connection.stream.remoteAddress;
+  }
+
+  get signal(): AbortSignal {
+    this.#abort ??= new AbortController();
+    if (this.#isAborted) this.#abort.abort(DISCONNECTED);
+    return this.#abort.signal;
+  }
+
+  get body(): AsyncIterable<Uint8Array> | null {
+    if (!this.#hasBody) return null;
+    return { [Symbol.asyncIterator]: () => ({ next: () => this.#read() }) };
+  }
+
+  step(): Promise<void> | undefined {
+    return this.#transport.scheduler.step(this.account.owner);
+  }
+
+  hold(bytes: number): void {
+    try {
+      this.account.hold(bytes);
+    } catch (error) {
+      this.failure ??= error as LimitError;
+      throw error;
+    }
+  }
+
+  limitRead(limits: ReadLimits): void {
+    const { clock, timeouts } = this.#transport;
+    this.#readEndMs = limits === "none" ? Infinity : clock.monotonic() + timeouts.bodyMs;
+    this.#readStallMsMax = limits === "body" ? timeouts.stallMs : Infinity;
+  }
+
+  /** @throws {LimitError} If the port has no space for another connection of this user. */
+  logIn(user: string | undefined): void {
+    const refusal = this.connection.logIn(user);
+    if (refusal !== undefined) throw this.failure = new LimitError("connections", refusal);
+    this.user = user;
+    this.account.owner = this.connection.owner!;
+  }
+
+  /** Runs a callback when the response has ended. */
+  defer(callback: () => void): void {
+    if (this.#isEnded) callback();
+    else (this.#onEnd ??= []).push(callback);
+  }
+
+  /** Makes reads of the body throw. The handler still responds. */
+  stopReading(error: Error): void {
+    this.#readError ??= error;
+    this.#failRead?.(error);
+  }
+
+  /** Ends the request early. If its response has not begun, the handler's error is the response. */
+  fail(error: Error): void {
+    if (this.#isEnded || this.#isAborted) return;
+    this.failure ??= error;
+    this.#isAborted = true;
+    this.stopReading(error);
+    this.#abort?.abort(DISCONNECTED);
+    if (this.status !== undefined) this.#channel.destroy();
+  }
+
+  /** Enforces the time limits. */
+  check(nowMs: number): void {
+    const { stallMs, bodyMs } = this.#transport.timeouts;
+    const stalledMs = nowMs - (this.account.waitingSinceMs ?? nowMs);
+    if (this.#isWriting && stalledMs > stallMs) {
+      const message = `The client has read nothing of the response for ${stallMs} ms`;
+      return this.fail(new LimitError("write_timeout", message));
+    }
+    const isStalled = stalledMs > this.#readStallMsMax;
+    if (this.#failRead === undefined || !isStalled && nowMs <= this.#readEndMs) return;
+    const message = isStalled
+      ? `Nothing of the request body has arrived for ${stallMs} ms: send it without long pauses`
+      : `The request body, or a line of it, is incomplete after ${bodyMs} ms: send it faster`;
+    this.stopReading(this.failure = new LimitError("body_timeout", message));
+  }
+
+  /** Sends the response, and releases all that the request holds. Never rejects. */
+  async respond(response: Response): Promise<void> {
+    try {
+      if (response.headers.get("transfer-encoding") === "chunked") await this.#stream(response);
+      else await this.#send(response);
+    } catch (error) {
+      this.status ??= response.status;
+      this.fail(error instanceof LimitError ? error : DISCONNECTED);
+      this.#channel.destroy();
+    }
+    this.#isEnded = true;
+    this.stopReading(DISCONNECTED);
+    this.account.close();
+    if (this.#onEnd !== undefined) { for (const callback of this.#onEnd) callback(); }
+  }
+
+  async #send(response: Response): Promise<void> {
+    const bytes = response.status === 101 ? NO_BYTES : await response.bytes();
+    try {
+      // The handler has returned, so the request body is garbage now.
+      this.hold(bytes.length - this.account.bytes);
+    } catch (error) {
+      // Only reads and receives have large responses. The leases of a refused one expire.
+      return await this.#send(problemResponse(requestProblem(error as LimitError)));
+    }
+    this.status = response.status;
+    this.#channel.start(response, bytes.length);
+    await this.#write(this.method === "HEAD" ? NO_BYTES : bytes, true);
+  }
+
+  async #stream(response: Response): Promise<void> {
+    const reader = response.body!.getReader();
+    const cancel = () => void reader.cancel().catch(() => {});
+    this.defer(cancel);
+    this.status = response.status;
+    this.#channel.start(response, undefined);
+    if (this.method === "HEAD") return await this.#write(NO_BYTES, true);
+    this.signal.throwIfAborted();
+    this.signal.addEventListener("abort", cancel);
+    // The stream may fail while a write waits for the client.
+    reader.closed.catch((error) => this.fail(error));
+    await this.#write(NO_BYTES, false);
+    for (;;) {
+      await this.step();
+      const { value, done } = await reader.read();
+      this.signal.throwIfAborted();
+      if (done) return await this.#write(NO_BYTES, true);
+      this.hold(value.length);
+      await this.#write(value, false);
+      this.hold(-value.length);
+    }
+  }
+
+  async #write(bytes: Uint8Array, isLast: boolean): Promise<void> {
+    this.#isWriting = true;
+    for (let at = 0;; at += PIECE_BYTES) {
+      const isEnd = at + PIECE_BYTES >= bytes.length;
+      const piece = at === 0 && isEnd ? bytes : bytes.subarray(at, at + PIECE_BYTES);
+      this.#noteProgress();
+      await this.#channel.write(piece, isLast && isEnd);
+      this.sentBytes += piece.length;
+      if (isEnd) break;
+      await this.step();
+    }
+    this.#isWriting = false;
+    this.#noteProgress();
+  }
+
+  #read(): Promise<IteratorResult<Uint8Array, undefined>> {
+    if (this.#readError !== undefined) return Promise.reject(this.#readError);
+    return new Promise((resolve, reject) => {
+      const end = () => {
+        this.#failRead = undefined;
+        this.#noteProgress();
+      };
+      const fail = this.#failRead = (error: Error) => {
+        end();
+        reject(error);
+      };
+      this.#noteProgress();
+      this.#channel.read().then((value) => {
+        if (this.#failRead !== fail) return;
+        end();
+        resolve(value === null ? { done: true, value: undefined } : { done: false, value });
+      }, (error) => {
+        if (this.#failRead !== fail) return;
+        this.failure ??= error;
+        this.stopReading(error);
+      });
+    });
+  }
+
+  /** Progress in either direction counts: some clients read a response only after sending all of a long request. */
+  #noteProgress(): void {
+    const isWaiting = this.#isWriting || this.#failRead !== undefined;
+    const sinceMs = isWaiting ? this.#transport.clock.monotonic() : undefined;
+    this.account.waitingSinceMs = sinceMs;
+    this.connection.waitingSinceMs = sinceMs;
+  }
+}
+
+/** Copying the parsed headers into `Headers` would take longer than parsing them. */
+class ParsedHeaders implements RequestHeaders {
+  readonly #values: RequestHead["headers"];
+
+  constructor(values: RequestHead["headers"]) {
+    this.#values = values;
+  }
+
+  get(name: string): string | null {
+    const value = this.#values[name] ?? this.#values[name.toLowerCase()] ?? null;
+    return Array.isArray(value) ? value.join(", ") : value;
+  }
+
+  has(name: string): boolean {
+    return this.get(name) !== null;
+  }
+
+  keys(): Iterable<string> {
+    return Object.keys(this.#values).sort();
+  }
+
+  *[Symbol.iterator](): IterableIterator<[string, string]> {
+    for (const name of this.keys()) yield [name, this.get(name)!];
+  }
+}

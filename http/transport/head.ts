@@ -1,0 +1,80 @@
+/**
+ * The heads of requests and responses: what the parser leaves to its caller.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import type { AcceptedStream } from "../../runtime/runtime.ts";
+import { LimitError } from "../common/limit_error.ts";
+import { TITLES } from "../common/problem.ts";
+
+/** A host name or IP address with an optional port: nothing that would change the path of a URL. */
+const AUTHORITY = /^[\w.~%:[\]-]+$/;
+
+let lastValidHost = "";
+
+/**
+ * The URL of a request, with its path and query exactly as they were sent.
+ *
+ * @throws {LimitError} If the host or the target is invalid.
+ */
+export function requestUrl(
+  scheme: string,
+  host: string | undefined,
+  target: string,
+  { localAddress = "localhost" }: AcceptedStream,
+): string {
+  if (!target.startsWith("/")) {
+    const [, authority, path = "/"] = /^https?:\/\/([^/]+)(\/.*)?$/i.exec(target) ?? [];
+    if (authority === undefined) {
+      throw new LimitError("malformed", `The request target "${target}" is not a path`);
+    }
+    [host, target] = [authority, path];
+  }
+  host ||= localAddress;
+  if (host !== lastValidHost) {
+    if (!AUTHORITY.test(host) || !URL.canParse(`http://${host}/`)) {
+      throw new LimitError("malformed", `The header Host is "${host}": send HOST or HOST:PORT`);
+    }
+    lastValidHost = host;
+  }
+  return `${scheme}://${host}${target}`;
+}
+
+/**
+ * Corrects what the strict parser rejects, and hand-written requests and health checks often have: line feeds without
+ * carriage returns, no `Host`, and unescaped UTF-8 in the URL. None of these makes the length of a body ambiguous.
+ */
+export function repairHead(bytes: Buffer): Buffer {
+  const [first, ...rest] = bytes.toString("latin1").replace(/^\r?\n/, "").split(/\r?\n/);
+  const line = first!.replaceAll(
+    /[\x80-\xff]/g,
+    (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
+  );
+  const host = rest.some((header) => /^host:/i.test(header)) ? [] : ["host:"];
+  return Buffer.from([line, ...host, ...rest].join("\r\n"), "latin1");
+}
+
+const date = { second: 0, text: "" };
+
+/** The first line of a response, and its `Date`. */
+export function statusLine(status: number, nowMs: number): string {
+  const second = Math.floor(nowMs / 1_000);
+  if (second !== date.second) Object.assign(date, { second, text: new Date(nowMs).toUTCString() });
+  return `HTTP/1.1 ${status} ${REASONS[status] ?? TITLES[status] ?? ""}\r\ndate: ${date.text}\r\n`;
+}
+
+/** The reason phrases of status codes that are not errors. */
+const REASONS: Readonly<Record<number, string>> = {
+  101: "Switching Protocols",
+  200: "OK",
+  201: "Created",
+  202: "Accepted",
+  204: "No Content",
+  301: "Moved Permanently",
+  302: "Found",
+  304: "Not Modified",
+  307: "Temporary Redirect",
+  308: "Permanent Redirect",
+};

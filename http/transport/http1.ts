@@ -1,0 +1,440 @@
+/**
+ * An HTTP/1.1 connection: reads requests one at a time, only as fast as their handlers take them, and writes responses.
+ *
+ * `Deno.serve()` accepts any number of connections and buffers without limits, and `node:http` is built on it in older
+ * versions of Deno. So the port reads its own sockets, and a library parses the requests and checks their framing.
+ *
+ * @module
+ */
+
+import { Buffer } from "node:buffer";
+import HttpParser from "npm:bare-http-parser@2.1.4";
+import type { PortConnection } from "../../broker/mod.ts";
+import type { AcceptedStream } from "../../runtime/runtime.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import { LimitError } from "../common/limit_error.ts";
+import { problemResponse, requestProblem } from "../common/problem.ts";
+import { httpLimits } from "../common/limits.ts";
+import {
+  type Channel,
+  DISCONNECTED,
+  Exchange,
+  type HttpConnection,
+  type Transport,
+} from "./exchange.ts";
+import { repairHead, requestUrl, statusLine } from "./head.ts";
+import type { MemoryAccount } from "./memory.ts";
+
+/** What the parser yields. Only the head of a request has a method, and only a part of its body has data. */
+interface ParserEvent {
+  readonly method?: string;
+  readonly url: string;
+  readonly version: string;
+  readonly headers: Record<string, string>;
+  readonly data?: Uint8Array;
+}
+
+/** An idle connection has the small read buffer. A read that fills its buffer is followed by a large one. */
+const READ_BYTES = { small: 4 * 1024, large: 64 * 1024 } as const;
+
+const HTTP2_PREFACE = "PRI * HTTP/2.0\r\n\r\n";
+const NO_BYTES = Buffer.alloc(0);
+
+/** Serves the requests of one connection. */
+export class Http1Connection implements HttpConnection, Channel {
+  readonly #connection: PortConnection;
+  readonly #stream: AcceptedStream;
+  readonly #transport: Transport;
+  /** For the read buffer, the head that is arriving, and a protocol that takes the connection over. */
+  readonly #account: MemoryAccount;
+  #parser = newParser();
+  #events: Iterator<ParserEvent> | undefined;
+  #buffer = new Uint8Array(READ_BYTES.small);
+  /** Read, and not yet given to the parser. */
+  #input: Buffer = NO_BYTES;
+  #reading: Promise<void> | undefined;
+  #failWrite: ((error: Error) => void) | undefined;
+  #isEnded = false;
+  /** When the connection is closed, unless a request is being handled. */
+  #deadlineMs: number;
+  #hasPartialHead = false;
+  #exchange: Exchange | undefined;
+
+  // The current request.
+  #isHttp10 = false;
+  #keepsAlive = true;
+  #hasUnreadBody = false;
+  #awaitsContinue = false;
+  #isChunked = false;
+  #unsentHead = "";
+
+  constructor(connection: PortConnection, transport: Transport) {
+    this.#connection = connection;
+    this.#stream = connection.stream;
+    this.#transport = transport;
+    this.#account = transport.memory.open((error) => this.#abandon(error));
+    this.#deadlineMs = transport.clock.monotonic() + transport.timeouts.headMs;
+    connection.onEvicted = (reason) => this.#abandon(new LimitError("connections", reason));
+  }
+
+  /** Why reading has failed, such as a TLS error. */
+  failure: unknown;
+
+  /**
+   * Serves requests until the connection ends. Never rejects.
+   *
+   * @returns The stream from its first byte on, if the client speaks HTTP/2.
+   */
+  async run(): Promise<AcceptedStream | undefined> {
+    try {
+      for (let isFirst = true; this.#keepsAlive; isFirst = false) {
+        const head = await this.#readHead();
+        if (isFirst && head.length === HTTP2_PREFACE.length && `${head}` === HTTP2_PREFACE) {
+          this.#input = Buffer.concat([head, this.#input]);
+          this.#account.close();
+          return this.#handOver();
+        }
+        await this.#serve(this.#begin(head));
+      }
+      await this.#linger();
+    } catch (error) {
+      if (error instanceof LimitError) await this.#reject(error);
+    }
+    this.destroy();
+    this.#account.close();
+    return undefined;
+  }
+
+  check(nowMs: number): void {
+    if (this.#exchange !== undefined) return this.#exchange.check(nowMs);
+    if (nowMs <= this.#deadlineMs) return;
+    if (!this.#hasPartialHead) return this.destroy();
+    const { headMs } = this.#transport.timeouts;
+    const message = `The request head is incomplete after ${headMs} ms: send it at once`;
+    this.#abandon(new LimitError("header_timeout", message));
+  }
+
+  drain(reason: Error): void {
+    this.#keepsAlive = false;
+    if (this.#exchange === undefined) this.destroy();
+    else this.#exchange.stopReading(reason);
+  }
+
+  destroy(): void {
+    this.#keepsAlive = false;
+    this.#stream.close();
+    this.#failWrite?.(DISCONNECTED);
+    this.#end();
+  }
+
+  async read(): Promise<Uint8Array | null> {
+    if (this.#awaitsContinue) {
+      this.#awaitsContinue = false;
+      await this.#writeAll(Buffer.from("HTTP/1.1 100 Continue\r\n\r\n"));
+    }
+    while (this.#hasUnreadBody) {
+      const event = this.#nextEvent();
+      if (event === undefined) await this.#waitForInput();
+      else if (event.data !== undefined) return event.data;
+      else this.#endRequest();
+    }
+    return null;
+  }
+
+  start({ status, headers }: Response, length: number | undefined): void {
+    let head = statusLine(status, this.#transport.clock.now());
+    // A stream of lines is answered before it is read. Otherwise the client will not send its body.
+    if (this.#awaitsContinue && length === undefined) head = `HTTP/1.1 100 Continue\r\n\r\n${head}`;
+    else if (this.#awaitsContinue) this.#keepsAlive = false;
+    this.#awaitsContinue = false;
+    if (this.#exchange?.failure !== undefined && this.#hasUnreadBody) this.#keepsAlive = false;
+    for (const [name, value] of headers) {
+      if (name !== "transfer-encoding" && name !== "content-length") {
+        head += `${name}: ${value}\r\n`;
+      }
+    }
+    const hasBody = status >= 200 && status !== 204 && status !== 304;
+    this.#isChunked = false;
+    if (length !== undefined) head += hasBody ? `content-length: ${length}\r\n` : "";
+    else if (this.#isHttp10) this.#keepsAlive = false;
+    else {
+      head += "transfer-encoding: chunked\r\n";
+      this.#isChunked = this.#exchange?.method !== "HEAD";
+    }
+    if (status === 101) this.#keepsAlive = true;
+    else if (!this.#keepsAlive) head += "connection: close\r\n";
+    else if (this.#isHttp10) head += "connection: keep-alive\r\n";
+    this.#unsentHead = `${head}\r\n`;
+  }
+
+  write(bytes: Uint8Array, isLast: boolean): Promise<void> {
+    return this.#writeAll(this.#framed(bytes, isLast));
+  }
+
+  /** Joins the unsent head and a part of the body, so that they take one system call. */
+  #framed(bytes: Uint8Array, isLast: boolean): Uint8Array {
+    const isChunk = this.#isChunked && bytes.length > 0;
+    const before = this.#unsentHead + (isChunk ? `${bytes.length.toString(16)}\r\n` : "");
+    const after = (isChunk ? "\r\n" : "") + (this.#isChunked && isLast ? "0\r\n\r\n" : "");
+    this.#unsentHead = "";
+    if (before === "" && after === "") return bytes;
+    const all = Buffer.allocUnsafe(before.length + bytes.length + after.length);
+    for (let i = 0; i < before.length; i++) all[i] = before.charCodeAt(i);
+    all.set(bytes, before.length);
+    for (let i = 0; i < after.length; i++) all[all.length - after.length + i] = after.charCodeAt(i);
+    return all;
+  }
+
+  /** Rejects when the connection is destroyed: on Deno 2.6, a blocked write outlives its socket's `close()`. */
+  #writeAll(bytes: Uint8Array): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#failWrite = reject;
+      const writeFrom = (at: number): void => {
+        if (at === bytes.length) return resolve();
+        this.#stream.write(at === 0 ? bytes : bytes.subarray(at))
+          .then((count) => writeFrom(at + count)).catch(() => reject(DISCONNECTED));
+      };
+      writeFrom(0);
+    });
+  }
+
+  /** Reads up to the empty line. The parser would hold each byte of a partial head in eight. */
+  async #readHead(): Promise<Buffer> {
+    const { clock, timeouts, scheduler } = this.#transport;
+    const { headBytesMax } = httpLimits;
+    this.#connection.waitingSinceMs = this.#account.waitingSinceMs = clock.monotonic();
+    // Pipelined requests need no read, so they would never yield to the event loop.
+    if (this.#input.length > 0) await scheduler.step(this.#account.owner);
+    for (let at = 1, heldBytes = 0;; await this.#waitForInput()) {
+      const input = this.#input;
+      this.#account.hold(input.length - heldBytes);
+      heldBytes = input.length;
+      for (; at < input.length && at < headBytesMax; at++) {
+        if (
+          input[at] !== 10 ||
+          input[at - 1] !== 10 && !(input[at - 1] === 13 && input[at - 2] === 10)
+        ) continue;
+        this.#account.hold(-heldBytes);
+        this.#hasPartialHead = false;
+        this.#connection.waitingSinceMs = this.#account.waitingSinceMs = undefined;
+        this.#input = input.subarray(at + 1);
+        return input.subarray(0, at + 1);
+      }
+      if (at >= headBytesMax) {
+        const message =
+          `The request line and headers exceed ${headBytesMax} bytes: send less there`;
+        throw new LimitError("header_size", message);
+      }
+      if (input.length > 0 && !this.#hasPartialHead) {
+        this.#hasPartialHead = true;
+        this.#deadlineMs = Math.min(this.#deadlineMs, clock.monotonic() + timeouts.headMs);
+      }
+    }
+  }
+
+  #begin(bytes: Buffer): Exchange {
+    const { method, url: target, version, headers } = this.#parseHead(bytes);
+    const url = requestUrl(this.#transport.scheme, headers["host"], target, this.#stream);
+    const options = headers["connection"]?.toLowerCase() ?? "";
+    const coding = headers["transfer-encoding"];
+    if (coding !== undefined && coding.toLowerCase() !== "chunked") {
+      throw malformed(`Transfer-Encoding is "${coding}", and only "chunked" is supported`);
+    }
+    const hasBody = coding !== undefined || Number(headers["content-length"]) > 0;
+    this.#isHttp10 = version === "HTTP/1.0";
+    this.#keepsAlive = this.#isHttp10 ? options.includes("keep-alive") : !options.includes("close");
+    this.#awaitsContinue = hasBody && !this.#isHttp10 &&
+      headers["expect"]?.toLowerCase() === "100-continue";
+    this.#hasUnreadBody = true;
+    if (hasBody) this.#watchForEnd();
+    else this.#endRequest();
+    const head = { method, url, headers, hasBody, bytes: bytes.length };
+    return new Exchange(head, this, this.#connection, this.#transport);
+  }
+
+  #parseHead(bytes: Buffer, isRepaired = false): ParserEvent & { readonly method: string } {
+    let event: ParserEvent | undefined;
+    try {
+      this.#events = this.#parser.push(bytes) as Iterator<ParserEvent>;
+      event = this.#events.next().value;
+    } catch (error) {
+      if (isRepaired) throw malformed(messageOf(error));
+      this.#parser = newParser();
+      return this.#parseHead(repairHead(bytes), true);
+    }
+    if (event?.method === undefined || event.method === "CONNECT") {
+      throw malformed("it has no supported request line");
+    }
+    return event as ParserEvent & { readonly method: string };
+  }
+
+  async #serve(exchange: Exchange): Promise<void> {
+    const { clock, timeouts } = this.#transport;
+    this.#exchange = exchange;
+    if (this.#isEnded) exchange.fail(DISCONNECTED);
+    await this.#transport.serve(exchange);
+    this.#exchange = undefined;
+    if (this.#connection.owner !== undefined) this.#account.owner = this.#connection.owner;
+    if (exchange.upgrade !== undefined && exchange.status === 101 && !this.#isEnded) {
+      this.#deadlineMs = Infinity;
+      this.#connection.onEvicted = undefined;
+      // It can be evicted for its memory at any time, and never counts as stalled.
+      this.#account.waitingSinceMs = Infinity;
+      await exchange.upgrade(this.#handOver(), this.#account, this.#connection)
+        .catch((error) => error instanceof LimitError && this.#transport.rejected(error));
+      return this.destroy();
+    }
+    if (this.#keepsAlive && this.#hasUnreadBody) {
+      // Many clients read the response only after sending the whole body.
+      this.#deadlineMs = clock.monotonic() + timeouts.headMs;
+      this.#connection.waitingSinceMs = this.#account.waitingSinceMs = clock.monotonic();
+      while (this.#keepsAlive && this.#hasUnreadBody) {
+        await this.read().catch(() => this.#keepsAlive = false);
+      }
+    }
+    this.#deadlineMs = clock.monotonic() + timeouts.idleMs;
+  }
+
+  #nextEvent(): ParserEvent | undefined {
+    try {
+      for (;;) {
+        const next = this.#events?.next();
+        if (next?.done === false) return next.value;
+        this.#events = undefined;
+        if (this.#input.length === 0) return undefined;
+        this.#events = this.#parser.push(this.#input) as Iterator<ParserEvent>;
+        this.#input = NO_BYTES;
+      }
+    } catch (error) {
+      throw malformed(messageOf(error));
+    }
+  }
+
+  /** Takes back the bytes of the next request from the parser. */
+  #endRequest(): void {
+    const rest: Buffer = this.#parser.drain();
+    if (rest.length > 0) this.#input = Buffer.concat([rest, this.#input]);
+    this.#events = undefined;
+    this.#hasUnreadBody = false;
+    this.#watchForEnd();
+  }
+
+  /** Keeps a read pending while a request is handled: that is how a disconnect is noticed. */
+  #watchForEnd(): void {
+    if (!this.#isEnded && this.#input.length < READ_BYTES.small) this.#reading ??= this.#readMore();
+  }
+
+  /** @throws {Error} `DISCONNECTED`, at the end of the stream. */
+  async #waitForInput(): Promise<void> {
+    const { length } = this.#input;
+    if (!this.#isEnded) await (this.#reading ??= this.#readMore());
+    if (this.#input.length === length) throw DISCONNECTED;
+    await this.#transport.scheduler.step(this.#exchange?.account.owner ?? this.#account.owner);
+  }
+
+  async #readMore(): Promise<void> {
+    try {
+      const buffer = this.#buffer;
+      const count = await this.#stream.read(buffer);
+      if (count === null) return this.#end();
+      const input = Buffer.allocUnsafe(this.#input.length + count);
+      input.set(this.#input);
+      input.set(buffer.subarray(0, count), this.#input.length);
+      this.#input = input;
+      this.#resizeBuffer(count === buffer.length ? READ_BYTES.large : READ_BYTES.small);
+    } catch (error) {
+      if (!this.#isEnded) this.failure = error;
+      this.#end();
+    } finally {
+      this.#reading = undefined;
+    }
+  }
+
+  #resizeBuffer(bytes: number): void {
+    if (bytes === this.#buffer.length) return;
+    if (this.#account.tryHold(bytes - this.#buffer.length)) this.#buffer = new Uint8Array(bytes);
+  }
+
+  #end(): void {
+    this.#isEnded = true;
+    this.#exchange?.fail(DISCONNECTED);
+  }
+
+  /** Answers a request that has no handler, and ends the connection. */
+  async #reject(error: LimitError): Promise<void> {
+    this.#transport.rejected(error);
+    this.#deadlineMs = this.#transport.clock.monotonic() + this.#transport.timeouts.headMs;
+    this.#hasPartialHead = false;
+    this.#hasUnreadBody = true;
+    await this.#writeAll(this.#lastResponse(error)).then(() => this.#linger(), () => {});
+  }
+
+  /** Ends the connection now, because its descriptor or memory is needed. The client gets a status if it can. */
+  #abandon(error: LimitError): void {
+    const exchange = this.#exchange;
+    // An idle connection is just closed: a client could take a response for that of its next request.
+    const isInRequest = exchange === undefined
+      ? this.#hasPartialHead
+      : exchange.status === undefined;
+    if (isInRequest) this.#stream.write(this.#lastResponse(error)).catch(() => {});
+    if (exchange !== undefined) exchange.fail(error);
+    else if (isInRequest || error.reason === "memory") this.#transport.rejected(error);
+    this.destroy();
+  }
+
+  #lastResponse(error: LimitError): Uint8Array {
+    const problem = requestProblem(error);
+    const body = Buffer.from(`${JSON.stringify(problem)}\n`);
+    this.#keepsAlive = this.#awaitsContinue = false;
+    this.start(problemResponse(problem), body.length);
+    return this.#framed(body, true);
+  }
+
+  /** Discards what the client still sends: closing a socket with unread bytes would drop the last response. */
+  async #linger(): Promise<void> {
+    if (!this.#hasUnreadBody && this.#input.length === 0) return;
+    const { clock, timeouts } = this.#transport;
+    this.#deadlineMs = clock.monotonic() + timeouts.headMs;
+    this.#connection.waitingSinceMs = this.#account.waitingSinceMs = clock.monotonic();
+    this.#parser = newParser();
+    this.#events = undefined;
+    try {
+      // Not awaited: over TLS it waits for the client.
+      this.#stream.closeWrite?.().catch(() => {});
+      for (;;) {
+        this.#input = NO_BYTES;
+        await this.#waitForInput();
+      }
+    } catch {
+      // The client has closed its side, or the deadline has passed.
+    }
+  }
+
+  /** The stream for another protocol, which begins with the bytes that were read ahead. */
+  #handOver(): AcceptedStream {
+    const stream = this.#stream;
+    return {
+      ...stream,
+      read: async (buffer) => {
+        await this.#reading;
+        await this.#transport.scheduler.step(this.#connection.owner ?? "");
+        if (this.#input.length === 0) return await stream.read(buffer);
+        const count = this.#input.copy(buffer);
+        this.#input = this.#input.subarray(count);
+        return count;
+      },
+    };
+  }
+}
+
+function newParser(): HttpParser {
+  // The size of a head is checked as it arrives. This limit is for trailers, and for heads that grow by repair.
+  return new HttpParser({
+    maxHeaderSize: httpLimits.headBytesMax,
+    maxHeadersCount: httpLimits.headersMax,
+  });
+}
+
+function malformed(reason: string): LimitError {
+  return new LimitError("malformed", `The request is not valid HTTP/1.1: ${reason}`);
+}

@@ -1,0 +1,217 @@
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { HttpNode } from "../../tests/cluster/http_port.ts";
+import { RawHttp, WEB_SOCKET_HEAD } from "../../tests/cluster/raw_http.ts";
+import { until } from "../../tests/waiting.ts";
+
+const MIB = 1 << 20;
+const PUBLISH = "POST /v1/queues/q/messages HTTP/1.1\r\nHost: node\r\n";
+const QUICK = { timeouts: { headMs: 300, stallMs: 300, bodyMs: 1_500, idleMs: 300 } };
+/** The port uses 16 times the largest message at least. */
+const SMALL = { bufferBytes: 1, messageBytesMax: MIB };
+
+async function metric(node: HttpNode, name: string, token?: string): Promise<number> {
+  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+  const lines = (await (await node.ask("GET /metrics", { headers })).text()).split("\n");
+  return Number(lines.find((line) => line.startsWith(`flowmq_${name} `))?.split(" ")[1]);
+}
+
+const rejections = (node: HttpNode, reason: string) =>
+  metric(node, `http_rejections_total{reason="${reason}"}`);
+
+Deno.test("pipelined, chunked and hand-written requests are served", async () => {
+  await using node = await HttpNode.start();
+  using raw = await RawHttp.open(node.url);
+  await raw.send(
+    `${PUBLISH}Content-Length: 1\r\n\r\na` +
+      `${PUBLISH}Transfer-Encoding: chunked\r\n\r\n1\r\nb\r\n2;x=y\r\ncd\r\n0\r\nTrailer: 1\r\n\r\n` +
+      "POST /v1/queues/q/messages?key=Müller HTTP/1.1\nContent-Length: 1\n\ne" +
+      "HEAD /v1/queues/q/messages HTTP/1.1\r\nHost: node\r\n\r\n" +
+      "GET /v1/queues/q/messages HTTP/1.0\r\n\r\n",
+  );
+  const text = await raw.readToEnd();
+  assertEquals(text.match(/^HTTP\/1.1 \d+/gm)!.map((line) => line.slice(9)), [
+    "201",
+    "201",
+    "201",
+    "200",
+    "200",
+  ]);
+  const { messages } = JSON.parse(text.slice(text.lastIndexOf("\r\n\r\n")));
+  assertEquals(messages.map(({ body }: { body: string }) => body), ["a", "bcd", "e"]);
+  assertEquals(messages[2].key, "Müller");
+});
+
+Deno.test("requests with ambiguous framing or a bad head are rejected, and store nothing", async () => {
+  await using node = await HttpNode.start();
+  for (
+    const [request, status] of [
+      [`${PUBLISH}Content-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n`, 400],
+      [`${PUBLISH}Content-Length: -1\r\n\r\n`, 400],
+      [`${PUBLISH}Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n`, 400],
+      [`${PUBLISH}Transfer-Encoding: chunked\r\n\r\n1\r\na\r\nzz\r\n`, 400],
+      ["POST /x HTTP/1.1\r\nHost: a/v1/queues/q/messages?\r\n\r\n", 400],
+      ["HTTP/1.1 200 OK\r\n\r\n", 400],
+      [`${PUBLISH}X: ${"x".repeat(200_000)}`, 431],
+    ] as const
+  ) {
+    using raw = await RawHttp.open(node.url);
+    await raw.send(request);
+    assertMatch(await raw.readToEnd(), new RegExp(`^HTTP/1.1 ${status} `), request.slice(0, 120));
+  }
+  {
+    using raw = await RawHttp.open(node.url);
+    await raw.send(`${PUBLISH}Content-Length: 10\r\n\r\nhalf`);
+  }
+  await until(
+    "the disconnect is counted",
+    async () => await metric(node, 'http_requests_total{code="499"}') === 1,
+  );
+  assertEquals((await node.json("GET /v1/queues")).queues, []);
+  assertEquals(node.errors, []);
+});
+
+Deno.test("a client that sends a whole oversized body before reading gets 413", async () => {
+  await using node = await HttpNode.start();
+  using raw = await RawHttp.open(node.url);
+  await raw.send(`${PUBLISH}Content-Length: ${20 * MIB}\r\n\r\n${"x".repeat(20 * MIB)}`);
+  assertMatch(await raw.readHead(), /^HTTP\/1.1 413 /);
+});
+
+Deno.test("Expect: 100-continue is answered only if the body is wanted", async () => {
+  await using node = await HttpNode.start();
+  using raw = await RawHttp.open(node.url);
+  await raw.send(`${PUBLISH}Expect: 100-continue\r\nContent-Length: 1\r\n\r\n`);
+  assertMatch(await raw.readHead(), /^HTTP\/1.1 100 /);
+  await raw.send(`a${PUBLISH}Expect: 100-continue\r\nContent-Length: ${20 * MIB}\r\n\r\n`);
+  assertEquals((await raw.readToEnd()).match(/^HTTP\/1.1 \d+/gm), ["HTTP/1.1 201", "HTTP/1.1 413"]);
+});
+
+Deno.test("silent connections, heads, bodies and lines time out, but not a pause between lines", async () => {
+  await using node = await HttpNode.start({}, QUICK);
+  const lines = `${PUBLISH}Content-Type: application/jsonl\r\nTransfer-Encoding: chunked\r\n\r\n`;
+  using paused = await RawHttp.open(node.url);
+  await paused.send(`${lines}d\r\n{"body":"a"}\n\r\n`);
+  const cases = [
+    ["", /^$/],
+    ["GET /livez HTTP/1.1\r\nHost: node\r\n\r\n", /^HTTP\/1.1 200 [^]*live\n$/],
+    ["GET /livez HT", /^HTTP\/1.1 408 /],
+    [`${PUBLISH}Content-Length: 10\r\n\r\nhalf`, /^HTTP\/1.1 408 /],
+    [`${lines}4\r\n{"bo\r\n`, /"status":408/],
+  ] as const;
+  await Promise.all(cases.map(async ([request, response]) => {
+    using raw = await RawHttp.open(node.url);
+    await raw.send(request);
+    assertMatch(await raw.readToEnd(), response);
+  }));
+  await paused.send(`d\r\n{"body":"b"}\n\r\n0\r\n\r\n`);
+  assertEquals((await paused.readToEnd()).match(/"offset"/g)?.length, 2);
+  assertEquals([await rejections(node, "header_timeout"), await rejections(node, "body_timeout")], [
+    1,
+    2,
+  ]);
+});
+
+Deno.test("unread lists count against the memory limit, and time out", async () => {
+  await using node = await HttpNode.start({}, { ...SMALL, timeouts: { stallMs: 2_000 } });
+  for (let i = 0; i < 10; i++) {
+    await node.json("POST /v1/queues/q/messages", { body: "x".repeat(1e6) });
+  }
+  using readers = new DisposableStack();
+  for (let i = 0; i < 20; i++) {
+    await readers.use(await RawHttp.open(node.url)).send(
+      "GET /v1/queues/q/messages HTTP/1.1\r\nHost: node\r\n\r\n",
+    );
+  }
+  await until("some are refused", async () => await rejections(node, "memory") > 0);
+  assert(await metric(node, "http_buffered_bytes") <= 16 * MIB);
+  await until("the others time out", async () => await rejections(node, "write_timeout") > 0);
+  await until(
+    "all memory is released",
+    async () => await metric(node, "http_buffered_bytes") === 0,
+  );
+  assertEquals(node.errors, []);
+});
+
+Deno.test("one user's unfinished uploads and wrong tokens do not lock out another user", async () => {
+  await using node = await HttpNode.start({}, SMALL);
+  await using admin = await node.cluster.connect();
+  const { token } = await admin.users.add("boss", ["admin"]);
+  const greedy = await admin.users.add("greedy", ["publish=q"]);
+  using open = new DisposableStack();
+  const send = async (token: string, rest: string) =>
+    await open.use(await RawHttp.open(node.url)).send(
+      `${PUBLISH}Authorization: Bearer ${token}\r\n${rest}`,
+    );
+  for (let i = 0; i < 30; i++) {
+    await send(greedy.token, `Content-Length: 1000000\r\n\r\n${"x".repeat(900_000)}`);
+  }
+  for (let i = 0; i < 100; i++) await send(`wrong${i}`, "Content-Length: 0\r\n\r\n");
+  const headers = { authorization: `Bearer ${token}` };
+  const response = await node.ask("POST /v1/queues/q/messages", { headers, body: "x".repeat(1e6) });
+  assertEquals([response.status, (await response.json()).offset], [201, 0]);
+  assert(await metric(node, 'http_rejections_total{reason="memory"}', token) > 0);
+});
+
+Deno.test("many tokens do not close the client of a long poll", async () => {
+  await using node = await HttpNode.start();
+  await node.json("PUT /v1/queues/q");
+  const as = (i: number) => ({ headers: { authorization: `Bearer token${i}` } });
+  const poll = node.ask("POST /v1/queues/q/messages:receive?wait=50s", as(0));
+  for (let i = 1; i <= 300; i++) await node.json("GET /v1/whoami", as(i));
+  await node.json("POST /v1/queues/q/messages", { body: "late" });
+  assertEquals(await (await poll).text(), "late");
+});
+
+Deno.test("a WebSocket message without end, and unread pongs, close the connection", async () => {
+  await using node = await HttpNode.start({}, SMALL);
+  const part = new Uint8Array(14 + MIB);
+  part.set([0, 255, 0, 0, 0, 0, 0, 16]);
+  const ping = new Uint8Array(131);
+  ping.set([0x89, 128 + 125]);
+  const pings = new Uint8Array(Array.from({ length: 8_000 }, () => [...ping]).flat());
+  for (const bytes of [part, pings]) {
+    using raw = await RawHttp.open(node.url);
+    await raw.send(WEB_SOCKET_HEAD);
+    assertMatch(await raw.readHead(), /^HTTP\/1.1 101 [^]*s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=/);
+    await assertRejects(async () => {
+      for (let i = 0; i < 10_000; i++) await raw.send(bytes);
+    });
+  }
+  await until(
+    "all memory is released",
+    async () => await metric(node, "http_buffered_bytes") === 0,
+  );
+});
+
+Deno.test("HTTP/2 has the same routes and limits", async () => {
+  await using node = await HttpNode.start({}, QUICK);
+  using client = Deno.createHttpClient({ http1: false, http2: true });
+  const publish = (body: BodyInit) =>
+    fetch(`${node.url}/v1/queues/q/messages`, { method: "POST", body, client });
+  const unfinished = new ReadableStream({ start: (to) => to.enqueue(new Uint8Array(5)) });
+  const responses = await Promise.all([
+    publish("x".repeat(1e6)),
+    publish("x".repeat(2e6)),
+    publish(unfinished),
+  ]);
+  await Promise.all(responses.map((response) => response.text()));
+  assertEquals(responses.map(({ status }) => status), [201, 413, 408]);
+  const { messages } = await (await fetch(`${node.url}/v1/queues/q/messages`, { client })).json();
+  assertEquals(messages.map(({ body }: { body: string }) => body.length), [1e6]);
+});
+
+Deno.test("the access log has a line for each request, without its query", async () => {
+  const lines: Record<string, unknown>[] = [];
+  const log = {
+    debug() {},
+    warn() {},
+    error() {},
+    info: (_: string, fields = {}) => void lines.push(fields),
+  };
+  await using node = await HttpNode.start({}, { hasAccessLog: true, log });
+  await node.json("POST /v1/queues/q/messages?key=secret", { body: "x" });
+  await until("it is logged", () => lines.length === 1);
+  const [{ method, path, status, client }] = lines as [Record<string, string | number>];
+  assertEquals([method, path, status], ["POST", "/v1/queues/q/messages", 201]);
+  assertMatch(`${client}`, /^127\.0\.0\.1:\d+$/);
+});

@@ -1,0 +1,126 @@
+/**
+ * Accounts for a limited resource, such as connections or memory, by owner, and chooses which holder gives way when
+ * the resource runs out. One owner may use all that is free, and cannot lock out another one.
+ *
+ * @module
+ */
+
+/** A connection or request that holds a part of the resource. */
+export interface Holder {
+  /** Since when it has waited for its client, on the monotonic clock; `undefined` while the node works on it. */
+  readonly waitingSinceMs: number | undefined;
+}
+
+/** A holder that has waited this long for its client may be evicted for another holder of the same owner. */
+const STALLED_AFTER_MS = 1_000;
+
+interface Owner<H> {
+  total: number;
+  /** With their amounts, the oldest first. */
+  readonly holders: Map<H, number>;
+}
+
+/** The holders of one resource. */
+export class FairShare<H extends Holder> {
+  readonly #owners = new Map<string, Owner<H>>();
+  readonly #ownerOf = new Map<H, string>();
+  #total = 0;
+
+  /** The sum of all amounts. */
+  get total(): number {
+    return this.#total;
+  }
+
+  totalOf(owner: string): number {
+    return this.#owners.get(owner)?.total ?? 0;
+  }
+
+  holders(): IterableIterator<H> {
+    return this.#ownerOf.keys();
+  }
+
+  /** Records a holder's owner and amount, replacing earlier ones. */
+  set(holder: H, name: string, amount: number): void {
+    if (this.#ownerOf.get(holder) !== name) this.delete(holder);
+    let owner = this.#owners.get(name);
+    if (owner === undefined) this.#owners.set(name, owner = { total: 0, holders: new Map() });
+    const growth = amount - (owner.holders.get(holder) ?? 0);
+    owner.holders.set(holder, amount);
+    owner.total += growth;
+    this.#total += growth;
+    this.#ownerOf.set(holder, name);
+  }
+
+  delete(holder: H): void {
+    const name = this.#ownerOf.get(holder);
+    if (name === undefined) return;
+    const owner = this.#owners.get(name)!;
+    const amount = owner.holders.get(holder)!;
+    owner.total -= amount;
+    this.#total -= amount;
+    owner.holders.delete(holder);
+    this.#ownerOf.delete(holder);
+    if (owner.holders.size === 0) this.#owners.delete(name);
+  }
+
+  /** The oldest holder of the owner that holds most. */
+  oldestOfLargest(): H | undefined {
+    return this.#largest()?.holders.keys().next().value;
+  }
+
+  /**
+   * Chooses the holder to evict so that an owner can have `wanted` in total: one of an owner that holds more than that,
+   * otherwise a stalled one of its own. `undefined` means that the owner has to be refused.
+   *
+   * @param canEvict Excludes holders whose eviction would free nothing.
+   */
+  victimFor(
+    name: string,
+    wanted: number,
+    nowMs: number,
+    canEvict: (holder: H) => boolean = () => true,
+  ): H | undefined {
+    const largest = this.#largest();
+    const isOther = largest !== undefined && largest.total > wanted;
+    return (isOther ? bestVictim(largest, nowMs, canEvict) : undefined) ??
+      this.stalledOf(name, nowMs, canEvict);
+  }
+
+  /** The stalled holder of an owner that holds most. */
+  stalledOf(name: string, nowMs: number, canEvict: (holder: H) => boolean): H | undefined {
+    const owner = this.#owners.get(name);
+    const isEligible = (holder: H) =>
+      waitedMs(holder, nowMs) >= STALLED_AFTER_MS && canEvict(holder);
+    return owner && bestVictim(owner, nowMs, isEligible);
+  }
+
+  #largest(): Owner<H> | undefined {
+    let largest: Owner<H> | undefined;
+    for (const owner of this.#owners.values()) {
+      if (largest === undefined || owner.total > largest.total) largest = owner;
+    }
+    return largest;
+  }
+}
+
+function waitedMs({ waitingSinceMs }: Holder, nowMs: number): number {
+  return waitingSinceMs === undefined ? -1 : nowMs - waitingSinceMs;
+}
+
+/** Prefers stalled holders, then large ones, then those that have waited longest, then the newest. */
+function bestVictim<H extends Holder>(
+  { holders }: Owner<H>,
+  nowMs: number,
+  isEligible: (holder: H) => boolean,
+): H | undefined {
+  let best: H | undefined;
+  let [bestAmount, bestWaitedMs] = [0, -1];
+  for (const [holder, amount] of holders) {
+    if (!isEligible(holder)) continue;
+    const waited = waitedMs(holder, nowMs);
+    const order = Number(waited >= STALLED_AFTER_MS) - Number(bestWaitedMs >= STALLED_AFTER_MS) ||
+      amount - bestAmount || waited - bestWaitedMs;
+    if (order >= 0) [best, bestAmount, bestWaitedMs] = [holder, amount, waited];
+  }
+  return best;
+}

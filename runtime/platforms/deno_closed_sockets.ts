@@ -1,0 +1,77 @@
+/**
+ * Makes sure that closing a connection frees its file descriptor.
+ *
+ * After `close()`, Deno keeps a TLS socket open until its handshake and its last bytes are through, and Deno 2.6 keeps
+ * any socket open while a write is blocked. A client that stays silent, or does not read, could so hold descriptors that
+ * no limit counts. On Linux, such sockets are found by their addresses and shut down.
+ *
+ * @module
+ */
+
+import { canCallLibc, shutDown, socketsOf } from "./deno_libc.ts";
+import { formatAddress } from "../address.ts";
+import type { Address } from "../runtime.ts";
+import { isDenoBefore } from "./deno_version.ts";
+
+const SWEEP_MS = 250;
+
+/** How long a closed TLS connection may take to send what it has buffered, in milliseconds. */
+const TLS_FLUSH_MS = 10_000;
+
+/** The connections of one listener that were closed, and may still have a descriptor. */
+export class ClosedSockets {
+  readonly #port: number;
+  readonly #graceMs: number;
+  readonly #countMax: number;
+  /** When each is shut down, by its remote address, the oldest first. */
+  readonly #deadlines = new Map<string, number>();
+  #hasTimer = false;
+
+  private constructor(port: number, graceMs: number, countMax: number) {
+    this.#port = port;
+    this.#graceMs = graceMs;
+    this.#countMax = countMax;
+  }
+
+  /** `undefined` where closing is enough, or nothing more can be done. */
+  static of(port: number, isTls: boolean, countMax: number): ClosedSockets | undefined {
+    if (!isTls && !isDenoBefore("2.9.6") || !canCallLibc()) return undefined;
+    return new ClosedSockets(port, isTls ? TLS_FLUSH_MS : 0, countMax);
+  }
+
+  /** A new connection may have the address of a closed one. */
+  opened(remote: Address): void {
+    this.#deadlines.delete(formatAddress(remote));
+  }
+
+  closed(remote: Address): void {
+    this.#deadlines.set(formatAddress(remote), performance.now() + this.#graceMs);
+    if (this.#deadlines.size >= this.#countMax) this.#sweep();
+    this.#sweepLater();
+  }
+
+  #sweepLater(): void {
+    if (this.#hasTimer || this.#deadlines.size === 0) return;
+    this.#hasTimer = true;
+    Deno.unrefTimer(setTimeout(() => {
+      this.#hasTimer = false;
+      this.#sweep();
+      this.#sweepLater();
+    }, SWEEP_MS));
+  }
+
+  #sweep(): void {
+    const open = new Map(
+      socketsOf(this.#port).map(({ remote, descriptor }) => [formatAddress(remote), descriptor]),
+    );
+    for (const remote of this.#deadlines.keys()) {
+      if (!open.has(remote)) this.#deadlines.delete(remote);
+    }
+    const nowMs = performance.now();
+    for (const [remote, deadlineMs] of this.#deadlines) {
+      if (deadlineMs > nowMs && this.#deadlines.size <= this.#countMax / 2) return;
+      shutDown(open.get(remote)!);
+      this.#deadlines.delete(remote);
+    }
+  }
+}
