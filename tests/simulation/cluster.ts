@@ -118,6 +118,8 @@ export class SimulatedNode {
   bootstrapDelayMs = 0;
   /** A graceful shutdown has begun. */
   isStopping = false;
+  /** Its machine runs the other side of a mistaken recovery, so it cannot start. */
+  isRecovered = false;
 
   #newDisk(): SimulatedDisk {
     return new SimulatedDisk({
@@ -162,7 +164,7 @@ export class SimulatedNode {
    * @param shards How many shards it is told that there are, which counts only for a new cluster.
    */
   start(shards?: number): void {
-    if (this.#process !== undefined || this.isDead) return;
+    if (this.#process !== undefined || this.isDead || this.isRecovered) return;
     const { world, network, settings } = this.#cluster;
     this.machine.poweredOn = true;
     network.poweredOn();

@@ -16,7 +16,7 @@ import { SimulatedDisk } from "./world/disk.ts";
 import type { Random } from "./world/random.ts";
 import { Machine, type Process } from "./world/world.ts";
 
-/** A copy of a node's disk on a machine of its own. The checkers do not watch it. */
+/** A copy of a node's disk on a new machine, or on the node's own. The checkers do not watch it. */
 export class Clone {
   readonly machine: Machine;
   disk: SimulatedDisk;
@@ -28,11 +28,17 @@ export class Clone {
   readonly #random: Random;
   #process: Process | undefined;
 
-  constructor(cluster: SimulatedCluster, original: SimulatedNode, host: string, random: Random) {
+  /** @param host The address of a new machine, or an existing machine. */
+  constructor(
+    cluster: SimulatedCluster,
+    original: SimulatedNode,
+    host: string | Machine,
+    random: Random,
+  ) {
     this.#cluster = cluster;
     this.#id = original.id;
     this.#random = random;
-    this.machine = new Machine(cluster.world, host);
+    this.machine = typeof host === "string" ? new Machine(cluster.world, host) : host;
     cluster.network.add(this.machine);
     // Runs offline commands on the disk.
     const shell = this.machine.spawn("shell", random.fork());
@@ -70,7 +76,8 @@ export class Clone {
       nodeId: this.#id,
       cluster,
       dataDirectory: "data",
-      listen: { hostname: this.machine.name, port: 7400 },
+      // No client uses this port.
+      listen: { hostname: this.machine.name, port: 7410 },
       peerListen: this.member.peerAddress,
       storage: settings.storage,
       raft: settings.raft,
@@ -98,7 +105,7 @@ export class Clone {
 }
 
 /** Whether every node has stored the member list. Before that, the cluster id depends on the addresses. */
-function isListed({ nodes }: SimulatedCluster): boolean {
+export function isListed({ nodes }: SimulatedCluster): boolean {
   return nodes.every((node) => node.hasLeft || node.meta?.members !== undefined);
 }
 
@@ -170,7 +177,10 @@ export const IDENTITY_FAULTS: Record<string, (nemesis: Nemesis) => void> = {
 
   swapAddresses(nemesis) {
     const { cluster, random } = nemesis;
-    const [a, b] = random.shuffle(cluster.nodes.filter((node) => node.hasRun && !node.isLeaving));
+    const movable = cluster.nodes.filter((node) =>
+      node.hasRun && !node.isLeaving && !node.isRecovered
+    );
+    const [a, b] = random.shuffle(movable);
     if (a === undefined || b === undefined || !isListed(cluster)) return;
     nemesis.note(`nodes ${a.id} and ${b.id} swap addresses`, "fault: addresses swapped");
     swapAddresses(cluster, a, b);
