@@ -105,6 +105,9 @@ function schemaOf(
 /** The parts of a client, for commands that ask the cluster what programs do not. */
 export let coreOf: (client: Client) => ClientCore;
 
+/** Drops a client's cached location of a queue that another client in this process has changed or deleted. */
+export let invalidateQueue: (client: Client, name: string) => void;
+
 /** A connection to a cluster; made by {@linkcode connect}. */
 export class Client implements AsyncDisposable {
   /** The users of the cluster, who only an admin sees and changes. */
@@ -115,6 +118,10 @@ export class Client implements AsyncDisposable {
 
   static {
     coreOf = (client) => client.#core;
+    invalidateQueue = (client, name) => {
+      client.#core.queues.forget(name);
+      client.#queues.deleted(name);
+    };
   }
 
   /**

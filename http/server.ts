@@ -119,7 +119,7 @@ class Server implements HttpServer, Transport {
       stats: this.#stats,
       clientFor: (request) => clients.of(tokenOf(request), exchangeOf(request)),
       clientOf: (token, request) => clients.of(token, exchangeOf(request)),
-      ownClientFor: (request) => clients.open(tokenOf(request), exchangeOf(request)),
+      ownClientFor: (request, token = tokenOf(request)) => clients.open(token, exchangeOf(request)),
     }, new Guard({ origins, names, isOpen: () => node.isOpen }));
     const port = node.listen("http", listen, (connection) => this.#serveConnection(connection), {
       tls,

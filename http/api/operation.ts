@@ -6,6 +6,7 @@
  */
 
 import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
+import { invalidateQueue } from "../../client/client.ts";
 import type { Client, WaitOptions } from "../../client/mod.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
@@ -99,6 +100,9 @@ export function operation<
   const parameters = { ...query, timeout } as Q & { timeout: typeof timeout };
   const names = [...told.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!);
   const ignoresKey = told.method === "POST" && told.headers?.["Idempotency-Key"] === undefined;
+  // Posting to "Messages" publishes or consumes. Every other write is audited, and gets a private client.
+  const isAdministrative = told.method !== "GET" &&
+    !(told.method === "POST" && told.tag === "Messages");
   return {
     ...told,
     query: parameters,
@@ -107,7 +111,7 @@ export function operation<
       const warnings = new Warnings(request, host.log);
       const { warn } = warnings;
       const query = readQuery(request.url, parameters, warn);
-      const client = await host.clientFor(request);
+      const shared = await host.clientFor(request);
       const body = json === undefined ? undefined : await readJson(request, json.schema, warn);
       if (json === undefined && told.takes === undefined && await hasContent(request)) {
         const detail = `${told.id} takes no request body. Its query parameters are ` +
@@ -120,8 +124,15 @@ export function operation<
       }
       const path: Record<string, string> = {};
       for (const [i, name] of names.entries()) path[name] = decoded(values[i]!);
+      await using own = isAdministrative ? await host.ownClientFor(request) : undefined;
+      const client = own ?? shared;
       const call: unknown = new ReadCall(request, host, client, path, query as Timed, body, warn);
-      const response = await answer(call as Call<Path, ValuesOf<Q>, B>);
+      let response: Response;
+      try {
+        response = await answer(call as Call<Path, ValuesOf<Q>, B>);
+      } finally {
+        if (own !== undefined && "queue" in path) invalidateQueue(shared, path["queue"]!);
+      }
       // Responses hold tokens, messages and live counts.
       response.headers.set("cache-control", "no-store");
       warnings.addTo(response);

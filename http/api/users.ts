@@ -105,9 +105,8 @@ export const userOperations = [
       },
     } as JsonOf<TokenWanted & { name: string; allow: string[] }>,
     answers: { 201: jsonAnswer("The user, and the token", withToken) },
-    async answer({ request, host, body: { name, allow, ...token }, wait }) {
-      // With the first user, a client goes on as that user: it must not be the one of all who have no token.
-      await using client = await host.ownClientFor(request);
+    async answer({ client, body: { name, allow, ...token }, wait }) {
+      // The client logs in as the first user that it adds, which is safe because it is private.
       return answerWithToken(
         await client.users.add(name, allow, { ...tokenOptions(token), ...wait }),
       );

@@ -27,8 +27,13 @@ export interface HttpHost {
   clientFor(request: HttpRequest): Promise<Client>;
   /** The same for a token; an empty one is none. */
   clientOf(token: string, request: HttpRequest): Promise<Client>;
-  /** The same, but one that nobody else uses, and that the caller closes. */
-  ownClientFor(request: HttpRequest): Promise<Client>;
+  /**
+   * A private client, which the caller closes. Administrative operations need one: its connection has the request's
+   * remote address, which the audit log records.
+   *
+   * @param token Defaults to the request's bearer token.
+   */
+  ownClientFor(request: HttpRequest, token?: string): Promise<Client>;
 }
 
 /** The headers of a request. */

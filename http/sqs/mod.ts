@@ -14,7 +14,7 @@ import { callerOf, signerOf } from "./protocol/caller.ts";
 import { Call } from "./protocol/call.ts";
 import { missing, SqsError, sqsErrorOf } from "./protocol/errors.ts";
 import { jsonActionOf, jsonAnswer, jsonError, readJsonInput } from "./protocol/json_protocol.ts";
-import { OPERATIONS } from "./operations.ts";
+import { isAdministrative, OPERATIONS } from "./operations.ts";
 import { readForm, readQueryInput, xmlAnswer, xmlError } from "./protocol/query_protocol.ts";
 import { type ActionName, ACTIONS, shapeOf } from "./protocol/shapes.ts";
 
@@ -37,7 +37,10 @@ async function answer(request: HttpRequest, host: HttpHost, from: Sender): Promi
     const caller = await callerOf(signer, request, body, host, from);
     const input = isJson ? readJsonInput(action, body) : readQueryInput(action, form!);
     checkNeeds(action, input, pathOf(request));
-    const call = new Call(host, request, caller, input, isJson);
+    await using own = isAdministrative(action)
+      ? await host.ownClientFor(request, caller.token)
+      : undefined;
+    const call = new Call(host, request, caller, input, isJson, own);
     const run = OPERATIONS[action] as (call: Call) => Promise<object | void>;
     const output = await run(call) ?? {};
     const requestId = crypto.randomUUID();

@@ -14,3 +14,8 @@ export const OPERATIONS: Operations = {
   ...messageActions,
   ...moveTaskActions,
 };
+
+/** Whether an action can make requests that are audited. */
+export function isAdministrative(action: string): boolean {
+  return !Object.hasOwn(messageActions, action) && !/^(Get|List)/.test(action);
+}

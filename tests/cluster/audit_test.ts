@@ -1,7 +1,9 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { AwsClient } from "npm:aws4fetch@1.0.20";
 import { type LogFields, type Logger, silentLogger } from "../../broker/common/logger.ts";
 import { connect } from "../../mod.ts";
 import { until } from "../waiting.ts";
+import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 /** Collects the audit lines of all nodes. */
@@ -52,3 +54,44 @@ for (const threads of [1, 2]) {
     ]);
   });
 }
+
+Deno.test("the HTTP API and SQS log the user and the address of the caller", async () => {
+  const { lines, log, take } = recorder();
+  await using node = await HttpNode.start({ log });
+  await using admin = await node.cluster.connect();
+  const { token } = await admin.users.add("ann", ["admin"]);
+  const key = await admin.users.add("bob", ["manage=jobs"], { sqs: true });
+  take();
+  const http = async (what: string, body?: object): Promise<number> => {
+    const response = await node.ask(what, { body, headers: { authorization: `Bearer ${token}` } });
+    await response.body?.cancel();
+    return response.status;
+  };
+  const aws = new AwsClient({
+    accessKeyId: key.accessKeyId!,
+    secretAccessKey: key.token,
+    service: "sqs",
+    region: "us-east-1",
+  });
+  const sqsDelete = async (queue: string): Promise<void> => {
+    const body = new URLSearchParams({ Action: "DeleteQueue", QueueUrl: `${node.url}/0/${queue}` });
+    const headers = { "content-type": "application/x-www-form-urlencoded" };
+    await (await aws.fetch(node.url, { method: "POST", headers, body: `${body}` })).body?.cancel();
+  };
+  // The shared client, which publishes, has to find the queue that the private one has recreated.
+  for (const step of ["PUT", "DELETE", "PUT"]) {
+    await http(`${step} /v1/queues/jobs`);
+    if (step === "PUT") assertEquals(await http("POST /v1/queues/jobs/messages", {}), 201);
+  }
+  await sqsDelete("other");
+  await sqsDelete("jobs");
+
+  for (const { client } of lines) assertMatch(client as string, /^http 127\.[\d.]+:\d+$/);
+  assertEquals(take().filter((line) => !line.includes("editQueue")), [
+    "ann createQueue queue:jobs success",
+    "ann deleteQueue queue:jobs success",
+    "ann createQueue queue:jobs success",
+    "bob deleteQueue queue:other denied",
+    "bob deleteQueue queue:jobs success",
+  ]);
+});

@@ -24,10 +24,12 @@ export class Call<Input = unknown> {
     readonly input: Input,
     /** Whether it came in JSON, and not by the query protocol. */
     readonly isJson: boolean,
+    /** The private client of an administrative action. */
+    private readonly ownClient?: Client,
   ) {}
 
   get client(): Client {
-    return this.caller.client;
+    return this.ownClient ?? this.caller.client;
   }
 
   /** How long the cluster may take for an answer. */

@@ -17,6 +17,8 @@ import { isSignedWith, type Signature, signatureOf, timeProblem } from "./signat
 export interface Caller {
   /** A client of the cluster that may do what the caller may do. It is shared: nobody closes it. */
   readonly client: Client;
+  /** The secret of the access key, if the request is signed. */
+  readonly token?: string;
   /** The region that the caller believes to be in. */
   readonly region: string;
 }
@@ -83,7 +85,7 @@ export async function callerOf(
         "A proxy has to leave the header Host as it is, or to tell it by X-Forwarded-Host.",
     );
   }
-  return { client: await host.clientOf(key.secret, request), region };
+  return { client: await host.clientOf(key.secret, request), token: key.secret, region };
 }
 
 function mismatch(message: string): SqsError {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { invalidateQueue } from "../../../client/client.ts";
 import type { QueueInfo } from "../../../client/mod.ts";
 import type { Call } from "../protocol/call.ts";
 import { noSuchQueue } from "../protocol/errors.ts";
@@ -25,7 +26,13 @@ export async function changeQueue(
   { settings, tags: changeTags }: Partial<QueueChange>,
 ): Promise<void> {
   await call.client.editQueue(call.queueName, { ...settings, changeTags, ...call.wait });
-  forgetQueue(call.client, call.queueName);
+  noteChanged(call);
+}
+
+/** Invalidates the caches of the shared client, which sends and receives the caller's messages. */
+export function noteChanged({ caller: { client }, queueName }: Call): void {
+  forgetQueue(client, queueName);
+  invalidateQueue(client, queueName);
 }
 
 /** Checks that the queue is there that is to take dead letters. */

@@ -8,8 +8,8 @@ import { ErrorCode, FlowMQError, type QueueInfo } from "../../../client/mod.ts";
 import type { Operations } from "../protocol/call.ts";
 import { badValue, noSuchQueue, SqsError } from "../protocol/errors.ts";
 import { checkAttributes, differences, settingsOfNew } from "./attributes.ts";
-import { checkDeadLetterQueue, queueOf } from "./change_queue.ts";
-import { forgetQueue, isFifoName } from "./fifo.ts";
+import { checkDeadLetterQueue, noteChanged, queueOf } from "./change_queue.ts";
+import { isFifoName } from "./fifo.ts";
 import { findQueue, listQueues } from "./find_queues.ts";
 import { redriveSettingsOf } from "./redrive_policy.ts";
 import { checkTags } from "./tag_actions.ts";
@@ -47,7 +47,7 @@ export const lifeActions = {
 
   async DeleteQueue(call) {
     await call.client.deleteQueue(call.queueName, call.wait);
-    forgetQueue(call.client, call.queueName);
+    noteChanged(call);
   },
 
   async GetQueueUrl(call) {
