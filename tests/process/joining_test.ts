@@ -60,7 +60,7 @@ processTest(
     assertEquals(code, ExitCode.dataDirectory);
     assertMatch(
       stderr,
-      /^flowmq: node 2 was removed from its cluster, .* comes back as a new node$/m,
+      /^flowmq: node 2 was removed from its cluster\. Move .* as a new node\. .* --undo$/m,
     );
   },
 );

@@ -20,7 +20,7 @@ export class OwnNetworks implements AsyncDisposable {
   private constructor(name: string, subnet: string, count: number) {
     this.#name = name;
     this.hosts = Array.from({ length: count }, (_, i) => `${subnet}.${i + 1}`);
-    this.ports = this.hosts.map(() => ({ client: 7400, peer: 7402 }));
+    this.ports = this.hosts.map(() => ({ client: 17400, peer: 17402 }));
   }
 
   /** Makes the networks, if this machine can. */
