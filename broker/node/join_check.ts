@@ -14,7 +14,8 @@ import type { Logger } from "../common/logger.ts";
 /** The pause between two lookups, in milliseconds. */
 const RETRY_MS = 5_000;
 
-const FIX = "To join, stop the node and start it with an empty --data directory";
+const FIX =
+  "To join, export its messages first (flowmq export), then restart it with an empty --data directory";
 
 /** What the check needs of its node. */
 export interface JoinCheckHost {

@@ -18,12 +18,19 @@ export interface BackupFile {
 
 /** Opens `path`, or stdin for `-`. */
 export async function openBackup(path: string, terminal: Terminal): Promise<BackupFile> {
-  if (path === "-") return { name: "the backup on stdin", bytes: terminal.stdin, isRegular: false };
+  // A pipe can stall indefinitely, so Ctrl-C has to end a pending read.
+  const pipe = (name: string, source: ReadableStream<Uint8Array>): BackupFile => {
+    const options = { signal: terminal.interrupted };
+    const bytes = source.pipeThrough(new TransformStream<Uint8Array, Uint8Array>(), options);
+    return { name, bytes, isRegular: false };
+  };
+  if (path === "-") return pipe("the backup on stdin", terminal.stdin);
   const file = await Deno.open(path).catch((error) => {
     throw new CommandError(`cannot open ${path}: ${fileFailure(error)}`);
   });
   const { isDirectory, isFile } = await file.stat();
-  if (!isDirectory) return { name: path, bytes: file.readable, isRegular: isFile };
+  if (isFile) return { name: path, bytes: file.readable, isRegular: true };
+  if (!isDirectory) return pipe(path, file.readable);
   file.close();
   throw new CommandError(
     `${path} is a directory: name a file that flowmq backup wrote. To use a data directory, run flowmq serve --data ${path}`,

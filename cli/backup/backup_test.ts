@@ -244,3 +244,21 @@ function before<Name extends "ask" | "request">(
   } as typeof method;
   return { [Symbol.dispose]: () => void (target[name] = method) };
 }
+
+Deno.test("a closed pipe fails a backup, which is not recorded, and makes export warn", () =>
+  withNode(async (call) => {
+    await call("pub jobs one");
+    const closed = (): MemoryTerminal => {
+      const terminal = new MemoryTerminal();
+      terminal.stdout.isClosed = true;
+      return terminal;
+    };
+    const kinds: string[] = [];
+    using _ = before(Connection.prototype, "request", (kind) => void kinds.push(kind));
+    const backup = await call("backup -", closed());
+    assertEquals([backup.code, kinds.includes("recordBackup")], [ExitCode.failed, false]);
+    assertMatch(backup.stderr.join(), /the backup is incomplete/);
+    const exported = await call("export jobs", closed());
+    assertEquals(exported.code, ExitCode.ok);
+    assertMatch(exported.stderr.join(), /^warning: the export is incomplete/);
+  }));

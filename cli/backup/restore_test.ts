@@ -2,9 +2,9 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { backupOf, createQueue, sampleShards, ShardOfOne } from "../../broker/backup/_testing.ts";
 import { coreOf } from "../../client/client.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
-import { type Client, connect } from "../../mod.ts";
+import { type Client, connect, FlowMQError } from "../../mod.ts";
 import { FEATURE_LEVEL, queueSettings } from "../../queue/mod.ts";
-import { hashToken } from "../../wire/mod.ts";
+import { ErrorCode, hashToken } from "../../wire/mod.ts";
 import { type Call, withDirectory, withNode } from "../_testing.ts";
 import { until } from "../../tests/waiting.ts";
 import { exportedLine } from "../messages/exported_message.ts";
@@ -180,4 +180,28 @@ Deno.test("export after a restore writes the TTL that is left in the restored qu
     const [copy] = await Array.fromAsync(client.queue("copy").peek());
     const line = exportedLine(copy!, original!.expiresAtMs!);
     assertEquals(JSON.parse(line!).options.ttlMs, copy!.expiresAtMs! - original!.expiresAtMs!);
+  }));
+
+Deno.test("Ctrl-C on a stalled pipe reports that nothing was restored", () =>
+  withBackup(async (call, client, _path, bytes) => {
+    const stdin = new ReadableStream<Uint8Array>({
+      start: (controller) => controller.enqueue(bytes.subarray(0, -1)),
+    });
+    const terminal = new MemoryTerminal({ stdin });
+    const restoring = call("restore - --replace", terminal);
+    await until("a queue is staged", async () => (await client.queues()).length > 0);
+    terminal.interrupt();
+    const { code, stderr } = await restoring;
+    assertEquals(code, ExitCode.interrupted);
+    assertMatch(stderr.join(), /interrupted\. Nothing was restored/);
+  }));
+
+Deno.test("a timeout before the commit is not reported as possibly applied", () =>
+  withBackup(async (call, _client, path) => {
+    const { restorePartition } = Restoration.prototype;
+    using _ = { [Symbol.dispose]: () => Restoration.prototype.restorePartition = restorePartition };
+    const options = { code: ErrorCode.requestTimeout, maybeApplied: true };
+    Restoration.prototype.restorePartition = () => Promise.reject(new FlowMQError("Late", options));
+    const { stderr } = await call(["restore", path]);
+    assertMatch(stderr.join(), /^flowmq: late \(flowmq cluster status .*\)\. Nothing was restored/);
   }));

@@ -12,7 +12,7 @@ import type { Client, QueueInfo } from "../../mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { ErrorCode } from "../../wire/mod.ts";
-import { describeError } from "../terminal/describe_error.ts";
+import { describeError, maybeAppliedNote } from "../terminal/describe_error.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 
@@ -180,5 +180,7 @@ function failure(cause: unknown, { replace, isAtomic, signal }: RestoreOptions):
   const outcome = replace && !isAtomic
     ? "the queues that --replace removed are gone: run the restore again"
     : "existing queues are unchanged";
-  return new CommandError(`${line}. Nothing was restored, and ${outcome}`, exitCode, { cause });
+  // Without a commit, it does not matter whether the failed request was applied.
+  const problem = line.replace(maybeAppliedNote, "");
+  return new CommandError(`${problem}. Nothing was restored, and ${outcome}`, exitCode, { cause });
 }

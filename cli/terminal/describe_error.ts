@@ -77,6 +77,9 @@ const endings: Readonly<Record<number, readonly [exitCode: ExitCode, advice?: st
   [ErrorCode.userExists]: [ExitCode.refused, " (flowmq user edit changes what it may do)"],
 };
 
+/** Part of the description of a request whose outcome is unknown. */
+export const maybeAppliedNote = "; it may have been carried out all the same";
+
 function describeClientError(error: FlowMQError): ErrorDescription {
   const [exitCode, advice = ""] = endings[error.code] ?? [ExitCode.failed];
   const message = lowerFirst(error.message);
@@ -97,7 +100,7 @@ function describeClientError(error: FlowMQError): ErrorDescription {
   const { cause } = error;
   const isPutOff = cause instanceof FlowMQError && cause.code === ErrorCode.overloaded;
   const reason = isPutOff ? `: ${lowerFirst(cause.message)}` : "";
-  const unknown = error.maybeApplied ? "; it may have been carried out all the same" : "";
+  const unknown = error.maybeApplied ? maybeAppliedNote : "";
   const help = " (flowmq cluster status shows which nodes are up, --timeout waits longer)";
   return { line: message + reason + unknown + help, exitCode };
 }

@@ -78,7 +78,7 @@ export const backup = clusterCommand({
     const written = await ask(async (client) => {
       const job = { queues: await selectQueues(client, queues, notes), timeoutMs: timeout };
       const { level, ...written } = isPiped
-        ? await write(client, job, terminal, stdout)
+        ? await write(client, job, terminal, stdout).catch(failOnClosedPipe)
         : await writeFile(client, job, terminal, path!);
       if (level >= 3) {
         const request = { kind: "recordBackup", isPartial: queues.length > 0 } as const;
@@ -105,6 +105,16 @@ export const backup = clusterCommand({
     return isPiped ? tell(answer, json, { ...terminal, stdout: stderr }) : answer;
   },
 });
+
+/** Other commands succeed when their reader closes the pipe, but a truncated backup cannot be restored. */
+function failOnClosedPipe(cause: unknown): never {
+  if (!(cause instanceof Deno.errors.BrokenPipe)) throw cause;
+  throw new CommandError(
+    "the backup is incomplete: the program that reads stdout closed the pipe. Fix it, and run the backup again",
+    ExitCode.failed,
+    { cause },
+  );
+}
 
 /** Checks the patterns against the cluster, and adds the dead-letter queues that they do not match. */
 async function selectQueues(

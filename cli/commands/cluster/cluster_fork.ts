@@ -7,7 +7,7 @@
 import { resolve } from "node:path";
 import { defineCommand } from "../../flags/command.ts";
 import { jsonFlag } from "../../flags/common_arguments.ts";
-import { textFlag } from "../../flags/flags.ts";
+import { switchFlag, textFlag } from "../../flags/flags.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { checkOwner, explained } from "./cluster_recover.ts";
 import { audited } from "./offline_audit.ts";
@@ -20,7 +20,7 @@ export const clusterFork = defineCommand({
   description: [
     "Run it on every copied directory with the same --name, before the copies start. They then form a " +
     "separate cluster with the same queues, messages and users, which never exchanges data with the original.",
-    "The original cluster never accepts a forked directory again. The command is idempotent.",
+    "A fork is irreversible: the original cluster never accepts a forked directory again. The command is idempotent.",
   ],
   positionals: [{
     name: "DIR",
@@ -33,13 +33,14 @@ export const clusterFork = defineCommand({
       help:
         "Determines the new identity: the same on every node, and new for every copy of the cluster.",
     }),
+    dryRun: switchFlag({ help: "Show which directories would be forked, but change nothing." }),
     json: jsonFlag,
   },
   examples: {
     "flowmq cluster fork /var/lib/flowmq --name staging-1": "On each machine of the copy.",
   },
 
-  async run({ flags: { name }, positionals }, terminal) {
+  async run({ flags: { name, dryRun }, positionals }, terminal) {
     terminal.endWhenInterrupted();
     if (name === undefined || name === "") {
       throw new UsageError(
@@ -51,6 +52,12 @@ export const clusterFork = defineCommand({
     try {
       const forks = positionals.map((path) => planFork(runtime.files, resolve(path), name));
       for (const { directory } of forks) checkOwner(directory);
+      if (dryRun) {
+        const lines = forks.map(({ node, directory, clusterId }) =>
+          `Node ${node} (${directory}) would belong to cluster ${clusterId}.`
+        );
+        return { json: { forks, dryRun }, text: [...lines, "Dry run: nothing was changed."] };
+      }
       const text: string[] = [];
       for (const fork of forks) {
         const details = { name, clusterId: fork.clusterId };

@@ -157,8 +157,8 @@ function checkStopped(directory: string, holder: number | undefined): void {
 class StillThereError extends CommandError {
   constructor(nodes: readonly number[]) {
     super(
-      `${namesOf(nodes)} can be reached, and so not all is lost: nothing was changed ` +
-        "(without --lost, this command says what to do)",
+      `${namesOf(nodes)} can be reached, so nothing was changed. A node that runs with an empty ` +
+        "data directory is lost: stop it, and run this command again. Without --lost, it prints all steps",
       ExitCode.refused,
     );
   }
@@ -303,10 +303,13 @@ function proposal(recovery: Recovery): Answer {
   );
   if (answering.length > 0) {
     text.push(
-      `BUT ${
-        namesOf(answering)
-      } can be reached. Start all nodes that are there: if they are most of the`,
-      "cluster, it goes on by itself, and nothing is lost. If they are not, do this:",
+      `BUT ${namesOf(answering)} can be reached. If a majority of the nodes still has its data,`,
+      "start them all: the cluster resumes, and nothing is lost.",
+      "",
+      "A node that restarted with an empty data directory cannot vote, so it does not count. Stop such",
+      "nodes and run this command again. After the recovery, add them with a new directory and --join.",
+      "",
+      "Without a majority, do this:",
       "",
     );
   } else if (texts.size > plan.leftOut.length) {

@@ -24,11 +24,34 @@ Deno.test("cluster fork appends to the audit log of the directory, which stays v
   }
   await machines.stop(1, 2, 3);
   const path = machines.path(1);
+  const meta = Deno.readTextFileSync(`${path}/meta`);
+  const dry = await flowmq(["cluster", "fork", path, "--name", "a", "--dry-run"]);
+  assertMatch(dry.stdout, /would belong to cluster fork-/);
+  assertEquals(Deno.readTextFileSync(`${path}/meta`), meta);
   const forked = await flowmq(["cluster", "fork", path, "--name", "a\nb"]);
   assertEquals([forked.code, forked.stderr], [ExitCode.ok, []]);
   assertEquals(auditOf(path), ["clusterFork node:1 success"]);
   const { code, stdout } = await flowmq(["log", "verify", path]);
   assertEquals([code, stdout.includes("audit.log")], [ExitCode.ok, false]);
+});
+
+Deno.test("status and recover explain a majority that restarted with empty directories", async () => {
+  await using machines = await Machines.start(3);
+  {
+    await using client = await machines.cluster.connect();
+    await publish(client, "first");
+    await machines.has(3, 6);
+  }
+  await machines.stop(1, 2);
+  for (const id of [1, 2]) Deno.removeSync(machines.path(id), { recursive: true });
+  await Promise.all([1, 2].map((id) => machines.cluster.startNode(id)));
+  const server = machines.cluster.server(3);
+  const status = await flowmq(["cluster", "status", "-s", server, "--timeout", "1s"]);
+  assertMatch(status.stdout, /The data of nodes 1 and 2 is lost[^]*cluster recover DIR[^]*--join/);
+  const proposal = await flowmq(["cluster", "recover", machines.path(3)]);
+  assertMatch(proposal.stdout, /empty data directory cannot vote[^]*--join/);
+  const refused = await flowmq(["cluster", "recover", machines.path(3), "--lost", "1,2"]);
+  assertMatch(refused.stderr.join(), /empty data directory is lost: stop it/);
 });
 
 Deno.test("two survivors of five are recovered by what the command says", async () => {

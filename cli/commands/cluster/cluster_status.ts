@@ -183,9 +183,28 @@ function splitRemarks({ nodes }: ClusterHealth): string[] {
   ];
 }
 
-/** Names the way out when a majority does not answer. */
+/** Nodes that run without their data, if the remaining ones are too few to elect a leader. */
+function blockingEmptyNodes({ nodes }: ClusterHealth): number[] {
+  const voters = nodes.filter(({ hasVote }) => hasVote);
+  const empty = voters.filter(({ status }) =>
+    status?.shards.some(({ role, lastIndex }) => role === "learner" && lastIndex === 0)
+  );
+  return empty.length >= voters.length / 2 ? empty.map(({ id }) => id) : [];
+}
+
+/** Names the way out when a majority does not answer, or has lost its data. */
 function quorumRemarks(health: ClusterHealth): string[] {
   const { nodes, leaderless } = health;
+  const empty = leaderless === 0 ? [] : blockingEmptyNodes(health);
+  if (empty.length > 0) {
+    return [
+      `The data of ${
+        namesOf(empty)
+      } is lost. An empty node cannot vote, so no leader can be elected.`,
+      `If the original disks exist, restart with them. Otherwise stop ${namesOf(empty)}, run ` +
+      "flowmq cluster recover DIR on a surviving node, then add the stopped nodes with a new directory and --join.",
+    ];
+  }
   const answering = nodes.filter(({ status }) => status !== undefined).length;
   if (leaderless === 0 || answering > nodes.length / 2 || missingNodes(health).length > 0) {
     return [];

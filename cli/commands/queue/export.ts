@@ -53,7 +53,15 @@ export const exportQueue = clusterCommand({
       // A queue that is not there leaves no file behind.
       const [partition] = await queue.activity({ signal: terminal.interrupted });
       const aheadMs = partition!.nowMs - Date.now();
-      if (path === undefined) return await write(queue, aheadMs, terminal, terminal.stdout);
+      if (path === undefined) {
+        return await write(queue, aheadMs, terminal, terminal.stdout).catch((error) => {
+          // `flowmq export orders | head` still exits with 0.
+          if (error instanceof Deno.errors.BrokenPipe) {
+            terminal.stderr.line("warning: the export is incomplete: the reader closed the pipe");
+          }
+          throw error;
+        });
+      }
       return await writeNewFile(path, terminal, (file) => write(queue, aheadMs, terminal, file));
     });
     if (path === undefined) return ExitCode.ok;
