@@ -186,6 +186,11 @@ export function forkIdOf(uid: string, name: string): string {
   return FORK_PREFIX + bytesToHex(digest).slice(0, 16);
 }
 
+/** Whether a hello comes from a cluster that lists `node` at the dialed address. A fork only inherits its list. */
+export function claimsNode({ clusterId, uid, to, nodeId }: StrangerHello, node: NodeId): boolean {
+  return uid !== undefined && to === node && nodeId !== node && !clusterId.startsWith(FORK_PREFIX);
+}
+
 /** The uid of a member list as it appears in a hello. */
 export function helloUidOf(clusterId: string, uid: string | undefined): string | undefined {
   return uid !== undefined && clusterId.startsWith(FORK_PREFIX) ? `${clusterId}:${uid}` : uid;

@@ -15,6 +15,7 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { AcceptedStream, Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { ADMIN_CHECK_MS, Admins } from "./admins.ts";
+import { BootstrapGuard } from "../cluster/bootstrap_guard.ts";
 import { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import { Formation, waitForFormation } from "../cluster/formation.ts";
 import { Members } from "../cluster/members.ts";
@@ -100,6 +101,7 @@ export interface RunningNode {
   /**
    * Opens a port for another protocol, with the TLS settings of the client port and within the node's connection limits.
    *
+   * @throws {SecondClusterError} If the directory was bootstrapped at the address of another cluster's member.
    * @throws {ListenError} If the address cannot be had.
    */
   listen(name: string, address: Address, protocol: Protocol, options?: PortOptions): OpenPort;
@@ -254,6 +256,7 @@ class Node implements RunningNode {
     this.#directory = directory;
     this.#clientListener = clientListener;
 
+    const guard = new BootstrapGuard(config, directory, clock);
     const members = new Members(nodeId, cluster, directory.meta.members);
     this.#members = members;
     // Clients that were told another cluster would avoid this one.
@@ -304,6 +307,11 @@ class Node implements RunningNode {
           if (listed !== undefined && formatAddress(listed) !== address) announce();
         },
         calledByMember: () => this.#formation.calledByMember(),
+        calledByOtherCluster: (peer, peerAddress) => {
+          if (this.#hasFailed || !guard.isArmed) return;
+          this.#hasFailed = true;
+          void guard.trip(peer, peerAddress).then(this.#tellFailure);
+        },
         duplicated: (reason) => void this.#stopAsDuplicate(reason),
         removed: (peer, notice) => this.#split.notified(peer, notice),
         formerMemberCalled: (hello) => this.#split.called(hello),

@@ -31,6 +31,7 @@ import {
   wideChunkBytes,
 } from "../../wire/mod.ts";
 import { acceptAll } from "./accept.ts";
+import { claimsNode } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
@@ -373,7 +374,10 @@ export class PeerListener {
       const address = this.#trustedAddress(hello);
       if (address !== undefined) this.#host.events.hinted?.(hello.nodeId, address);
     }
-    if (reason !== undefined) return this.#turnAway(connection, reason);
+    if (reason !== undefined) {
+      this.#turnAway(connection, reason);
+      return this.#reportOtherCluster(hello);
+    }
     // This node has yet to hear of a new one, which tries again.
     if (!outgoing.has(hello.nodeId)) {
       connection.isTurnedAway = true;
@@ -394,6 +398,13 @@ export class PeerListener {
     return hello.uid !== undefined && cluster.hello.uid === undefined && hello.to === self &&
       hello.nodeId !== self && !outgoing.has(hello.nodeId) &&
       cluster.problemWith(hello) === undefined && events.calledByMember?.(hello.nodeId) === true;
+  }
+
+  #reportOtherCluster(hello: PeerHello): void {
+    const { identity: { nodeId, cluster }, events } = this.#host;
+    if (!claimsNode(hello, nodeId) || cluster.problemWith(hello) === undefined) return;
+    const address = this.#trustedAddress(hello);
+    if (address !== undefined) events.calledByOtherCluster?.(hello.nodeId, address);
   }
 
   #answerProbe(connection: PeerConnection, node: NodeId, reason: string): void {

@@ -72,6 +72,8 @@ export interface PeerEvents {
   reached?(peer: NodeId): void;
   /** An unknown member of an existing cluster has called. Returns whether to take the member list from it. */
   calledByMember?(peer: NodeId): boolean;
+  /** A member of another cluster, whose list has this node's number at this address, has called. */
+  calledByOtherCluster?(peer: NodeId, peerAddress: string): void;
   /** A peer has found another process running with this node's identity. */
   duplicated?(reason: string): void;
   /** A peer reports that this node is no longer a member of the peer's cluster. */

@@ -22,6 +22,7 @@ import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";
+import { SecondClusterError } from "../../broker/cluster/bootstrap_guard.ts";
 import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
 import type { NodePlace } from "./node_place.ts";
 import { describeError } from "../terminal/describe_error.ts";
@@ -157,7 +158,7 @@ export async function serveNode(config: NodeConfig, around: Surroundings): Promi
       await node.stop();
       return ExitCode.ok;
     }
-    if (failure instanceof DuplicateNodeError) throw duplicateFailure(failure);
+    if (isIdentityConflict(failure)) throw identityFailure(failure);
     if (!(failure instanceof ReplicaLostError)) {
       // Memory and disk may differ now, so there is no orderly stop: that would write more.
       throw new CommandError(
@@ -216,7 +217,7 @@ async function start(
   } catch (error) {
     await http.close();
     if (interrupted.aborted) return undefined;
-    if (error instanceof DuplicateNodeError) throw duplicateFailure(error);
+    if (isIdentityConflict(error)) throw identityFailure(error);
     if (!(error instanceof ListenError)) throw error;
     throw listenFailure(error, [
       { flag: "--listen", address: config.listen },
@@ -226,7 +227,11 @@ async function start(
   }
 }
 
-function duplicateFailure(cause: DuplicateNodeError): CommandError {
+function isIdentityConflict(error: unknown): error is DuplicateNodeError | SecondClusterError {
+  return error instanceof DuplicateNodeError || error instanceof SecondClusterError;
+}
+
+function identityFailure(cause: Error): CommandError {
   return new CommandError(cause.message, ExitCode.dataDirectory, { cause });
 }
 

@@ -85,6 +85,8 @@ export interface DataDirectoryMeta {
   readonly members?: MemberList;
   /** The node was found running elsewhere, so this directory must not take its place at a new address. */
   readonly isCopy?: boolean;
+  /** A peer address that another cluster lists for this node. The directory must not start there. */
+  readonly contestedAddress?: string;
   /** The id of the last process that shut down gracefully, as its peers knew it. */
   readonly stoppedProcess?: number;
   /** Peers and clients used the same host at the last start, so the peer address follows a new `--listen`. */
@@ -308,7 +310,10 @@ export class DataDirectory {
    * @throws {StorageFailedError} when the file system fails.
    */
   async setOrigin(
-    facts: Pick<DataDirectoryMeta, "isCopy" | "stoppedProcess" | "isPeerOnListenHost">,
+    facts: Pick<
+      DataDirectoryMeta,
+      "isCopy" | "contestedAddress" | "stoppedProcess" | "isPeerOnListenHost"
+    >,
   ): Promise<void> {
     const names = Object.keys(facts) as (keyof typeof facts)[];
     if (names.some((name) => facts[name] !== (this.#meta[name] ?? false))) await this.#write(facts);

@@ -5,10 +5,12 @@
  */
 
 import { assert, assertEquals, assertInstanceOf, assertStringIncludes } from "@std/assert";
+import { SecondClusterError } from "../../../broker/cluster/bootstrap_guard.ts";
 import { DuplicateNodeError } from "../../../broker/peers/duplicates.ts";
 import { forkNode, planFork } from "../../../broker/recovery/fork_node.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone, swapAddresses } from "../identity_faults.ts";
+import { SimulatedDisk } from "../world/disk.ts";
 import { Stage } from "./stage.ts";
 
 /** A running cluster with a queue, whose nodes have stored the member list. */
@@ -40,6 +42,18 @@ async function setUp(isSecured: boolean, nodes = 3) {
       return node;
     },
   };
+}
+
+/** Stops node 1, and prepares an empty disk on its machine. */
+async function setUpWiped(isSecured: boolean) {
+  const { stage, nodes: [node, ...others] } = await setUp(isSecured);
+  const { random } = stage.world;
+  node.kill();
+  const wiped = new Clone(stage.cluster, node, node.machine, random.fork());
+  const { clock } = node.machine.spawn("disk", random.fork());
+  wiped.disk = new SimulatedDisk({ clock, random: random.fork().next });
+  const isolate = (): void => stage.cut([node.machine], others.map(({ machine }) => machine));
+  return { stage, wiped, isolate };
 }
 
 function isSettled({ meta }: SimulatedNode): boolean {
@@ -87,6 +101,29 @@ for (const isSecured of [false, true]) {
     nodes[1].start();
     await publish();
     await stage.end();
+  });
+
+  test("a wiped node that starts without --cluster stops when its cluster dials it", async () => {
+    const { stage, wiped, isolate } = await setUpWiped(isSecured);
+    wiped.start();
+    await stage.pass(3_000);
+    assertInstanceOf(wiped.failure, SecondClusterError);
+    assertStringIncludes(wiped.failure.message, "dialed it");
+    // A restart is refused before any member dials.
+    isolate();
+    wiped.start();
+    await stage.pass(1_000);
+    assertInstanceOf(wiped.failure, SecondClusterError);
+  });
+
+  test("an established single node keeps running when another cluster dials it", async () => {
+    const { stage, wiped, isolate } = await setUpWiped(isSecured);
+    isolate();
+    wiped.start();
+    await stage.pass(61_000);
+    stage.cluster.network.healAll();
+    await stage.pass(10_000);
+    assertEquals([wiped.isRunning, wiped.failure], [true, undefined]);
   });
 
   test("forked copies run beside the original, also while it restarts", async () => {
