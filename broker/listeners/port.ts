@@ -23,7 +23,10 @@ import type { Logger } from "../common/logger.ts";
 const RETRY_MS = 100;
 
 /** Logged-in connections leave a quarter of a port's capacity to anonymous ones, up to this number. */
-const ANONYMOUS_RESERVED = 64;
+const ANONYMOUS_RESERVED = 128;
+
+/** A new connection is not evicted for this long, in milliseconds: further ones wait in the kernel's backlog. */
+const GRACE_MS = 100;
 
 /** A connection that a port has accepted. */
 export interface PortConnection {
@@ -72,6 +75,7 @@ interface Connection extends PortConnection, Holder {
   waitingSinceMs: number | undefined;
   owner: string | undefined;
   hasEnded: boolean;
+  readonly acceptedAtMs: number;
 }
 
 /** The host part of `host:port`. */
@@ -125,6 +129,8 @@ export class Port {
     const { clock, log, name: port } = this.#host;
     for (;;) {
       try {
+        const graceMs = this.#graceLeftMs();
+        if (graceMs > 0) await sleep(clock, graceMs);
         const stream = await this.#listener.accept();
         if (stream === null) return;
         void this.#serve(stream, undefined);
@@ -150,6 +156,7 @@ export class Port {
       onEvicted: undefined,
       owner: undefined,
       hasEnded: false,
+      acceptedAtMs: this.#host.clock.monotonic(),
       logIn: (user) => this.#logIn(connection, user),
     };
     const client = hostOf(stream.remoteAddress);
@@ -162,10 +169,20 @@ export class Port {
     }
   }
 
+  get #anonymousMax(): number {
+    return Math.max(1, Math.min(STRANGERS.countMax, this.#host.capacity() - this.#loggedIn.total));
+  }
+
+  /** How long the connection that the next one would evict still has to log in. */
+  #graceLeftMs(): number {
+    if (this.#anonymous.total < this.#anonymousMax) return 0;
+    return this.#anonymous.oldestOfLargest()!.acceptedAtMs + GRACE_MS -
+      this.#host.clock.monotonic();
+  }
+
   /** Evicts anonymous connections until one more fits. */
   #makeSpace(): void {
-    const free = this.#host.capacity() - this.#loggedIn.total;
-    const limit = Math.max(1, Math.min(STRANGERS.countMax, free));
+    const limit = this.#anonymousMax;
     while (this.#anonymous.total >= limit) {
       const oldest = this.#anonymous.oldestOfLargest()!;
       this.#rejected.anonymous++;
@@ -217,7 +234,7 @@ export class Port {
 }
 
 /** How many logged-in connections a port with this capacity serves. */
-export function loggedInMax(capacity: number): number {
+function loggedInMax(capacity: number): number {
   const reserved = Math.min(ANONYMOUS_RESERVED, Math.ceil(capacity / 4));
   return Math.max(1, Math.min(CLIENTS_MAX, capacity - reserved));
 }

@@ -9,12 +9,21 @@ type Made = PortConnection & { isClosed: boolean };
 /** Ports whose connections are made by the test, and stay open until they are evicted. */
 function rig(descriptors: number) {
   const time = { nowMs: 0 };
-  const clock = { monotonic: () => time.nowMs } as Clock;
+  const clock: Clock = {
+    now: () => 0,
+    monotonic: () => time.nowMs,
+    setTimeout(callback, ms) {
+      time.nowMs += ms;
+      queueMicrotask(callback);
+      return 0;
+    },
+    clearTimeout() {},
+  };
   const ports = new Ports({ nodeId: 1, clock, log: silentLogger, descriptors: () => descriptors });
   function open(name: string) {
     let next = Promise.withResolvers<AcceptedStream | null>();
     let accepted = (_: PortConnection) => {};
-    const accept = () => next.promise;
+    const accept = () => next.promise.finally(() => next = Promise.withResolvers());
     ports.open(
       name,
       { address: { hostname: "here", port: 1 }, accept, close() {} },
@@ -25,9 +34,7 @@ function rig(descriptors: number) {
     );
     return async (host: string): Promise<Made> => {
       const close = () => made.isClosed = true;
-      const { resolve } = next;
-      next = Promise.withResolvers();
-      resolve({ remoteAddress: `${host}:1`, close } as unknown as AcceptedStream);
+      next.resolve({ remoteAddress: `${host}:1`, close } as unknown as AcceptedStream);
       const made: Made = Object.assign(
         await new Promise<PortConnection>((resolve) => accepted = resolve),
         { isClosed: false },
@@ -48,12 +55,14 @@ async function fill(connect: (host: string) => Promise<Made>, user: string): Pro
 }
 
 Deno.test("a flood of anonymous connections evicts only its own host's", async () => {
-  const connect = rig(8).open("client");
+  const { open, time } = rig(8);
+  const connect = open("client");
   const slow = await connect("good");
   const flood = [];
   for (let i = 0; i < 50; i++) flood.push(await connect("bad"));
   assertEquals([slow.isClosed, flood.filter(({ isClosed }) => !isClosed).length], [false, 7]);
   assertEquals(slow.logIn("ann"), undefined);
+  assertEquals(time.nowMs, 700, "each batch of seven had its grace period");
 });
 
 Deno.test("a user who has all connections gives way to another one, down to an equal share", async () => {

@@ -1,3 +1,5 @@
+const FIRST_PAGE_BYTES = 1 << 20;
+
 /**
  * Looks at the messages of a queue without taking them.
  *
@@ -118,10 +120,13 @@ export async function* peekQueue(
   const chosen = wanted === undefined ? partitions : [partitionOf({ name, partitions }, wanted)];
   const { pageSize = 100 } = options;
   const count = hold === undefined ? pageSize : Math.ceil(pageSize / chosen.length);
+  // Counted in advance, so that a refused caller costs no read.
+  hold?.(FIRST_PAGE_BYTES);
   const heads = await Promise.all(chosen.map(async (partition) => {
     const messages = peekPartition(core, name, partition, { ...options, pageSize: count }, hold);
     return { messages, next: await messages.next() };
   }));
+  hold?.(-FIRST_PAGE_BYTES);
   for (;;) {
     let first: typeof heads[number] | undefined;
     for (const head of heads) {

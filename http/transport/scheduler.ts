@@ -12,8 +12,8 @@ import type { Clock } from "../../runtime/runtime.ts";
 
 const SLICE_MS = 5;
 
-/** How many waiting steps one turn of the loop starts at most. */
-const STEPS_PER_TURN_MAX = 256;
+/** How many microtasks a step gets before the clock is read again: enough to run through its handler. */
+const MICROTASKS_PER_STEP = 16;
 
 /** Shares the event loop. */
 export class Scheduler {
@@ -46,24 +46,20 @@ export class Scheduler {
 
   readonly #endSlice = (): void => {
     if (this.#waitingCount === 0) return void (this.#sliceEndMs = undefined);
-    // On Deno 2.6, a chain of setImmediate() calls never polls for I/O. A timer does.
-    this.#clock.setTimeout(this.#nextSlice, 0);
+    // A chain of setImmediate() calls lets Deno poll for I/O only every 61 turns. A timer does so at once.
+    this.#clock.setTimeout(() => void this.#runSlice(), 0);
   };
 
-  readonly #nextSlice = (): void => {
-    // Each step gets its own callback, so that it has run when the next one reads the clock.
-    setImmediate(() => this.#sliceEndMs = this.#clock.monotonic() + SLICE_MS);
-    const count = Math.min(this.#waitingCount, STEPS_PER_TURN_MAX);
-    for (let i = 0; i < count; i++) setImmediate(this.#startStep);
+  async #runSlice(): Promise<void> {
+    const endMs = this.#sliceEndMs = this.#clock.monotonic() + SLICE_MS;
+    while (this.#waitingCount > 0 && this.#clock.monotonic() < endMs) {
+      const [owner, steps] = this.#waiting.entries().next().value!;
+      this.#waiting.delete(owner);
+      if (steps.length > 1) this.#waiting.set(owner, steps);
+      this.#waitingCount--;
+      steps.shift()!();
+      for (let i = 0; i < MICROTASKS_PER_STEP; i++) await undefined;
+    }
     setImmediate(this.#endSlice);
-  };
-
-  readonly #startStep = (): void => {
-    if (this.#clock.monotonic() >= this.#sliceEndMs!) return;
-    const [owner, steps] = this.#waiting.entries().next().value!;
-    this.#waiting.delete(owner);
-    if (steps.length > 1) this.#waiting.set(owner, steps);
-    this.#waitingCount--;
-    steps.shift()!();
-  };
+  }
 }
