@@ -35,10 +35,6 @@ export class FairShare<H extends Holder> {
     return this.#owners.get(owner)?.total ?? 0;
   }
 
-  holders(): IterableIterator<H> {
-    return this.#ownerOf.keys();
-  }
-
   /** Records a holder's owner and amount, replacing earlier ones. */
   set(holder: H, name: string, amount: number): void {
     if (this.#ownerOf.get(holder) !== name) this.delete(holder);
@@ -63,9 +59,9 @@ export class FairShare<H extends Holder> {
     if (owner.holders.size === 0) this.#owners.delete(name);
   }
 
-  /** The oldest holder of the owner that holds most. */
-  oldestOfLargest(): H | undefined {
-    return this.#largest()?.holders.keys().next().value;
+  /** The holders of the owner that holds most, the oldest first. */
+  holdersOfLargest(): Iterable<H> {
+    return this.#largest()?.holders.keys() ?? [];
   }
 
   /**

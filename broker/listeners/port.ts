@@ -173,10 +173,22 @@ export class Port {
     return Math.max(1, Math.min(STRANGERS.countMax, this.#host.capacity() - this.#loggedIn.total));
   }
 
+  /** Of the host that has most: the oldest idle connection that has had its grace period, else the oldest. */
+  #nextToEvict(): Connection {
+    const graceStartMs = this.#host.clock.monotonic() - GRACE_MS;
+    let oldest: Connection | undefined;
+    for (const connection of this.#anonymous.holdersOfLargest()) {
+      oldest ??= connection;
+      if (connection.acceptedAtMs > graceStartMs) break;
+      if (connection.waitingSinceMs !== undefined) return connection;
+    }
+    return oldest!;
+  }
+
   /** How long the connection that the next one would evict still has to log in. */
   #graceLeftMs(): number {
     if (this.#anonymous.total < this.#anonymousMax) return 0;
-    return this.#anonymous.oldestOfLargest()!.acceptedAtMs + GRACE_MS -
+    return this.#nextToEvict().acceptedAtMs + GRACE_MS -
       this.#host.clock.monotonic();
   }
 
@@ -184,7 +196,7 @@ export class Port {
   #makeSpace(): void {
     const limit = this.#anonymousMax;
     while (this.#anonymous.total >= limit) {
-      const oldest = this.#anonymous.oldestOfLargest()!;
+      const oldest = this.#nextToEvict();
       this.#rejected.anonymous++;
       this.#warn("Too many connections without a login", "", `the limit is ${limit}`);
       const reason = `Node ${this.#host.nodeId} has ${limit} connections without a login, ` +

@@ -12,6 +12,7 @@ import { deliveryJson } from "../common/json_forms.ts";
 import { headersTo } from "./message_headers.ts";
 import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
 import { otherRequests } from "../common/other_requests.ts";
+import { releaseIfUnsent } from "../common/unsent_messages.ts";
 import { duration, text, texts, wholeNumber, yesOrNo } from "./parameters.ts";
 import { count, listOf, named, object, text as textSchema } from "./schemas.ts";
 import type { Warn } from "./warnings.ts";
@@ -97,11 +98,13 @@ export const receivingOperations = [
       },
       204: { description: "There is no message, and max was not given" },
     },
-    async answer({ client, path, query, wait, warn }) {
+    async answer({ request, client, path, query, wait, warn }) {
       const { max, wait: waitMs, lease: leaseMs, shared, "key-runs": keyRuns } = query;
       const options = { max, waitMs, leaseMs, shared, keyRuns, ...wait };
       await otherRequests();
-      const messages = await client.queue(path.queue).receive(options);
+      const queue = client.queue(path.queue);
+      const messages = await queue.receive(options);
+      releaseIfUnsent(request, queue, messages);
       if (max !== undefined) return json({ messages: messages.map(leasedJson) });
       const [message] = messages;
       return message === undefined ? done() : messageResponse(message, warn);

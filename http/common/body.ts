@@ -7,6 +7,9 @@
 import type { HttpRequest } from "./host.ts";
 import { LimitError } from "./limit_error.ts";
 
+/** A body gets memory for its announced length once this much of it has arrived. */
+const LARGE_BYTES = 64 * 1024;
+
 const NO_BYTES = new Uint8Array();
 
 /**
@@ -19,7 +22,12 @@ export async function readBytes(request: HttpRequest, bytesMax: number): Promise
   if (announced > bytesMax && announced !== Infinity) throw tooLarge(bytesMax);
   request.limitRead?.("body");
   const body = new Collector(request, Math.min(announced, bytesMax));
-  for await (const chunk of request.body ?? []) body.add(chunk);
+  for await (const chunk of request.body ?? []) {
+    // With all their memory, large uploads finish and free it. Growing side by side, they would all run out.
+    const isLarge = body.bytes.length + chunk.length >= LARGE_BYTES && announced !== Infinity;
+    if (isLarge && body.capacity < announced) await body.reserve(announced);
+    body.add(chunk);
+  }
   return body.bytes;
 }
 
@@ -64,6 +72,21 @@ class Collector {
     this.#bytesMax = bytesMax;
   }
 
+  get capacity(): number {
+    return this.#buffer.length;
+  }
+
+  async reserve(capacity: number): Promise<void> {
+    await this.#request.reserve?.(capacity - this.#buffer.length);
+    this.#grow(capacity);
+  }
+
+  #grow(capacity: number): void {
+    this.#buffer = new Uint8Array(capacity);
+    this.#buffer.set(this.bytes);
+    this.bytes = this.#buffer.subarray(0, this.bytes.length);
+  }
+
   add(chunk: Uint8Array): void {
     const length = this.bytes.length + chunk.length;
     if (length > this.#bytesMax) throw tooLarge(this.#bytesMax);
@@ -76,8 +99,7 @@ class Collector {
     if (length > this.#buffer.length) {
       const capacity = Math.min(this.#bytesMax, Math.max(length, 2 * this.#buffer.length));
       this.#request.hold?.(capacity - this.#buffer.length);
-      this.#buffer = new Uint8Array(capacity);
-      this.#buffer.set(this.bytes);
+      this.#grow(capacity);
     }
     this.#buffer.set(chunk, this.bytes.length);
     this.bytes = this.#buffer.subarray(0, length);

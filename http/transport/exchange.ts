@@ -6,6 +6,7 @@
 
 import type { PortConnection } from "../../broker/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
+import { sleep } from "../../runtime/waiting.ts";
 import type { HttpRequest, ReadLimits, RequestHeaders, Sender, Upgrade } from "../common/host.ts";
 import { LimitError } from "../common/limit_error.ts";
 import type { Timeouts } from "../common/limits.ts";
@@ -63,6 +64,10 @@ export interface RequestHead {
 /** Responses are written in pieces of this size: each piece that the client takes counts as progress. */
 const PIECE_BYTES = 64 * 1024;
 
+/** How long an upload waits for memory, and how often it retries, in milliseconds. */
+const RESERVE_MS_MAX = 3_000;
+const RESERVE_RETRY_MS = 100;
+
 const NO_BYTES = new Uint8Array();
 
 /** The client has gone: the reason of the request's signal, and the error of reads. */
@@ -84,6 +89,7 @@ export class Exchange implements HttpRequest, Sender {
   /** The first limit or error that the request has met, or `DISCONNECTED`. */
   failure: Error | undefined;
   upgrade: Upgrade | undefined;
+  onRefused: (() => void) | undefined;
   readonly #transport: Transport;
   readonly #channel: Channel;
   readonly #hasBody: boolean;
@@ -136,11 +142,20 @@ export class Exchange implements HttpRequest, Sender {
 
   hold(bytes: number): void {
     try {
-      this.account.hold(bytes);
+      this.account.hold(bytes, this.status !== undefined);
     } catch (error) {
       this.failure ??= error as LimitError;
       throw error;
     }
+  }
+
+  async reserve(bytes: number): Promise<void> {
+    for (let waitedMs = 0; waitedMs < RESERVE_MS_MAX; waitedMs += RESERVE_RETRY_MS) {
+      if (this.#readError !== undefined) throw this.#readError;
+      if (this.account.tryHold(bytes)) return;
+      await sleep(this.#transport.clock, RESERVE_RETRY_MS);
+    }
+    this.hold(bytes);
   }
 
   limitRead(limits: ReadLimits): void {
@@ -217,7 +232,8 @@ export class Exchange implements HttpRequest, Sender {
       // The handler has returned, so the request body is garbage now.
       this.hold(bytes.length - this.account.bytes);
     } catch (error) {
-      // Only reads and receives have large responses. The leases of a refused one expire.
+      // Only reads and receives have large responses, so no confirmation is lost.
+      this.onRefused?.();
       return await this.#send(problemResponse(requestProblem(error as LimitError)));
     }
     this.status = response.status;

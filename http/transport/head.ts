@@ -44,7 +44,7 @@ export function requestUrl(
 
 /**
  * Corrects what the strict parser rejects, and hand-written requests and health checks often have: line feeds without
- * carriage returns, no `Host`, and unescaped UTF-8 in the URL. None of these makes the length of a body ambiguous.
+ * carriage returns, no `Host`, the same `Content-Length` twice, and unescaped UTF-8 in the URL. None of these makes the length of a body ambiguous.
  */
 export function repairHead(bytes: Buffer): Buffer {
   const [first, ...rest] = bytes.toString("latin1").replace(/^\r?\n/, "").split(/\r?\n/);
@@ -52,8 +52,10 @@ export function repairHead(bytes: Buffer): Buffer {
     /[\x80-\xff]/g,
     (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
   );
+  const length = rest.findIndex((header) => /^content-length:/i.test(header));
+  const headers = rest.filter((header, i) => i <= length || header !== rest[length]);
   const host = rest.some((header) => /^host:/i.test(header)) ? [] : ["host:"];
-  return Buffer.from([line, ...host, ...rest].join("\r\n"), "latin1");
+  return Buffer.from([line, ...host, ...headers].join("\r\n"), "latin1");
 }
 
 const date = { second: 0, text: "" };

@@ -37,6 +37,9 @@ interface ParserEvent {
 /** An idle connection has the small read buffer. A read that fills its buffer is followed by a large one. */
 const READ_BYTES = { small: 4 * 1024, large: 64 * 1024 } as const;
 
+/** The first byte of a TLS client. */
+const TLS_HANDSHAKE = 0x16;
+
 const HTTP2_PREFACE = "PRI * HTTP/2.0\r\n\r\n";
 const NO_BYTES = Buffer.alloc(0);
 
@@ -54,6 +57,7 @@ export class Http1Connection implements HttpConnection, Channel {
   #input: Buffer = NO_BYTES;
   #reading: Promise<void> | undefined;
   #failWrite: ((error: Error) => void) | undefined;
+  #isNew = true;
   #isEnded = false;
   /** When the connection is closed, unless a request is being handled. */
   #deadlineMs: number;
@@ -220,6 +224,7 @@ export class Http1Connection implements HttpConnection, Channel {
         this.#input = input.subarray(at + 1);
         return input.subarray(0, at + 1);
       }
+      if (input[0] === TLS_HANDSHAKE) throw malformed("it is TLS, and this port expects http://");
       if (at >= headBytesMax) {
         const message =
           `The request line and headers exceed ${headBytesMax} bytes: send less there`;
@@ -329,6 +334,8 @@ export class Http1Connection implements HttpConnection, Channel {
     const { length } = this.#input;
     if (!this.#isEnded) await (this.#reading ??= this.#readMore());
     if (this.#input.length === length) throw DISCONNECTED;
+    // A new connection is evicted unless it logs in soon. The rate of accepts limits these steps.
+    if (this.#isNew) return void (this.#isNew = false);
     await this.#transport.scheduler.step(this.#exchange?.account.owner ?? this.#account.owner);
   }
 
@@ -352,7 +359,9 @@ export class Http1Connection implements HttpConnection, Channel {
 
   #resizeBuffer(bytes: number): void {
     if (bytes === this.#buffer.length) return;
-    if (this.#account.tryHold(bytes - this.#buffer.length)) this.#buffer = new Uint8Array(bytes);
+    const growth = bytes - this.#buffer.length;
+    if (growth > 0 && !this.#transport.memory.hasSpare(growth)) return;
+    if (this.#account.tryHold(growth)) this.#buffer = new Uint8Array(bytes);
   }
 
   #end(): void {

@@ -1,6 +1,6 @@
 /**
  * Limits the memory that the requests of the HTTP port hold together. Bytes count from when they arrive or are produced
- * until they are released, never by what a request announces.
+ * until they are released.
  *
  * @module
  */
@@ -14,6 +14,9 @@ const EXEMPT_BYTES = 8 * 1024;
 
 /** The part of the limit that one user may hold. The rest is for others, also while nothing can be evicted. */
 const USER_SHARE = 0.75;
+
+/** Responses that have begun may exceed the limits by this factor before they are cut off. */
+const OVERDRAFT = 1.25;
 
 /** The owner of all requests without a login. */
 const ANONYMOUS = "";
@@ -33,7 +36,7 @@ export class MemoryLimit {
     return this.#accounts.total;
   }
 
-  /** Whether an owner can have more while half of the memory stays free. */
+  /** Whether optional memory, such as a larger read buffer, would leave half of the limit free. */
   hasSpare(bytes: number): boolean {
     return this.#accounts.total + bytes <= this.bytesMax / 2;
   }
@@ -46,31 +49,33 @@ export class MemoryLimit {
   /**
    * Records the new size of an account, and evicts others that wait for their clients if it does not fit.
    *
-   * @throws {LimitError} If it still does not fit. The account keeps its old size.
+   * @returns Whether it fits. If not, the account keeps its old size.
    */
-  resize(account: MemoryAccount, bytes: number): void {
+  resize(account: MemoryAccount, bytes: number, mayOverdraw: boolean): boolean {
     const accounts = this.#accounts;
-    if (bytes <= EXEMPT_BYTES) return accounts.delete(account);
     const { owner } = account;
     const growth = bytes - (account.bytes > EXEMPT_BYTES ? account.bytes : 0);
+    const bytesMax = mayOverdraw ? this.bytesMax * OVERDRAFT : this.bytesMax;
     const canEvict = (other: MemoryAccount) =>
       other !== account && other.waitingSinceMs !== undefined;
-    while (growth > 0) {
+    while (growth > 0 && bytes > EXEMPT_BYTES) {
       const wanted = accounts.totalOf(owner) + growth;
-      const isOverShare = wanted > this.bytesMax * USER_SHARE;
-      if (!isOverShare && accounts.total + growth <= this.bytesMax) break;
+      const isOverShare = wanted > bytesMax * USER_SHARE;
+      if (!isOverShare && accounts.total + growth <= bytesMax) break;
       const nowMs = this.#clock.monotonic();
       const victim = isOverShare
         ? accounts.stalledOf(owner, nowMs, canEvict)
         : accounts.victimFor(owner, wanted, nowMs, canEvict);
-      if (victim === undefined) throw this.#full();
+      if (victim === undefined) return false;
       victim.close();
-      victim.evict(this.#full());
+      victim.evict(this.fullError());
     }
-    accounts.set(account, owner, bytes);
+    if (bytes > EXEMPT_BYTES) accounts.set(account, owner, bytes);
+    else accounts.delete(account);
+    return true;
   }
 
-  #full(): LimitError {
+  fullError(): LimitError {
     return new LimitError(
       "memory",
       `HTTP requests and responses have used up the node's ${this.bytesMax} bytes of buffers, or this user's ` +
@@ -105,25 +110,26 @@ export class MemoryAccount implements Holder {
   set owner(owner: string) {
     if (owner === this.#owner) return;
     this.#owner = owner;
-    if (this.#bytes > EXEMPT_BYTES) this.#limit.resize(this, this.#bytes);
+    if (this.#bytes > EXEMPT_BYTES) this.#limit.resize(this, this.#bytes, false);
   }
 
   /**
    * Counts more bytes, or fewer.
    *
+   * @param mayOverdraw For a response that has begun, and cannot be refused with a status.
    * @throws {LimitError} If more do not fit.
    */
-  hold(bytes: number): void {
-    if (this.#isClosed) return;
-    const size = this.#bytes + bytes;
-    if (size > EXEMPT_BYTES || this.#bytes > EXEMPT_BYTES) this.#limit.resize(this, size);
-    this.#bytes = size;
+  hold(bytes: number, mayOverdraw = false): void {
+    if (!this.tryHold(bytes, mayOverdraw)) throw this.#limit.fullError();
   }
 
-  /** The same for memory that is optional. Returns whether it fits. */
-  tryHold(bytes: number): boolean {
-    if (bytes > 0 && !this.#limit.hasSpare(bytes)) return false;
-    this.hold(bytes);
+  /** The same, and returns whether they fit. */
+  tryHold(bytes: number, mayOverdraw = false): boolean {
+    if (this.#isClosed) return true;
+    const size = this.#bytes + bytes;
+    const isCounted = size > EXEMPT_BYTES || this.#bytes > EXEMPT_BYTES;
+    if (isCounted && !this.#limit.resize(this, size, mayOverdraw)) return false;
+    this.#bytes = size;
     return true;
   }
 

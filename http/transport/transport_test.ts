@@ -50,6 +50,8 @@ Deno.test("requests with ambiguous framing or a bad head are rejected, and store
       [`${PUBLISH}Transfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n`, 400],
       [`${PUBLISH}Transfer-Encoding: chunked\r\n\r\n1\r\na\r\nzz\r\n`, 400],
       ["POST /x HTTP/1.1\r\nHost: a/v1/queues/q/messages?\r\n\r\n", 400],
+      ["\x16\x03\x01", 400],
+      [`${PUBLISH}Content-Length: 1\r\nContent-Length: 2\r\n\r\nab`, 400],
       ["HTTP/1.1 200 OK\r\n\r\n", 400],
       [`${PUBLISH}X: ${"x".repeat(200_000)}`, 431],
     ] as const
@@ -150,6 +152,35 @@ Deno.test("one user's unfinished uploads and wrong tokens do not lock out anothe
   const response = await node.ask("POST /v1/queues/q/messages", { headers, body: "x".repeat(1e6) });
   assertEquals([response.status, (await response.json()).offset], [201, 0]);
   assert(await metric(node, 'http_rejections_total{reason="memory"}', token) > 0);
+});
+
+Deno.test("a burst of uploads beyond the memory limit is stored, and a refused receive uses up no attempt", async () => {
+  await using node = await HttpNode.start({}, SMALL);
+  await node.json("PUT /v1/queues/q", { body: { maxDeliveries: 1, leaseMs: 600_000 } });
+  const body = "x".repeat(1e6);
+  const receipts = await Promise.all(
+    Array.from({ length: 16 }, () => node.json("POST /v1/queues/q/messages", { body })),
+  );
+  assertEquals(receipts.filter(({ id }) => id === undefined), []);
+  // Nearly all of the user's share, and not stalled.
+  using uploads = new DisposableStack();
+  const all: RawHttp[] = [];
+  const trickle = setInterval(() => all.forEach((raw) => raw.send("x").catch(() => {})), 50);
+  for (let i = 0; i < 10; i++) {
+    const raw = uploads.use(await RawHttp.open(node.url));
+    await raw.send(`${PUBLISH}Content-Length: 1000000\r\n\r\n${"x".repeat(80_000)}`);
+    all.push(raw);
+  }
+  uploads.defer(() => clearInterval(trickle));
+  await until(
+    "the uploads hold memory",
+    async () => await metric(node, "http_buffered_bytes") >= 1e7,
+  );
+  assertEquals((await node.json("POST /v1/queues/q/messages:receive?max=10")).status, 503);
+  await until(
+    "the messages are ready again",
+    async () => (await node.json("GET /v1/queues/q")).ready === 16,
+  );
 });
 
 Deno.test("many tokens do not close the client of a long poll", async () => {

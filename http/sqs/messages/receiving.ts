@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { LeasedMessage, Queue } from "../../../client/mod.ts";
 import { otherRequests } from "../../common/other_requests.ts";
+import { releaseIfUnsent } from "../../common/unsent_messages.ts";
 import type { Operations } from "../protocol/call.ts";
 import { badValue } from "../protocol/errors.ts";
 import { queueRules } from "./queue_rules.ts";
@@ -38,7 +38,7 @@ export const receiving = {
       ...call.wait,
     });
     if (messages.length === 0) return {};
-    if (request.signal.aborted) giveBack(queue, messages);
+    releaseIfUnsent(request, queue, messages);
     return { Messages: messages.map(messageView(call, isFifo)) };
   },
 } satisfies Partial<Operations>;
@@ -48,11 +48,4 @@ function waitMsOf(seconds: number): number {
   throw badValue(
     `Value ${seconds} for parameter WaitTimeSeconds is invalid. Reason: Must be >= 0 and <= ${WAIT_S_MAX}, if provided.`,
   );
-}
-
-/** The client went away in the moment when the messages came: nobody will see them. */
-function giveBack(queue: Queue, messages: readonly LeasedMessage[]): void {
-  const settles = messages.map(({ leaseId }) => ({ leaseId, operation: "release" as const }));
-  // If that fails, they come again when their leases end.
-  queue.settle(settles).catch(() => {});
 }
