@@ -17,10 +17,10 @@ Deno.test("an unused queue goes with its messages, and those stay that somebody 
   await using cluster = await TestCluster.start(3, { shards: 2, log });
   await using client = await cluster.connect();
   const removeUnusedMs = 1_500;
-  for (const name of ["left", "consumed", "received", "leased"]) {
-    await client.createQueue(name, { removeUnusedMs, partitions: 2 });
-  }
+  const used = ["consumed", "received", "leased"];
+  for (const name of used) await client.createQueue(name, { partitions: 2 });
   await client.createQueue("usual");
+  await client.createQueue("left", { removeUnusedMs, partitions: 2 });
   await client.queue("left").publish("nobody wants it");
   await client.queue("leased").publish("somebody works on it");
   const [message] = await client.queue("leased").receive({ waitMs: 5_000, leaseMs: 60_000 });
@@ -28,6 +28,8 @@ Deno.test("an unused queue goes with its messages, and those stay that somebody 
   const consumer = client.queue("consumed").consume();
   const next = consumer.next();
   const received = client.queue("received").receive({ waitMs: 60_000 });
+  // Set only now: on a slow machine, a queue would expire before its consumer attaches.
+  for (const name of used) await client.editQueue(name, { removeUnusedMs });
 
   const names = async () => (await client.queues()).map(({ name }) => name).sort().join();
   await until("the unused queue is gone", async () => !(await names()).includes("left"));
