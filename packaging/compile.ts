@@ -100,8 +100,6 @@ export async function compile(folder: string, output: string, target?: string): 
     "--no-check",
     "--allow-all",
     v8Flags,
-    // As in deno.json: a request whose client has gone ends, and one that was answered is not told so.
-    "--unstable-no-legacy-abort",
     // It would lie among temporary files, where others can write: `docs/design/process.md`.
     "--no-code-cache",
     ...(target === undefined ? [] : [`--target=${target}`]),
