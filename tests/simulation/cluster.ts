@@ -8,6 +8,7 @@
 import { RaftTrace, ReplicaLostError, startNode } from "../../broker/mod.ts";
 import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../broker/mod.ts";
 import { joinCluster } from "../../broker/node/join.ts";
+import { inspectLeftOut, undoRecovery } from "../../broker/recovery/undo_recovery.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import type { AdminRequest } from "../../broker/common/config.ts";
 import type { StorageLimits } from "../../broker/common/config.ts";
@@ -17,6 +18,7 @@ import { runShardThread } from "../../broker/threads/shard_thread.ts";
 import {
   CorruptFileError,
   type DataDirectoryMeta,
+  LeftOutNodeError,
   readMeta,
   RemovedNodeError,
 } from "../../storage/mod.ts";
@@ -210,8 +212,12 @@ export class SimulatedNode {
       log: traceLogger(world, this.id),
       observer,
     };
-    const joined = this.#isFounder ? Promise.resolve() : this.#join(runtime);
-    joined.then(() => startNode(config, runtime)).then((running) => {
+    const prepared = this.#cluster.wasSplit && this.meta?.split?.isStopped
+      ? undoRecovery(runtime, inspectLeftOut(this.disk, DATA_DIRECTORY))
+      : this.#isFounder
+      ? Promise.resolve()
+      : this.#join(runtime);
+    prepared.then(() => startNode(config, runtime)).then((running) => {
       if (this.#process !== process) return;
       this.#running = running;
       this.hasRun = true;
@@ -370,6 +376,12 @@ export class SimulatedNode {
     if (this.#process !== process) return;
     const { world } = this.#cluster;
     const { failedSyncs, fullErrors } = this.disk.counts;
+    if (error instanceof LeftOutNodeError && this.#cluster.wasSplit) {
+      world.note(`node ${this.id} is left out, and starts again after recover --undo`);
+      world.counters.add("recovery: nodes left out");
+      this.kill();
+      return this.start();
+    }
     if (error instanceof RemovedNodeError && this.isLeaving) {
       world.note(`node ${this.id} is gone`);
       if (!this.isGone) world.counters.add("members: nodes gone");
@@ -402,6 +414,8 @@ export class SimulatedCluster {
   readonly queueChecker: QueueChecker;
   readonly boundsChecker: BoundsChecker;
   readonly timeChecker: TimeChecker;
+  /** Whether a mistaken recovery has happened. */
+  wasSplit = false;
   /** For nodes that come later. */
   readonly #random: Random;
 
