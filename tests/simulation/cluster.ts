@@ -142,7 +142,8 @@ export class SimulatedNode {
   /** Whether all nodes that it knows have left: then nobody tells it what has become of the cluster. */
   get isForgotten(): boolean {
     const { nodes } = this.#cluster;
-    const known = this.meta?.members?.nodes ?? this.#told;
+    // Only founders recognize a removed node with an empty disk, because it is in their --cluster.
+    const known = this.meta?.members?.nodes ?? this.#told.filter((node) => node.#isFounder);
     return known.every(({ id }) => id === this.id || nodes[id - 1]!.hasLeft);
   }
 
