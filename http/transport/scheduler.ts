@@ -12,6 +12,12 @@ import type { Clock } from "../../runtime/runtime.ts";
 
 const SLICE_MS = 5;
 
+/**
+ * After this many slices in a row that leave steps waiting, the port is overloaded, and rests as long as it works. That
+ * leaves CPU time to Raft and to other processes.
+ */
+const OVERLOAD_SLICES = 8;
+
 /** How many microtasks a step gets before the clock is read again: enough to run through its handler. */
 const MICROTASKS_PER_STEP = 16;
 
@@ -21,6 +27,7 @@ export class Scheduler {
   /** By owner, in the order in which the owners are served. */
   readonly #waiting = new Map<string, (() => void)[]>();
   #waitingCount = 0;
+  #fullSlices = 0;
   /** `undefined` until the first step of a turn. */
   #sliceEndMs: number | undefined;
 
@@ -45,9 +52,14 @@ export class Scheduler {
   }
 
   readonly #endSlice = (): void => {
-    if (this.#waitingCount === 0) return void (this.#sliceEndMs = undefined);
+    if (this.#waitingCount === 0) {
+      this.#fullSlices = 0;
+      this.#sliceEndMs = undefined;
+      return;
+    }
+    const restMs = ++this.#fullSlices > OVERLOAD_SLICES ? SLICE_MS : 0;
     // A chain of setImmediate() calls lets Deno poll for I/O only every 61 turns. A timer does so at once.
-    this.#clock.setTimeout(() => void this.#runSlice(), 0);
+    this.#clock.setTimeout(() => void this.#runSlice(), restMs);
   };
 
   async #runSlice(): Promise<void> {

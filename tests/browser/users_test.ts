@@ -28,7 +28,7 @@ Deno.test("a token opens the pages, stays in its tab, and offers what its user m
   };
   const orders = page.getByRole("row", { name: /^orders / }).getByRole("link");
   await logIn("flowmq_wrong");
-  await page.getByRole("alert").getByText("Nobody has this token").waitFor();
+  await page.getByRole("alert").getByText("The token is unknown, expired or revoked").waitFor();
   await logIn(token);
 
   await orders.click();
