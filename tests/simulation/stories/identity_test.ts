@@ -108,7 +108,7 @@ for (const isSecured of [false, true]) {
     wiped.start();
     await stage.pass(3_000);
     assertInstanceOf(wiped.failure, SecondClusterError);
-    assertStringIncludes(wiped.failure.message, "dialed it");
+    assertStringIncludes(wiped.failure!.message, "dialed it");
     // A restart is refused before any member dials.
     isolate();
     wiped.start();
