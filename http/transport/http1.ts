@@ -69,6 +69,7 @@ export class Http1Connection implements HttpConnection, Channel {
   #keepsAlive = true;
   #hasUnreadBody = false;
   #awaitsContinue = false;
+  #lastBodyRead: Promise<unknown> | undefined;
   #isChunked = false;
   #unsentHead = "";
 
@@ -131,7 +132,11 @@ export class Http1Connection implements HttpConnection, Channel {
     this.#end();
   }
 
-  async read(): Promise<Uint8Array | null> {
+  read(): Promise<Uint8Array | null> {
+    return this.#lastBodyRead = this.#readBody();
+  }
+
+  async #readBody(): Promise<Uint8Array | null> {
     if (this.#awaitsContinue) {
       this.#awaitsContinue = false;
       await this.#writeAll(Buffer.from("HTTP/1.1 100 Continue\r\n\r\n"));
@@ -251,6 +256,7 @@ export class Http1Connection implements HttpConnection, Channel {
     this.#awaitsContinue = hasBody && !this.#isHttp10 &&
       headers["expect"]?.toLowerCase() === "100-continue";
     this.#hasUnreadBody = true;
+    this.#lastBodyRead = undefined;
     if (hasBody) this.#watchForEnd();
     else this.#endRequest();
     const head = { method, url, headers, hasBody, bytes: bytes.length };
@@ -293,6 +299,8 @@ export class Http1Connection implements HttpConnection, Channel {
       // Many clients read the response only after sending the whole body.
       this.#deadlineMs = clock.monotonic() + timeouts.headMs;
       this.#connection.waitingSinceMs = this.#account.waitingSinceMs = clock.monotonic();
+      // A read that the handler has abandoned must end first, or it could take bytes of the next request.
+      await this.#lastBodyRead?.catch(() => this.#keepsAlive = false);
       while (this.#keepsAlive && this.#hasUnreadBody) {
         await this.read().catch(() => this.#keepsAlive = false);
       }

@@ -72,6 +72,19 @@ Deno.test("requests with ambiguous framing or a bad head are rejected, and store
   assertEquals(node.errors, []);
 });
 
+Deno.test("the rest of a request that was answered early is not mixed with the next one", async () => {
+  await using node = await HttpNode.start();
+  using raw = await RawHttp.open(node.url);
+  const lines = "POST /v1/queues/none/messages?create=false HTTP/1.1\r\nHost: node\r\n" +
+    "Content-Type: application/jsonl\r\nTransfer-Encoding: chunked\r\n\r\n";
+  await raw.send(`${lines}d\r\n{"body":"a"}\n\r\n`);
+  assertMatch(await raw.readHead(), /^HTTP\/1.1 404 /);
+  await raw.send(`0\r\n\r\n${PUBLISH}Connection: close\r\nContent-Length: 4\r\n\r\nnext`);
+  assertMatch(await raw.readToEnd(), /HTTP\/1.1 201 /);
+  const { messages } = await node.json("GET /v1/queues/q/messages");
+  assertEquals((messages as { body: string }[]).map(({ body }) => body), ["next"]);
+});
+
 Deno.test("a client that sends a whole oversized body before reading gets 413", async () => {
   await using node = await HttpNode.start();
   using raw = await RawHttp.open(node.url);
