@@ -8,9 +8,11 @@ import { assertEquals } from "@std/assert";
 import { exists } from "../cli/terminal/paths.ts";
 import { repositoryRoot } from "./paths.ts";
 
+const SKIPPED = ["dist", "testdata", "node_modules", "flowmq-data", "flowmq-secure"];
+
 function* filesIn(folder: string): Generator<string> {
   for (const { name, isDirectory } of Deno.readDirSync(repositoryRoot + folder)) {
-    if (name.startsWith(".") || ["dist", "testdata", "node_modules"].includes(name)) continue;
+    if (name.startsWith(".") || SKIPPED.includes(name)) continue;
     if (isDirectory) yield* filesIn(`${folder}${name}/`);
     else yield folder + name;
   }
