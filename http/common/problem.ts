@@ -114,7 +114,8 @@ export class RequestError extends Error {
 export function describeProblem(error: unknown, request: HttpRequest, log: Logger): Problem {
   const known = knownProblem(error);
   if (known !== undefined) return known;
-  if (request.signal.aborted) {
+  // A read that is pending when the response ends fails with this error, too.
+  if (request.signal.aborted || error instanceof DOMException && error.name === "AbortError") {
     log.debug("An HTTP client disconnected", { path: pathOf(request), reason: messageOf(error) });
     return DISCONNECTED;
   }
