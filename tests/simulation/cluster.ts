@@ -8,7 +8,6 @@
 import { RaftTrace, ReplicaLostError, startNode } from "../../broker/mod.ts";
 import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../broker/mod.ts";
 import { joinCluster } from "../../broker/node/join.ts";
-import { inspectLeftOut, undoRecovery } from "../../broker/recovery/undo_recovery.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import type { AdminRequest } from "../../broker/common/config.ts";
 import type { StorageLimits } from "../../broker/common/config.ts";
@@ -18,7 +17,6 @@ import { runShardThread } from "../../broker/threads/shard_thread.ts";
 import {
   CorruptFileError,
   type DataDirectoryMeta,
-  LeftOutNodeError,
   readMeta,
   RemovedNodeError,
 } from "../../storage/mod.ts";
@@ -213,12 +211,8 @@ export class SimulatedNode {
       log: traceLogger(world, this.id),
       observer,
     };
-    const prepared = this.#cluster.wasSplit && this.meta?.split?.isStopped
-      ? undoRecovery(runtime, inspectLeftOut(this.disk, DATA_DIRECTORY))
-      : this.#isFounder
-      ? Promise.resolve()
-      : this.#join(runtime);
-    prepared.then(() => startNode(config, runtime)).then((running) => {
+    const joined = this.#isFounder ? Promise.resolve() : this.#join(runtime);
+    joined.then(() => startNode(config, runtime)).then((running) => {
       if (this.#process !== process) return;
       this.#running = running;
       this.hasRun = true;
@@ -377,12 +371,6 @@ export class SimulatedNode {
     if (this.#process !== process) return;
     const { world } = this.#cluster;
     const { failedSyncs, fullErrors } = this.disk.counts;
-    if (error instanceof LeftOutNodeError && this.#cluster.wasSplit) {
-      world.note(`node ${this.id} is left out, and starts again after recover --undo`);
-      world.counters.add("recovery: nodes left out");
-      this.kill();
-      return this.start();
-    }
     if (error instanceof RemovedNodeError && this.isLeaving) {
       world.note(`node ${this.id} is gone`);
       if (!this.isGone) world.counters.add("members: nodes gone");
@@ -415,8 +403,6 @@ export class SimulatedCluster {
   readonly queueChecker: QueueChecker;
   readonly boundsChecker: BoundsChecker;
   readonly timeChecker: TimeChecker;
-  /** Whether a mistaken recovery has happened. */
-  wasSplit = false;
   /** For nodes that come later. */
   readonly #random: Random;
 
