@@ -31,11 +31,13 @@ const NUMBERS_AHEAD = 1_000_000;
  * @param machine That after the last entry of the log. It must have applied one.
  * @param term The term of that entry.
  * @param members For shard 0: the nodes of the cluster from now on.
+ * @param shardCount How many shards are recovered. A pending addition of more is canceled.
  */
 export function machineAfterLoss(
   machine: ShardMachine,
   term: number,
   members?: MemberList,
+  shardCount: number = Infinity,
 ): ShardMachine {
   const { appliedIndex: index, timestampMs } = machine;
   const isRaised = members !== undefined && machine.level < MEMBERS_LEVEL;
@@ -47,12 +49,13 @@ export function machineAfterLoss(
   };
   for (const part of machine.capture().parts()) {
     if (part.kind === "shard") {
-      const { catalog, access } = part;
+      const { catalog, access, shards } = part;
       take({
         ...part,
         // As if the last command had raised the level.
         appliedIndex: isRaised ? index - 1 : index,
         ...(members && { members }),
+        ...(shards && (shards.coming ?? 0) > shardCount && { shards: { count: shards.count } }),
         ...(catalog && {
           catalog: {
             nextQueueId: catalog.nextQueueId + NUMBERS_AHEAD,

@@ -11,7 +11,7 @@
  * @module
  */
 
-import { DataDirectory, makeSoleMember, ShardStore } from "../../storage/mod.ts";
+import { DataDirectory, makeSoleMember, shardsIn, ShardStore } from "../../storage/mod.ts";
 import { EMPTY_CONFIGURATION } from "../../raft/mod.ts";
 import type { Clock, NodeRuntime } from "../../runtime/runtime.ts";
 import { newReplica } from "../common/replica_id.ts";
@@ -60,7 +60,8 @@ export async function recoverNode(
     const replica = newReplica(nodeId, clock.now(), before);
     await directory.setNewestReplica(replica);
     const found = new LogReplay(files, shardPath, shard).finish();
-    const machine = machineAfterLoss(found, term, shard === 0 ? members : undefined);
+    const list = shard === 0 ? members : undefined;
+    const machine = machineAfterLoss(found, term, list, sources.length);
     await makeSoleMember(files, shardPath, shard, replica, {
       index,
       term,
@@ -70,6 +71,11 @@ export async function recoverNode(
   }
 
   try {
+    // Shards that were still being added are empty, and count the lost nodes as voters.
+    for (const shard of shardsIn(files, path)) {
+      if (shard >= sources.length) await directory.giveUp(shard);
+    }
+    if ((directory.meta.shards ?? 0) > sources.length) await directory.setShards(sources.length);
     for (const shard of [...sources.keys()].reverse()) {
       // By its own copy of the list a node finds the others, and refuses those that are lost.
       if (shard === 0) await directory.setMembers(members, firstShards);

@@ -126,8 +126,8 @@ function isLater(a: SurvivingShard, b: SurvivingShard): boolean {
 
 function nothingOf(shard: number): never {
   throw new RecoveryError(
-    `No survivor has anything of shard ${shard}, so the cluster cannot go on from what they have. If there is ` +
-      "another survivor, add what it has; otherwise make a new cluster, and restore a backup",
+    `No survivor has anything of shard ${shard}, so the cluster cannot be recovered from them. Add another ` +
+      "survivor with --survivor, or create a new cluster and restore a backup",
   );
 }
 

@@ -37,7 +37,7 @@ export interface Survivor {
   readonly incarnation: string;
   /** How many shards the cluster began with; absent where only `--cluster` tells. */
   readonly firstShards?: number;
-  /** How many shards it has, or had. */
+  /** How many shards of the cluster may hold data. A node that was still joining has fewer. */
   readonly shardCount: number;
   /** Those of which it has something, ascending. */
   readonly shards: readonly SurvivingShard[];
@@ -78,8 +78,12 @@ export function lookAtSurvivor(files: FileSystem, directory: string): Survivor {
   }
   const { nodeId: node, clusterId, firstShards, incarnation } = meta;
   // While a node does its part of a recovery, its own copy of the list is ahead of what it has done.
-  const { shards, members } = replayShards(files, directory, meta.members);
-  const shardCount = Math.max(meta.shards ?? 0, (shards.at(-1)?.shard ?? 0) + 1);
+  const { shards, members, workingShards } = replayShards(files, directory, meta.members);
+  const shardCount = Math.max(
+    firstShards ?? 0,
+    workingShards ?? meta.shards ?? 0,
+    (shards.at(-1)?.shard ?? 0) + 1,
+  );
   return {
     node,
     directory,
@@ -92,6 +96,14 @@ export function lookAtSurvivor(files: FileSystem, directory: string): Survivor {
   };
 }
 
+/** The result of replaying a data directory. */
+interface ReplayedShards {
+  readonly shards: readonly SurvivingShard[];
+  readonly members: MemberList | undefined;
+  /** The shard count in shard 0, without shards that are still being added; `undefined` if none was ever added. */
+  readonly workingShards: number | undefined;
+}
+
 /**
  * Replays every log in a data directory.
  *
@@ -102,8 +114,9 @@ export function replayShards(
   files: FileSystem,
   directory: string,
   members?: MemberList,
-): { readonly shards: readonly SurvivingShard[]; readonly members: MemberList | undefined } {
+): ReplayedShards {
   const shards: SurvivingShard[] = [];
+  let workingShards: number | undefined;
   for (const shard of shardsIn(files, directory)) {
     const path = `${directory}/shard-${shard}`;
     // The replay takes a damaged end for a torn one: this does not.
@@ -123,9 +136,11 @@ export function replayShards(
       atMs: machine.timestampMs + machine.calendarAheadMs,
       messages: ready + leased + delayed + dead,
     });
-    if (shard === 0) members = machine.members;
+    if (shard !== 0) continue;
+    members = machine.members;
+    workingShards = machine.shardNumbers!.count || undefined;
   }
-  return { shards, members };
+  return { shards, members, workingShards };
 }
 
 /**

@@ -8,6 +8,8 @@
 import { RaftTrace, ReplicaLostError, startNode } from "../../broker/mod.ts";
 import type { NodeConfig, RaftTimings, RunningNode, ShardLimits } from "../../broker/mod.ts";
 import { joinCluster } from "../../broker/node/join.ts";
+import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
+import { inspectLeftOut, undoRecovery } from "../../broker/recovery/undo_recovery.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import type { AdminRequest } from "../../broker/common/config.ts";
 import type { StorageLimits } from "../../broker/common/config.ts";
@@ -17,6 +19,7 @@ import { runShardThread } from "../../broker/threads/shard_thread.ts";
 import {
   CorruptFileError,
   type DataDirectoryMeta,
+  LeftOutNodeError,
   readMeta,
   RemovedNodeError,
 } from "../../storage/mod.ts";
@@ -211,13 +214,28 @@ export class SimulatedNode {
       log: traceLogger(world, this.id),
       observer,
     };
-    const joined = this.#isFounder ? Promise.resolve() : this.#join(runtime);
-    joined.then(() => startNode(config, runtime)).then((running) => {
+    const prepared = this.#cluster.wasSplit && this.meta?.split?.isStopped
+      ? undoRecovery(runtime, inspectLeftOut(this.disk, DATA_DIRECTORY))
+      : this.#isFounder
+      ? Promise.resolve()
+      : this.#join(runtime);
+    prepared.then(() => startNode(config, runtime)).then((running) => {
       if (this.#process !== process) return;
       this.#running = running;
       this.hasRun = true;
       void running.failed.then((error) => this.#failed(process, error));
-    }, (error) => this.#failed(process, error));
+    }, (error) => {
+      const isOutdated = config.cluster.some(({ id, peerAddress }) => {
+        return peerAddress.hostname !== this.#cluster.nodes[id - 1]!.machine.name;
+      });
+      if (this.#process !== process || !(error instanceof DuplicateNodeError && isOutdated)) {
+        return this.#failed(process, error);
+      }
+      // Addresses were swapped during the start, so the node looks like a copy. The operator follows the error's advice.
+      world.note(`node ${this.id} starts again with a corrected --cluster`);
+      this.kill();
+      this.start();
+    });
   }
 
   /** What its disk says that it belongs to; `undefined` if that is damaged, or not there. */
@@ -371,6 +389,12 @@ export class SimulatedNode {
     if (this.#process !== process) return;
     const { world } = this.#cluster;
     const { failedSyncs, fullErrors } = this.disk.counts;
+    if (error instanceof LeftOutNodeError && this.#cluster.wasSplit) {
+      world.note(`node ${this.id} is left out, and starts again after recover --undo`);
+      world.counters.add("recovery: nodes left out");
+      this.kill();
+      return this.start();
+    }
     if (error instanceof RemovedNodeError && this.isLeaving) {
       world.note(`node ${this.id} is gone`);
       if (!this.isGone) world.counters.add("members: nodes gone");
@@ -403,6 +427,8 @@ export class SimulatedCluster {
   readonly queueChecker: QueueChecker;
   readonly boundsChecker: BoundsChecker;
   readonly timeChecker: TimeChecker;
+  /** Whether a mistaken recovery has happened. */
+  wasSplit = false;
   /** For nodes that come later. */
   readonly #random: Random;
 

@@ -18,7 +18,7 @@
  * - **Clocks** run up to one percent too fast or too slow, and are set to another time.
  *
  * Some clusters are upgraded meanwhile, as far as nodes can tell, and some get more shards. Some have an operator, who
- * adds, removes, replaces and drains nodes.
+ * adds, removes, replaces and drains nodes. In a few, a node is recovered by mistake (`mistaken_recovery.ts`).
  *
  * ## How much of it FlowMQ survives
  *

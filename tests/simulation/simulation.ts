@@ -9,6 +9,7 @@ import type { WriteLine } from "../../broker/mod.ts";
 import { type ClusterSettings, SHARDS_MAX, SimulatedCluster } from "./cluster.ts";
 import type { Counters } from "./world/counters.ts";
 import { Nemesis } from "./faults.ts";
+import { MistakenRecovery } from "./mistaken_recovery.ts";
 import { Operator } from "./operator.ts";
 import { Random } from "./world/random.ts";
 import { World } from "./world/world.ts";
@@ -25,6 +26,8 @@ export interface RunOptions {
   readonly raftTrace?: WriteLine;
   /** Whether somebody changes the nodes meanwhile. @default {the seed decides} */
   readonly hasOperator?: boolean;
+  /** Whether nodes are recovered by mistake. @default {the seed decides} */
+  readonly hasMistakenRecovery?: boolean;
 }
 
 /** What came out. */
@@ -55,6 +58,8 @@ const RECOVERY_MS = {
 
 /** Tells the chance of operators apart from everything else that the seed decides. */
 const OPERATOR = 2;
+/** The random stream of mistaken recoveries. */
+const MISTAKEN_RECOVERY = 3;
 
 /** Runs one seed. Never rejects: what breaks is part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -112,6 +117,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
   const workload = new Workload(cluster, plan, random.fork());
   const nemesis = new Nemesis(cluster, workload, random.fork());
   const operator = drawOperator(cluster, nemesis, options);
+  const mistake = drawMistakenRecovery(nemesis, options);
   const { nodes, shards, threads, raft, isSecured } = cluster.settings;
   world.note(`${nodes} nodes, ${shards} shards, ${threads} threads, ${JSON.stringify(raft)}`);
   if (isSecured) world.note("clients and nodes have to say who they are");
@@ -123,8 +129,10 @@ async function play(world: World, options: RunOptions): Promise<void> {
   if (random.chance(0.8)) await timeline.pass(2_000);
   nemesis.start();
   operator?.start();
+  mistake?.start();
   await timeline.pass(faultsMs);
   operator?.stop();
+  mistake?.repair();
 
   // A majority must be able to recover alone, so a minority may stay broken. If a disk has lost data,
   // only nodes with such disks may. A cluster that has never begun needs all of its nodes.
@@ -247,6 +255,16 @@ function drawOperator(
   if (!(hasOperator ?? random.chance(0.25))) return undefined;
   cluster.world.note("an operator changes the nodes");
   return new Operator(cluster, nemesis, random);
+}
+
+function drawMistakenRecovery(
+  nemesis: Nemesis,
+  { hasMistakenRecovery }: RunOptions,
+): MistakenRecovery | undefined {
+  const random = new Random(nemesis.cluster.world.seed, MISTAKEN_RECOVERY);
+  // Drawn in any case, so that the option does not change a seed that has the fault anyway.
+  const isDrawn = random.chance(0.05);
+  return hasMistakenRecovery ?? isDrawn ? new MistakenRecovery(nemesis, random) : undefined;
 }
 
 function drawCluster(random: Random): ClusterSettings {

@@ -45,6 +45,13 @@ Deno.test("simulated clusters keep their promises while nodes come and go", asyn
   assert(gone > 3, `${gone} nodes have gone`);
 });
 
+Deno.test("the original cluster loses nothing when nodes are recovered by mistake", async () => {
+  const { violation, counters } = await runSeed(12, { faultsMs, hasMistakenRecovery: true });
+  assertEquals(violation, undefined);
+  assert(counters.get("fault: mistaken recoveries") > 0);
+  assert(counters.get("client: acks confirmed") > 0);
+});
+
 Deno.test("threads tell the same stories, in the order of the seeds", async () => {
   const seeds = [21, 22, 23];
   const threaded: string[] = [];

@@ -4,12 +4,15 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
-import { lookAtSurvivor } from "../../../broker/recovery/survivor.ts";
+import { assertEquals, assertThrows } from "@std/assert";
+import { lookAtSurvivor, RecoveryError, type Survivor } from "../../../broker/recovery/survivor.ts";
 import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
 import { recoverNode } from "../../../broker/recovery/recover_node.ts";
 import { newDisk } from "../../../storage/_testing.ts";
+import { shardsIn } from "../../../storage/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
+import { Clone } from "../identity_faults.ts";
+import { Random } from "../world/random.ts";
 import { EPOCH_MS } from "../world/world.ts";
 import { backUp, rollBack } from "./disks.ts";
 import { Stage } from "./stage.ts";
@@ -51,6 +54,49 @@ Deno.test("the last node goes on with all that was confirmed, and the others end
     assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
     await stage.end();
   }
+});
+
+Deno.test("a survivor that was still fetching shards is refused, instead of failing at its next start", async () => {
+  const stage = new Stage(1);
+  await stage.start();
+  const { client } = await stage.connect(stage.cluster.nodes, { name: "operator" });
+  await stage.wait(client.createQueue("queue"));
+  const [late] = stage.followers as [SimulatedNode];
+  late.kill();
+  const before = backUp(late);
+  late.start();
+  await stage.wait(client.editCluster({ shards: 3 }));
+  rollBack(late, before);
+  late.start();
+  const survivor = (): Survivor => lookAtSurvivor(late.disk, "data");
+  await stage.until(() => survivor().shardCount === 3);
+  assertEquals(survivor().shards.length, 1);
+  assertThrows(() => planRecovery([survivor()]), RecoveryError, "anything of shard 1");
+  await stage.end();
+});
+
+Deno.test("recovery cancels an addition of shards that no survivor has data of", async () => {
+  const stage = new Stage(1);
+  await stage.start();
+  const { cluster } = stage;
+  const { client } = await stage.connect(cluster.nodes, { name: "operator" });
+  await stage.wait(client.createQueue("queue"));
+  await stage.wait(client.editCluster({ shards: 1 }));
+  const { leader } = stage;
+  void client.editCluster({ shards: 3 }).catch(() => {});
+  await stage.until(() => leader.meta!.shards === 3);
+  for (const node of cluster.nodes) node.destroy();
+  // The checkers would take the entries in doubt, which recovery keeps, for committed too early.
+  const recovered = new Clone(cluster, leader, "10.1.0.1", new Random(1));
+  const { disk } = recovered;
+  const survivor = lookAtSurvivor(disk, "data");
+  const clock = { now: () => EPOCH_MS + stage.world.nowMs };
+  const runtime = { files: disk, clock, random: () => 0.5, processId: 1 };
+  await stage.wait(recoverNode(runtime, "data", survivor, planRecovery([survivor])));
+  recovered.start();
+  await stage.pass(5_000);
+  assertEquals([recovered.isRunning, recovered.failure], [true, undefined]);
+  assertEquals(shardsIn(disk, "data"), [0]);
 });
 
 for (const isNotifiedBefore of [true, false]) {

@@ -1,0 +1,89 @@
+/**
+ * An operator runs `flowmq cluster recover` on one node although the others are not lost, and later repairs the split as
+ * docs/OPERATING.md describes. Few seeds have this fault, and other faults continue meanwhile.
+ *
+ * The checkers follow the original cluster, which must lose nothing. The recovered node begins another history, so it runs as a
+ * {@linkcode Clone} at the node's peer address. Clients cannot reach it.
+ *
+ * @module
+ */
+
+import { recoverNode } from "../../broker/recovery/recover_node.ts";
+import { planRecovery } from "../../broker/recovery/recovery_plan.ts";
+import { lookAtSurvivor, RecoveryError } from "../../broker/recovery/survivor.ts";
+import { CorruptFileError, CorruptRecordError } from "../../storage/mod.ts";
+import type { SimulatedNode } from "./cluster.ts";
+import type { Nemesis } from "./faults.ts";
+import { Clone, isListed } from "./identity_faults.ts";
+import type { Random } from "./world/random.ts";
+
+/** Splits the cluster from time to time, one recovery at a time. */
+export class MistakenRecovery {
+  readonly #nemesis: Nemesis;
+  readonly #random: Random;
+  #split: { readonly node: SimulatedNode; readonly recovered: Clone } | undefined;
+
+  constructor(nemesis: Nemesis, random: Random) {
+    this.#nemesis = nemesis;
+    this.#random = random;
+  }
+
+  /** Schedules the next recovery. */
+  start(): void {
+    this.#nemesis.later(this.#random.wait(2_000), () => {
+      if (!this.#recover()) return this.start();
+      this.#nemesis.later(this.#random.magnitude(200, 15_000), () => {
+        this.repair();
+        this.start();
+      });
+    });
+  }
+
+  /** Stops the recovered node, which rejoins with an empty directory. */
+  repair(): void {
+    if (this.#split === undefined) return;
+    const { node, recovered } = this.#split;
+    this.#split = undefined;
+    const { world } = this.#nemesis.cluster;
+    world.note(`recovered node ${node.id} is wiped`);
+    if (recovered.failure !== undefined) {
+      world.violated("a recovered node runs", `node ${node.id}: ${recovered.failure.stack}`);
+    }
+    recovered.kill();
+    node.isRecovered = false;
+    node.start();
+  }
+
+  /** Returns whether a node could be recovered. */
+  #recover(): boolean {
+    const nemesis = this.#nemesis;
+    const { cluster } = nemesis;
+    // The original cluster loses this node's disk, which only a minority may.
+    const [node] = this.#random.shuffle(nemesis.unreliable);
+    if (node?.running === undefined || node.isLeaving || !isListed(cluster)) return false;
+    const recovered = new Clone(cluster, node, node.machine, this.#random.fork());
+    let survivor, plan;
+    try {
+      survivor = lookAtSurvivor(recovered.disk, "data");
+      plan = planRecovery([survivor]);
+    } catch (error) {
+      const refusals = [RecoveryError, CorruptFileError, CorruptRecordError];
+      if (refusals.some((type) => error instanceof type)) return false;
+      throw error;
+    }
+    if (plan.leftOut.length === 0) return false;
+    nemesis.note(`node ${node.id} is recovered by mistake`, "fault: mistaken recoveries");
+    node.replaceDisk();
+    node.isRecovered = true;
+    node.machine.poweredOn = true;
+    cluster.network.poweredOn();
+    cluster.wasSplit = true;
+    this.#split = { node, recovered };
+    const clock = { now: () => node.machine.wallMs };
+    const runtime = { files: recovered.disk, clock, random: this.#random.next, processId: 1 };
+    void recoverNode(runtime, "data", survivor, plan).then(() => {
+      if (this.#split?.recovered === recovered) recovered.start();
+    });
+    return true;
+  }
+}
