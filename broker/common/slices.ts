@@ -10,6 +10,12 @@ import type { Clock } from "../../runtime/runtime.ts";
 const STEPS_MAX = 32;
 const SLICE_MS_MAX = 4;
 
+/**
+ * The jobs of each thread that used up the time of their last slice. One continues in each turn of the event loop: with a
+ * timer for each, a turn would grow with their number, and delay Raft's heartbeats.
+ */
+const busyJobs = new WeakMap<Clock, (() => void)[]>();
+
 /** Work that consists of many small steps. */
 export class Slices {
   readonly #clock: Clock;
@@ -26,20 +32,38 @@ export class Slices {
 
   /** A step is over. Returns a promise to wait for before the next one; `undefined` while the slice goes on. */
   step(): Promise<void> | undefined {
-    const isOver = ++this.#steps >= STEPS_MAX ||
-      this.#clock.monotonic() - this.#startedAtMs >= SLICE_MS_MAX;
-    return isOver ? this.pause() : undefined;
+    return ++this.#steps >= STEPS_MAX || this.#isTimeUp ? this.pause() : undefined;
   }
 
   /** Ends the slice, and waits until others have had their turn. */
   pause(): Promise<void> {
     this.#onPause();
+    const clock = this.#clock;
     return new Promise((resolve) => {
-      this.#clock.setTimeout(() => {
+      const resume = (): void => {
         this.#steps = 0;
-        this.#startedAtMs = this.#clock.monotonic();
+        this.#startedAtMs = clock.monotonic();
         resolve();
-      }, 0);
+      };
+      if (this.#isTimeUp) waitForTurn(clock, resume);
+      else clock.setTimeout(resume, 0);
     });
   }
+
+  get #isTimeUp(): boolean {
+    return this.#clock.monotonic() - this.#startedAtMs >= SLICE_MS_MAX;
+  }
+}
+
+function waitForTurn(clock: Clock, resume: () => void): void {
+  const waiting = busyJobs.get(clock);
+  if (waiting !== undefined) return void waiting.push(resume);
+  const jobs = [resume];
+  busyJobs.set(clock, jobs);
+  const next = (): void => {
+    jobs.shift()!();
+    if (jobs.length > 0) clock.setTimeout(next, 0);
+    else busyJobs.delete(clock);
+  };
+  clock.setTimeout(next, 0);
 }

@@ -10,17 +10,13 @@
  */
 
 import { FairShare, type Holder } from "../../runtime/fair_share.ts";
-import { RefusedStreamError } from "../../runtime/refused_stream.ts";
 import type { AcceptedStream, Address, Clock, Listener } from "../../runtime/runtime.ts";
-import { messageOf } from "../../runtime/thrown.ts";
 import { TlsError } from "../../runtime/tls_failure.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { CLIENTS_MAX, STRANGERS } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
-
-/** The pause after `accept()` has failed, for example for lack of file descriptors, in milliseconds. */
-const RETRY_MS = 100;
+import { acceptAll } from "./accept.ts";
 
 /** Logged-in connections leave a quarter of a port's capacity to anonymous ones, up to this number. */
 const ANONYMOUS_RESERVED = 128;
@@ -126,25 +122,11 @@ export class Port {
   }
 
   async #accept(): Promise<void> {
-    const { clock, log, name: port } = this.#host;
-    for (;;) {
-      try {
-        const graceMs = this.#graceLeftMs();
-        if (graceMs > 0) await sleep(clock, graceMs);
-        const stream = await this.#listener.accept();
-        if (stream === null) return;
-        void this.#serve(stream, undefined);
-      } catch (error) {
-        if (error instanceof RefusedStreamError) {
-          void this.#serve(error.stream, error.message);
-          continue;
-        }
-        const reason = messageOf(error);
-        if (this.#throttle.allows(reason)) {
-          log.error("Cannot take connections for the moment", { port, reason });
-        }
-        await sleep(clock, RETRY_MS);
-      }
+    const { clock, log, name } = this.#host;
+    for await (const { stream, refusal } of acceptAll(this.#listener, name, clock, log)) {
+      void this.#serve(stream, refusal);
+      const graceMs = this.#graceLeftMs();
+      if (graceMs > 0) await sleep(clock, graceMs);
     }
   }
 

@@ -30,7 +30,7 @@ import {
   type RemovalNotice,
   wideChunkBytes,
 } from "../../wire/mod.ts";
-import { acceptAll } from "./accept.ts";
+import { acceptAll } from "../listeners/accept.ts";
 import { claimsNode } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
@@ -187,8 +187,8 @@ export class PeerListener {
 
   async #accept(listener: Listener): Promise<void> {
     const { clock, log } = this.#host;
-    for await (const stream of acceptAll(listener, clock, log)) {
-      if (this.#isClosed) stream.close();
+    for await (const { stream, refusal } of acceptAll(listener, "peer", clock, log)) {
+      if (this.#isClosed || refusal !== undefined) stream.close();
       else void this.#receive(stream);
     }
   }

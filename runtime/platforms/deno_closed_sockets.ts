@@ -44,8 +44,12 @@ export class ClosedSockets {
     this.#deadlines.delete(formatAddress(remote));
   }
 
-  closed(remote: Address): void {
-    this.#deadlines.set(formatAddress(remote), performance.now() + this.#graceMs);
+  /** @param lastWrite Of a plain connection: once it has ended, the descriptor is free and needs no search. */
+  closed(remote: Address, lastWrite?: Promise<unknown>): void {
+    const key = formatAddress(remote);
+    this.#deadlines.set(key, performance.now() + this.#graceMs);
+    const forget = (): void => void this.#deadlines.delete(key);
+    lastWrite?.then(forget, forget);
     if (this.#deadlines.size >= this.#countMax) this.#sweep();
     this.#sweepLater();
   }
@@ -55,7 +59,7 @@ export class ClosedSockets {
     this.#hasTimer = true;
     Deno.unrefTimer(setTimeout(() => {
       this.#hasTimer = false;
-      this.#sweep();
+      if (this.#deadlines.size > 0) this.#sweep();
       this.#sweepLater();
     }, SWEEP_MS));
   }

@@ -112,13 +112,15 @@ function acceptedStream(
     const { hostname, port } = conn.localAddr;
     const { remoteAddr } = conn;
     const stream = isPlain ? denoByteStream(conn) : tlsByteStream(conn);
-    const { close } = stream;
+    const { close, write } = stream;
     let isOpen = true;
+    let lastWrite: Promise<unknown> | undefined;
     closed?.opened(remoteAddr);
+    if (isPlain && closed !== undefined) stream.write = (bytes) => lastWrite = write(bytes);
     return Object.assign(stream, {
       close() {
         close();
-        if (isOpen) closed?.closed(remoteAddr);
+        if (isOpen && (!isPlain || lastWrite !== undefined)) closed?.closed(remoteAddr, lastWrite);
         isOpen = false;
       },
       // A socket that listens on all addresses shows IPv4 addresses in the form of IPv6.

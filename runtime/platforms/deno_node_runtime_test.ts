@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { acceptAll } from "../../broker/peers/accept.ts";
+import { acceptAll } from "../../broker/listeners/accept.ts";
 import { denoNodeRuntime } from "./deno_node_runtime.ts";
 import { silentLogger } from "../../broker/common/logger.ts";
 
@@ -34,7 +34,7 @@ Deno.test({
     // A caller that waits would wait for ever.
     const standing = { ...clock, setTimeout: () => 0 };
     const log = { ...silentLogger, error: (message: string) => told.push(message) };
-    for await (const stream of acceptAll(listener, standing, log)) {
+    for await (const { stream } of acceptAll(listener, "test", standing, log)) {
       const { port } = client.localAddr;
       stream.close();
       if (stream.remoteAddress === `127.0.0.1:${port}`) break;

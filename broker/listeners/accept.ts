@@ -1,5 +1,5 @@
 /**
- * Accepts connections until a listener is closed, also when the system or the listener refuses some.
+ * The accept loop of every port.
  *
  * @module
  */
@@ -11,33 +11,46 @@ import { sleep } from "../../runtime/waiting.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 
-/** Pause after the system has refused a connection, such as for want of file descriptors, in milliseconds. */
+/** The pause after `accept()` has failed, for example for lack of file descriptors, in milliseconds. */
 const RETRY_MS = 100;
+
+/** A full backlog is accepted without a turn of the event loop, so the loop yields after this many connections. */
+const BURST_MAX = 16;
+
+/** A new connection. */
+export interface Accepted {
+  readonly stream: AcceptedStream;
+  /** Why its client certificate is not accepted. */
+  readonly refusal?: string;
+}
 
 /**
  * Yields the connections of a listener until it is closed.
  *
- * @param refused Given those that are not to be served.
+ * @param port The name of the port, for the log.
  */
 export async function* acceptAll(
   listener: Listener,
+  port: string,
   clock: Clock,
   log: Logger,
-  refused: (error: RefusedStreamError) => void = ({ stream }) => stream.close(),
-): AsyncGenerator<AcceptedStream> {
+): AsyncGenerator<Accepted> {
   const throttle = new LogThrottle(clock);
-  for (;;) {
+  for (let count = 1;; count++) {
+    if (count % BURST_MAX === 0) await sleep(clock, 0);
     try {
       const stream = await listener.accept();
       if (stream === null) return;
-      yield stream;
+      yield { stream };
     } catch (error) {
       if (error instanceof RefusedStreamError) {
-        refused(error);
+        yield { stream: error.stream, refusal: error.message };
         continue;
       }
       const reason = messageOf(error);
-      if (throttle.allows(reason)) log.error("Cannot take connections for the moment", { reason });
+      if (throttle.allows(reason)) {
+        log.error("Cannot take connections for the moment", { port, reason });
+      }
       await sleep(clock, RETRY_MS);
     }
   }
