@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
+import { type Logger, LogThrottle, type PortConnection, type RunningNode } from "../broker/mod.ts";
 import type { Renewable } from "../runtime/renewable.ts";
 import type { Address, Clock, NodeRuntime, ServerTls, TimerId } from "../runtime/runtime.ts";
 import { inTime } from "../runtime/waiting.ts";
@@ -87,6 +87,7 @@ class Server implements HttpServer, Transport {
   readonly scheduler: Scheduler;
   readonly #options: HttpOptions;
   readonly #stats: HttpStats;
+  readonly #throttle: LogThrottle;
   readonly #clients: Clients;
   readonly #handler: Handler;
   readonly #closing = new AbortController();
@@ -107,6 +108,7 @@ class Server implements HttpServer, Transport {
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * messageBytesMax);
     this.memory = new MemoryLimit(bytesMax, clock);
     this.scheduler = new Scheduler(clock);
+    this.#throttle = new LogThrottle(clock);
     this.#stats = { responses: new Map(), rejections: new Map(), inFlight: 0, memory: this.memory };
     const clients = this.#clients = new Clients(node, runtime);
     // Handlers pass back the request that they were given.
@@ -199,6 +201,12 @@ class Server implements HttpServer, Transport {
     const http1 = new Http1Connection(connection, this);
     const stream = await this.#track(http1, http1.run());
     if (stream === undefined) return http1.failure;
+    if (!hasHttp2 && this.#throttle.allows("http2")) {
+      this.#options.log.warn(
+        `An HTTP/2 client was disconnected: this executable runs on Deno ${Deno.version.deno}. ` +
+          "Use HTTP/1.1, or build it with Deno 2.9.6 or later",
+      );
+    }
     const http2 = new Http2Connection(stream, connection, this);
     return await this.#track(http2, http2.run());
   }

@@ -117,6 +117,9 @@ const withdrawn = keysByCommand({
   "secure join-token": "ends",
 });
 
+/** Only some commands have these modes. As a variable, `FLOWMQ_DRY_RUN` would seem to protect the others, too. */
+const neverVariables = keysOf("dryRun undo");
+
 const shared = keysOf(cluster);
 const releasedKeys = new Set([...released.values()].flatMap((keys) => [...keys]));
 
@@ -135,6 +138,7 @@ export function variableName(key: string): string {
 
 /** The variable that sets a flag of a command; `undefined` if the flag has none. */
 export function variableOf(command: string, key: string): string | undefined {
+  if (neverVariables.has(key)) return undefined;
   const applies = !releasedKeys.has(key) || (released.get(command) ?? shared).has(key);
   return applies ? variableName(key) : undefined;
 }

@@ -12,6 +12,10 @@ Deno.test("a new flag gets a variable only if no released flag has its name", ()
   assertEquals(variableOf("log verify", "server"), undefined);
 });
 
+Deno.test("--dry-run has no variable, which would seem to protect commands that lack the flag", () => {
+  assertEquals(variableOf("restore", "dryRun"), undefined);
+});
+
 Deno.test("FLOWMQ_DELAY and FLOWMQ_RATE do not configure a queue, and a warning says so", () =>
   withNode(async (call) => {
     const terminal = () =>

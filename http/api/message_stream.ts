@@ -115,6 +115,7 @@ class MessageStream {
     clearInterval(pauseTimer);
     this.#isUploaded = true;
     while (this.#pending.length > 0) await this.#progress();
+    if (this.#stored + this.#rejected === 0) this.warn("nothing-stored", "The body has no lines");
     if (this.#stored === 0 && this.#rejected > 0) this.#fail();
     else this.#startResults();
     this.#isFinished = true;

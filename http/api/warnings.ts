@@ -17,6 +17,7 @@ export type WarningCode =
   | "header-ignored"
   | "headers-omitted"
   | "invalid-utf8"
+  | "nothing-stored"
   | "parameter-ignored"
   | "partial-failure";
 

@@ -33,6 +33,8 @@ export function requestUrl(
     [host, target] = [authority, path];
   }
   host ||= localAddress;
+  // A URL cannot hold the zone of a link-local IPv6 address.
+  if (host.startsWith("[")) host = host.replace(/%[\w.%-]+\]/, "]");
   if (host !== lastValidHost) {
     if (!AUTHORITY.test(host) || !URL.canParse(`http://${host}/`)) {
       throw new LimitError("malformed", `The header Host is "${host}": send HOST or HOST:PORT`);
@@ -44,7 +46,7 @@ export function requestUrl(
 
 /**
  * Corrects what the strict parser rejects, and hand-written requests and health checks often have: line feeds without
- * carriage returns, no `Host`, the same `Content-Length` twice, and unescaped UTF-8 in the URL. None of these makes the length of a body ambiguous.
+ * carriage returns, no `Host`, the same `Host` or `Content-Length` twice, and unescaped UTF-8 in the URL. None of these makes the length of a body ambiguous.
  */
 export function repairHead(bytes: Buffer): Buffer {
   const [first, ...rest] = bytes.toString("latin1").replace(/^\r?\n/, "").split(/\r?\n/);
@@ -52,8 +54,10 @@ export function repairHead(bytes: Buffer): Buffer {
     /[\x80-\xff]/g,
     (byte) => `%${byte.charCodeAt(0).toString(16).toUpperCase()}`,
   );
-  const length = rest.findIndex((header) => /^content-length:/i.test(header));
-  const headers = rest.filter((header, i) => i <= length || header !== rest[length]);
+  const firsts = [/^content-length:/i, /^host:/i].map((name) =>
+    rest.findIndex((h) => name.test(h))
+  );
+  const headers = rest.filter((header, i) => !firsts.some((at) => i > at && header === rest[at]));
   const host = rest.some((header) => /^host:/i.test(header)) ? [] : ["host:"];
   return Buffer.from([line, ...host, ...headers].join("\r\n"), "latin1");
 }

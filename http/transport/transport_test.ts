@@ -25,7 +25,7 @@ Deno.test("pipelined, chunked and hand-written requests are served", async () =>
     `${PUBLISH}Content-Length: 1\r\n\r\na` +
       `${PUBLISH}Transfer-Encoding: chunked\r\n\r\n1\r\nb\r\n2;x=y\r\ncd\r\n0\r\nTrailer: 1\r\n\r\n` +
       "POST /v1/queues/q/messages?key=Müller HTTP/1.1\nContent-Length: 1\n\ne" +
-      "HEAD /v1/queues/q/messages HTTP/1.1\r\nHost: node\r\n\r\n" +
+      `HEAD /v1/queues/q/messages HTTP/1.1\r\n${"Host: [fe80::1%eth0]\r\n".repeat(2)}\r\n` +
       "GET /v1/queues/q/messages HTTP/1.0\r\n\r\n",
   );
   const text = await raw.readToEnd();

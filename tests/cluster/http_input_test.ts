@@ -41,7 +41,7 @@ Deno.test("a bulk publish that stores nothing gets an error status", async () =>
   const gzip = Uint8Array.of(0x1f, 0x8b, 8);
   assertEquals((await publish(gzip, "", { "content-encoding": "gzip" })).outcome, "415");
   assertEquals((await publish(foreign, "?lines=false")).outcome, "201");
-  assertEquals((await publish("")).outcome, "200");
+  assertEquals((await publish("")).outcome, "200 nothing-stored");
   assertEquals((await publish('{"body":"a","headers":[]}')).outcome, "200");
   assertEquals((await publish(foreign.repeat(3_000) + good)).outcome, "200 partial-failure");
   assertEquals((await publish('{"offset":1,"body":"a","level":2}')).outcome, "200 field-ignored");

@@ -139,7 +139,8 @@ export const restore = clusterCommand({
         messages,
         users,
         ms,
-        ...(dryRun && { dryRun, replaces: replacedNames }),
+        ...(dryRun && { dryRun }),
+        ...((dryRun || replacedNames.length > 0) && { replaces: replacedNames }),
       },
       text: dryRun
         ? [
@@ -149,6 +150,11 @@ export const restore = clusterCommand({
         : `restored ${what}: ${formatMs(ms)}`,
       notes: [
         ...plan.warnings,
+        dryRun || replacedNames.length === 0
+          ? undefined
+          : `replaced ${
+            formatMany(replacedNames.length, "existing queue")
+          }: the previous messages are deleted`,
         skipped === 0
           ? undefined
           : `skipped ${
