@@ -186,9 +186,13 @@ export function forkIdOf(uid: string, name: string): string {
   return FORK_PREFIX + bytesToHex(digest).slice(0, 16);
 }
 
-/** Whether a hello comes from a cluster that lists `node` at the dialed address. A fork only inherits its list. */
-export function claimsNode({ clusterId, uid, to, nodeId }: StrangerHello, node: NodeId): boolean {
-  return uid !== undefined && to === node && nodeId !== node && !clusterId.startsWith(FORK_PREFIX);
+/**
+ * Whether a hello comes from a cluster that lists a member at the dialed address. The member's number is irrelevant: a node
+ * that has lost its flags starts as node 1. A fork only inherits its list.
+ */
+export function claimsAddress({ clusterId, uid, to, nodeId }: StrangerHello): boolean {
+  return uid !== undefined && to !== undefined && to !== nodeId &&
+    !clusterId.startsWith(FORK_PREFIX);
 }
 
 /** The uid of a member list as it appears in a hello. */

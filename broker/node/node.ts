@@ -8,14 +8,14 @@
  */
 
 import type { NodeId } from "../../raft/mod.ts";
-import { DataDirectory } from "../../storage/mod.ts";
+import { DataDirectory, DataDirectoryMismatchError, readMeta } from "../../storage/mod.ts";
 import { decodePeerStanding, type Frame, type NodeStatus, PeerFrameType } from "../../wire/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import type { AcceptedStream, Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { ADMIN_CHECK_MS, Admins } from "./admins.ts";
-import { BootstrapGuard } from "../cluster/bootstrap_guard.ts";
+import { BootstrapGuard, SecondClusterError } from "../cluster/bootstrap_guard.ts";
 import { ClusterIdentity } from "../cluster/cluster_identity.ts";
 import { Formation, waitForFormation } from "../cluster/formation.ts";
 import { Members } from "../cluster/members.ts";
@@ -101,7 +101,6 @@ export interface RunningNode {
   /**
    * Opens a port for another protocol, with the TLS settings of the client port and within the node's connection limits.
    *
-   * @throws {SecondClusterError} If the directory was bootstrapped at the address of another cluster's member.
    * @throws {ListenError} If the address cannot be had.
    */
   listen(name: string, address: Address, protocol: Protocol, options?: PortOptions): OpenPort;
@@ -136,6 +135,7 @@ export interface RunningNode {
  * @throws {DataDirectoryMismatchError} If the directory belongs to another cluster or node.
  * @throws {CorruptRecordError} If the log is damaged, and there is no other node to repair it from.
  * @throws {DuplicateNodeError} If the directory is a copy of a running node's.
+ * @throws {SecondClusterError} If the directory was bootstrapped at the address of another cluster's member.
  * @throws {ListenError} If an address cannot be had.
  */
 export async function startNode(
@@ -164,19 +164,27 @@ export async function startNode(
   }
 }
 
-function openDirectory(
+async function openDirectory(
   config: NodeConfig,
   runtime: NodeRuntime,
   signal: AbortSignal | undefined,
 ): Promise<DataDirectory> {
-  return DataDirectory.open(runtime.files, config.dataDirectory, {
-    clusterIds: clusterIdsOf(config.cluster),
-    nodeId: config.nodeId,
-    pid: runtime.processId,
-    random: runtime.random,
-    replaceable: config.cluster.length > 1,
-    whenLocked: lockPatience(runtime.clock, signal),
-  });
+  const { dataDirectory: path } = config;
+  try {
+    return await DataDirectory.open(runtime.files, path, {
+      clusterIds: clusterIdsOf(config.cluster),
+      nodeId: config.nodeId,
+      pid: runtime.processId,
+      random: runtime.random,
+      replaceable: config.cluster.length > 1,
+      whenLocked: lockPatience(runtime.clock, signal),
+    });
+  } catch (error) {
+    if (!(error instanceof DataDirectoryMismatchError)) throw error;
+    // The flags are right again, and the directory is the mistake.
+    const contested = readMeta(runtime.files, path)?.contestedAddress;
+    throw contested === undefined ? error : new SecondClusterError(path, contested);
+  }
 }
 
 /**
@@ -613,10 +621,15 @@ class Node implements RunningNode {
   async #stop(): Promise<void> {
     this.#isStopping = true;
     this.#thread.clients.stop();
+    const wasServing = this.#shards.some(({ leader }) => leader !== 0);
     await this.#handOver();
     if (!this.#hasFailed && this.#members.others.length > 0) {
       // Without the record a later move is merely checked more strictly.
-      await this.#directory.setOrigin({ stoppedProcess: this.#peers.process }).catch(() => {});
+      await this.#directory.setOrigin({
+        stoppedProcess: this.#peers.process,
+        // A copy that has served at the listed address has replaced its original.
+        ...(wasServing && { isCopy: false }),
+      }).catch(() => {});
     }
     await this.release();
   }

@@ -31,7 +31,7 @@ import {
   wideChunkBytes,
 } from "../../wire/mod.ts";
 import { acceptAll } from "../listeners/accept.ts";
-import { claimsNode } from "../cluster/cluster_identity.ts";
+import { claimsAddress } from "../cluster/cluster_identity.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
@@ -401,8 +401,8 @@ export class PeerListener {
   }
 
   #reportOtherCluster(hello: PeerHello): void {
-    const { identity: { nodeId, cluster }, events } = this.#host;
-    if (!claimsNode(hello, nodeId) || cluster.problemWith(hello) === undefined) return;
+    const { identity: { cluster }, events } = this.#host;
+    if (!claimsAddress(hello) || cluster.problemWith(hello) === undefined) return;
     const address = this.#trustedAddress(hello);
     if (address !== undefined) events.calledByOtherCluster?.(hello.nodeId, address);
   }

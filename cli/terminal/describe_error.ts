@@ -124,7 +124,7 @@ function describeStorageError(error: Error): string | undefined {
             "or choose another directory with --data";
         }
         return `data directory ${path} belongs to node ${found}, not to node ${expected}: ` +
-          `start with --node ${found}, or choose another directory with --data`;
+          `start with --node ${found}, or choose another directory with --data (this one keeps its messages)`;
       case "shard":
         return `data directory ${path} holds shard ${found} where shard ${expected} belongs: ` +
           "its directories were moved; put them back";

@@ -11,6 +11,7 @@ import { forkNode, planFork } from "../../../broker/recovery/fork_node.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Clone, swapAddresses } from "../identity_faults.ts";
 import { SimulatedDisk } from "../world/disk.ts";
+import { backUp, rollBack } from "./disks.ts";
 import { Stage } from "./stage.ts";
 
 /** A running cluster with a queue, whose nodes have stored the member list. */
@@ -45,11 +46,13 @@ async function setUp(isSecured: boolean, nodes = 3) {
 }
 
 /** Stops node 1, and prepares an empty disk on its machine. */
-async function setUpWiped(isSecured: boolean) {
-  const { stage, nodes: [node, ...others] } = await setUp(isSecured);
+async function setUpWiped(isSecured: boolean, id = 1) {
+  const { stage, nodes } = await setUp(isSecured);
+  const [node, others] = [nodes[id - 1]!, nodes.filter((one) => one.id !== id)];
   const { random } = stage.world;
   node.kill();
-  const wiped = new Clone(stage.cluster, node, node.machine, random.fork());
+  // Without its flags, every node starts as node 1.
+  const wiped = new Clone(stage.cluster, nodes[0], node.machine, random.fork());
   const { clock } = node.machine.spawn("disk", random.fork());
   wiped.disk = new SimulatedDisk({ clock, random: random.fork().next });
   const isolate = (): void => stage.cut([node.machine], others.map(({ machine }) => machine));
@@ -103,6 +106,21 @@ for (const isSecured of [false, true]) {
     await stage.end();
   });
 
+  test("a refused copy that later replaces its original's disk is no longer a copy", async () => {
+    const { stage, nodes: [, node], clone } = await setUp(isSecured);
+    await stage.until(() => stage.cluster.converged);
+    const copy = clone(node);
+    copy.start();
+    await stage.until(() => copy.failure !== undefined);
+    rollBack(node, backUp({ disk: copy.disk } as SimulatedNode));
+    assertEquals(node.meta!.isCopy, true);
+    node.start();
+    await stage.pass(3_000);
+    node.stop();
+    await stage.until(() => !node.alive);
+    assertEquals(node.meta!.isCopy, false);
+  });
+
   test("a wiped node that starts without --cluster stops when its cluster dials it", async () => {
     const { stage, wiped, isolate } = await setUpWiped(isSecured);
     wiped.start();
@@ -112,6 +130,17 @@ for (const isSecured of [false, true]) {
     // A restart is refused before any member dials.
     isolate();
     wiped.start();
+    await stage.pass(1_000);
+    assertInstanceOf(wiped.failure, SecondClusterError);
+  });
+
+  test("a wiped node that has also lost its --node stops when its cluster dials it", async () => {
+    const { stage, wiped } = await setUpWiped(isSecured, 2);
+    wiped.start();
+    await stage.pass(3_000);
+    assertInstanceOf(wiped.failure, SecondClusterError);
+    // The corrected flags get the advice to export, too.
+    wiped.start(stage.cluster.nodes.map(({ id, peerAddress }) => ({ id, peerAddress })));
     await stage.pass(1_000);
     assertInstanceOf(wiped.failure, SecondClusterError);
   });
