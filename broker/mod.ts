@@ -17,7 +17,6 @@ export {
   SHARDS_MAX,
 } from "./common/config.ts";
 export { ListenError } from "./common/listen_error.ts";
-export { LogThrottle } from "./common/log_throttle.ts";
 export { type LogFields, type Logger, silentLogger } from "./common/logger.ts";
 export type { ShardObserver } from "./common/observer.ts";
 export { NODE_ID_MAX, nodeOf } from "./common/replica_id.ts";

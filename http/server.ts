@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Logger, LogThrottle, type PortConnection, type RunningNode } from "../broker/mod.ts";
+import type { Logger, PortConnection, RunningNode } from "../broker/mod.ts";
 import type { Renewable } from "../runtime/renewable.ts";
 import type { Address, Clock, NodeRuntime, ServerTls, TimerId } from "../runtime/runtime.ts";
 import { inTime } from "../runtime/waiting.ts";
@@ -87,7 +87,6 @@ class Server implements HttpServer, Transport {
   readonly scheduler: Scheduler;
   readonly #options: HttpOptions;
   readonly #stats: HttpStats;
-  readonly #throttle: LogThrottle;
   readonly #clients: Clients;
   readonly #handler: Handler;
   readonly #closing = new AbortController();
@@ -95,6 +94,7 @@ class Server implements HttpServer, Transport {
   /** Each with the promise of its end. */
   readonly #connections = new Map<HttpConnection, Promise<unknown>>();
   #timer: TimerId | undefined;
+  #hasWarnedOfHttp2 = false;
 
   constructor(node: RunningNode, runtime: Runtime, options: HttpOptions) {
     const { listen, tls, origins = [], names = [], log } = options;
@@ -108,7 +108,6 @@ class Server implements HttpServer, Transport {
     const bytesMax = Math.max(bufferBytes, BUFFERED_MESSAGES_MIN * messageBytesMax);
     this.memory = new MemoryLimit(bytesMax, clock);
     this.scheduler = new Scheduler(clock);
-    this.#throttle = new LogThrottle(clock);
     this.#stats = { responses: new Map(), rejections: new Map(), inFlight: 0, memory: this.memory };
     const clients = this.#clients = new Clients(node, runtime);
     // Handlers pass back the request that they were given.
@@ -201,7 +200,8 @@ class Server implements HttpServer, Transport {
     const http1 = new Http1Connection(connection, this);
     const stream = await this.#track(http1, http1.run());
     if (stream === undefined) return http1.failure;
-    if (!hasHttp2 && this.#throttle.allows("http2")) {
+    if (!hasHttp2 && !this.#hasWarnedOfHttp2) {
+      this.#hasWarnedOfHttp2 = true;
       this.#options.log.warn(
         `An HTTP/2 client was disconnected: this executable runs on Deno ${Deno.version.deno}. ` +
           "Use HTTP/1.1, or build it with Deno 2.9.6 or later",
