@@ -150,7 +150,7 @@ export class ClusterIdentity implements PeerAdmission {
     const { list } = this.#members;
     const isCalledByMember = !this.isSure && uid !== undefined;
     // The caller's list has this node at this address. A fork inherits its list, so that proves nothing there.
-    if (isCalledByMember && to === this.#nodeId && !clusterId.startsWith(FORK_PREFIX)) return true;
+    if (isCalledByMember && to === this.#nodeId && !isFork(clusterId)) return true;
     const told = this.#told.map(({ id, peerAddress }) => {
       return { id, peerAddress: formatAddress(peerAddress) };
     });
@@ -180,6 +180,11 @@ export class ClusterIdentity implements PeerAdmission {
   }
 }
 
+/** Whether a cluster id is that of a fork. */
+export function isFork(clusterId: string): boolean {
+  return clusterId.startsWith(FORK_PREFIX);
+}
+
 /** The cluster id of a fork. It depends only on the original's uid and the name, so every machine computes the same. */
 export function forkIdOf(uid: string, name: string): string {
   const digest = sha256(new TextEncoder().encode(`${uid}\n${name}`));
@@ -192,12 +197,12 @@ export function forkIdOf(uid: string, name: string): string {
  */
 export function claimsAddress({ clusterId, uid, to, nodeId }: StrangerHello): boolean {
   return uid !== undefined && to !== undefined && to !== nodeId &&
-    !clusterId.startsWith(FORK_PREFIX);
+    !isFork(clusterId);
 }
 
 /** The uid of a member list as it appears in a hello. */
 export function helloUidOf(clusterId: string, uid: string | undefined): string | undefined {
-  return uid !== undefined && clusterId.startsWith(FORK_PREFIX) ? `${clusterId}:${uid}` : uid;
+  return uid !== undefined && isFork(clusterId) ? `${clusterId}:${uid}` : uid;
 }
 
 /**

@@ -9,18 +9,23 @@
  * - Otherwise it stops, so that lost nodes that return together do not revive the original cluster. It keeps its data, and
  *   `flowmq cluster recover --undo` lets it start again.
  *
+ * Two survivors that were recovered separately do not dial each other, so a recovered node probes the former members in its
+ * `--cluster`.
+ *
  * The choice compares dates from different machines. A wrong clock can therefore cause the wrong choice, but no data loss.
  *
  * @module
  */
 
 import type { NodeId } from "../../raft/mod.ts";
+import { formatAddress } from "../../runtime/address.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { asError, messageOf } from "../../runtime/thrown.ts";
 import { type DataDirectory, LeftOutNodeError } from "../../storage/mod.ts";
 import type { NodeStatus, PeerHello, PeerStanding, RemovalNotice } from "../../wire/mod.ts";
 import { goesOnFrom, helloUidOf } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
+import type { ClusterMember } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 import { createdAtMs } from "../common/replica_id.ts";
@@ -31,10 +36,23 @@ const EVIDENCE_WAIT_MS = 5_000;
 /** How long a node on the other side is reported after the last contact, in milliseconds. Peers redial twice per second. */
 const CONTACT_MS = 3_000;
 
+/** How often a recovered node probes its former members, in milliseconds. */
+export const PROBE_MS = 10_000;
+
+/** The last contact with a node on the other side. */
+interface Contact {
+  /** In monotonic time. */
+  readonly expiresAtMs: number;
+  readonly isRecovered: boolean;
+  readonly areBothRecovered?: boolean;
+}
+
 /** What {@linkcode ClusterSplit} needs from its node. */
 export interface SplitHost {
   readonly nodeId: NodeId;
-  readonly members: Pick<Members, "list" | "settledCount">;
+  readonly members: Pick<Members, "list" | "settledCount" | "isGone">;
+  /** The nodes of `--cluster`. */
+  readonly configured: readonly ClusterMember[];
   readonly directory: Pick<DataDirectory, "path" | "meta" | "setSplit">;
   readonly clock: Clock;
   readonly log: Logger;
@@ -42,6 +60,8 @@ export interface SplitHost {
   hasLeader(): boolean;
   /** The date of the newest entry in the node's logs. Reads all of them. */
   lastEntryAtMs(): number;
+  /** Sends this cluster's identity to the node at a member's address. */
+  probe(member: ClusterMember, abort: AbortController): Promise<unknown>;
   /** Marks the directory as removed, and ends the node. */
   removed(): void;
   end(reason: Error): void;
@@ -60,12 +80,12 @@ interface PendingNotice {
 export class ClusterSplit {
   readonly #host: SplitHost;
   readonly #throttle: LogThrottle;
-  /** The last contact with each node on the other side, in monotonic time. */
-  readonly #contacts = new Map<NodeId, { readonly atMs: number; readonly isRecovered: boolean }>();
+  readonly #contacts = new Map<NodeId, Contact>();
   /** By connected peer: when it last saw the cluster working. */
   readonly #peersActiveAtMs = new Map<NodeId, number>();
   /** When this node last saw the cluster working. */
   #activeAtMs = 0;
+  readonly #probes = new Map<AbortController, Promise<unknown>>();
   #pending: PendingNotice | undefined;
   #recording: Promise<void> | undefined;
   #isClosed = false;
@@ -84,10 +104,42 @@ export class ClusterSplit {
   /** The part of the node's status that reports a split. */
   get report(): Pick<NodeStatus, "split"> {
     const nowMs = this.#host.clock.monotonic();
-    const recent = [...this.#contacts].filter(([, { atMs }]) => nowMs - atMs < CONTACT_MS);
+    const recent = [...this.#contacts].filter(([, { expiresAtMs }]) => nowMs < expiresAtMs);
     if (recent.length === 0) return {};
     const nodes = recent.map(([node]) => node).sort((a, b) => a - b);
-    return { split: { nodes, isRecovered: recent.every(([, one]) => one.isRecovered) } };
+    const isRecovered = recent.every(([, one]) => one.isRecovered);
+    const areBothRecovered = recent.some(([, one]) => one.areBothRecovered);
+    return { split: { nodes, isRecovered, ...(areBothRecovered && { areBothRecovered }) } };
+  }
+
+  /** Called every {@linkcode PROBE_MS}. */
+  probeFormerMembers(): void {
+    const { configured, directory, members, probe } = this.#host;
+    const { members: list } = directory.meta;
+    if (list === undefined || !isRecoveredUid(list.uid)) return;
+    for (const member of configured) {
+      const address = formatAddress(member.peerAddress);
+      const isReused = list.nodes.some(({ peerAddress }) => peerAddress === address);
+      if (!members.isGone(member.id) || isReused) continue;
+      const abort = new AbortController();
+      this.#probes.set(abort, probe(member, abort).then(() => this.#probes.delete(abort)));
+    }
+  }
+
+  /** Records a probe from a former member that was recovered separately. */
+  probed(node: NodeId, { uid: theirs, clusterId }: PeerHello): void {
+    const { clock, log, members } = this.#host;
+    const own = helloUidOf(clusterId, members.list?.uid);
+    if (own === undefined || theirs === undefined || !members.isGone(node)) return;
+    if (rootOf(own) !== rootOf(theirs) || isSameRecovery(own, theirs) || goesOnFrom(own, theirs)) {
+      return;
+    }
+    const expiresAtMs = clock.monotonic() + 2 * PROBE_MS + CONTACT_MS;
+    this.#contacts.set(node, { expiresAtMs, isRecovered: true, areBothRecovered: true });
+    if (!this.#throttle.allows(`${node}`)) return;
+    log.error(
+      `There are two clusters: node ${node} was recovered separately. For instructions, run: flowmq cluster status`,
+    );
   }
 
   /** A former member has connected. Returns the details for its removal notice. */
@@ -95,7 +147,10 @@ export class ClusterSplit {
     const { clock, directory, members } = this.#host;
     const { uid } = members.list!;
     if (isNew !== true && goesOnFrom(helloUidOf(clusterId, uid)!, theirs ?? clusterId)) {
-      this.#contacts.set(nodeId, { atMs: clock.monotonic(), isRecovered: true });
+      this.#contacts.set(nodeId, {
+        expiresAtMs: clock.monotonic() + CONTACT_MS,
+        isRecovered: true,
+      });
     }
     // A recovery renames every replica, so the newest one is no older than the recovery.
     const recoveredAtMs = createdAtMs(directory.meta.newestReplica ?? 0);
@@ -112,7 +167,7 @@ export class ClusterSplit {
       return;
     }
     const { uid, recoveredAtMs = clock.now() - EVIDENCE_WAIT_MS } = notice;
-    this.#contacts.set(peer, { atMs: clock.monotonic(), isRecovered: false });
+    this.#contacts.set(peer, { expiresAtMs: clock.monotonic() + CONTACT_MS, isRecovered: false });
     const { split } = directory.meta;
     if (split !== undefined && isSameRecovery(split.uid, uid)) {
       this.#activeAtMs = clock.now();
@@ -157,10 +212,11 @@ export class ClusterSplit {
     removed();
   }
 
-  /** Waits for the last write to the directory. */
+  /** Ends the probes, and waits for the last write to the directory. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#recording;
+    for (const abort of this.#probes.keys()) abort.abort();
+    await Promise.all([this.#recording, ...this.#probes.values()]);
   }
 
   #isFromOwnCluster({ uid }: RemovalNotice): boolean {
@@ -204,7 +260,12 @@ export class ClusterSplit {
 
 /** Whether a cluster with this uid has been recovered at some time: see {@linkcode goesOnFrom}. */
 function isRecoveredUid(uid: string): boolean {
-  return goesOnFrom(uid, uid.split(".", 1)[0]!);
+  return goesOnFrom(uid, rootOf(uid));
+}
+
+/** The uid before any recovery. */
+function rootOf(uid: string): string {
+  return uid.split(".", 1)[0]!;
 }
 
 /** Whether a notice comes from the recorded cluster, or from a later recovery of it. An unknown uid matches any. */

@@ -106,13 +106,13 @@ function isSame(a: ClusterMember, b: ClusterMember): boolean {
  * Returns the reply of a member that runs at its listed address. The hello claims the member's own number, which every
  * version refuses without side effects, and with a distinct reason only if the cluster and the number match.
  */
-async function probe(
+export async function probe(
   config: NodeConfig,
   runtime: NodeRuntime,
   { clusterId, firstShards = 1, members }: DataDirectoryMeta,
   { id, peerAddress }: { readonly id: NodeId; readonly peerAddress: Address },
+  timeout: AbortController = new AbortController(),
 ): Promise<Obstacle | undefined> {
-  const timeout = new AbortController();
   const timer = runtime.clock.setTimeout(() => timeout.abort(), PROBE_MS_MAX);
   try {
     const stream = await peerDialer(config, runtime).connect(peerAddress, timeout.signal);

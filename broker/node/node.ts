@@ -29,8 +29,8 @@ import type { PortConnection, PortMeasures, Protocol } from "../listeners/port.t
 import type { OpenPort, PortOptions } from "../listeners/ports.ts";
 import type { ClientLogins, Logins } from "../connections/logins.ts";
 import type { Relays } from "../connections/relay.ts";
-import { ClusterSplit } from "./cluster_split.ts";
-import { checkNotCopy, formerEntry } from "./copy_check.ts";
+import { ClusterSplit, PROBE_MS } from "./cluster_split.ts";
+import { checkNotCopy, formerEntry, probe } from "./copy_check.ts";
 import { findMembers } from "./join.ts";
 import { JoinCheck } from "./join_check.ts";
 import { BALANCE_CHECK_MS, LeaderBalancer } from "./leader_balancer.ts";
@@ -323,6 +323,7 @@ class Node implements RunningNode {
         duplicated: (reason) => void this.#stopAsDuplicate(reason),
         removed: (peer, notice) => this.#split.notified(peer, notice),
         formerMemberCalled: (hello) => this.#split.called(hello),
+        probed: (node, hello) => this.#split.probed(node, hello),
       },
       log,
       peerProofs(config, runtime),
@@ -429,6 +430,8 @@ class Node implements RunningNode {
       log,
       hasLeader: () => this.#shards.some(({ leader }) => leader !== 0),
       lastEntryAtMs: () => lastEntryAtMs(runtime.files, directory.path),
+      configured: cluster,
+      probe: (member, abort) => probe(config, runtime, directory.meta, member, abort),
       removed: () => this.#membership.removed(),
       end,
     });
@@ -505,6 +508,7 @@ class Node implements RunningNode {
     const balancer = this.#newBalancer();
     rounds.every(BALANCE_CHECK_MS, () => balancer.check());
     rounds.every(LIST_CHECK_MS, () => this.#split.check());
+    rounds.every(PROBE_MS, () => this.#split.probeFormerMembers());
     if (lookAt !== undefined) rounds.every(LIST_CHECK_MS, () => void this.#joinCheck.check());
     rounds.every(CLOCK_NEWS_MS, () => standing.announce());
     if (this.#config.holdsUpgrade === true) rounds.every(LEVEL_CHECK_MS, () => this.#checkLevel());

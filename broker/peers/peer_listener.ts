@@ -366,6 +366,7 @@ export class PeerListener {
       this.#host.invite(hello.nodeId, address);
     }
     const reason = this.#whyNot(hello);
+    if (hello.probeOf !== undefined) this.#host.events.probed?.(hello.probeOf, hello);
     if (hello.probeOf !== undefined && reason === sameNumberReason(hello.nodeId)) {
       return this.#answerProbe(connection, hello.probeOf, reason);
     }

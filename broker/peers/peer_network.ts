@@ -80,6 +80,8 @@ export interface PeerEvents {
   removed?(peer: NodeId, notice: RemovalNotice): void;
   /** A node that is no longer a member has connected. Returns the details for its removal notice. */
   formerMemberCalled?(hello: PeerHello): RemovalNotice;
+  /** A node has checked which member runs at this address. */
+  probed?(node: NodeId, hello: PeerHello): void;
 }
 
 /** Sends frames to other nodes. */

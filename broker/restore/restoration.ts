@@ -59,7 +59,7 @@ const PLACES_MAX = 8_192;
 /** See the module comment. */
 export class Restorer {
   /** What is restored. */
-  readonly plan: RestorePlan;
+  plan: RestorePlan;
   /** How many messages have arrived, and how many there are. Those between queues are counted at the end. */
   arrived = 0;
   messages: number;
@@ -75,6 +75,12 @@ export class Restorer {
     this.#transfers = new SavedTransfers(this.#shards, backup.transfers());
     this.plan = new RestorePlan(backup.machines[0]!.catalog!.list(), choice);
     this.#journeys = this.#shards.map(() => new Map());
+    this.messages = this.#countMessages();
+  }
+
+  /** Replaces the plan, before anything is restored. */
+  choose(choice: RestoreChoice): void {
+    this.plan = new RestorePlan(this.#backup.machines[0]!.catalog!.list(), choice);
     this.messages = this.#countMessages();
   }
 

@@ -34,6 +34,8 @@ export interface RestoreChoice {
   readonly as?: string;
   /** Whether the queues wait, and their schedules, also those that did not. */
   readonly isPaused?: boolean;
+  /** The cluster's queues. A dead-letter queue that others among them use is restored only if it is named. */
+  readonly current?: readonly QueueInfo[];
 }
 
 /** Something that was asked for and cannot be done. */
@@ -62,7 +64,8 @@ export class RestorePlan {
    * @param saved The queues of the backup.
    * @throws {RestoreChoiceError} If it has no such queue, or there are several for one name.
    */
-  constructor(saved: readonly QueueInfo[], { queues, as, isPaused = false }: RestoreChoice) {
+  constructor(saved: readonly QueueInfo[], choice: RestoreChoice) {
+    const { queues, as, isPaused = false, current = [] } = choice;
     // Nobody waits for answers any more that were on their way when the backup was made.
     const usable = saved.filter(({ name, state }) => state !== "deleting" && !isReplyQueue(name));
     const all = usable.filter(({ restoration }) => restoration === undefined);
@@ -75,7 +78,9 @@ export class RestorePlan {
           (names === "" ? "none" : names + (all.length > 10 ? ` and ${all.length - 10} more` : "")),
       );
     }
-    const chosen = all.filter(({ name }) => isWanted(name));
+    const wanted = all.filter(({ name }) => isWanted(name));
+    const kept = as === undefined ? sharedWithOthers(wanted, current, queues) : [];
+    const chosen = wanted.filter((queue) => !kept.includes(queue));
     this.#names = as === undefined ? new Map() : newNames(chosen, as);
     this.pausesSchedules = isPaused;
     this.queues = chosen.map((queue) => ({
@@ -90,9 +95,16 @@ export class RestorePlan {
         .map(({ name }) =>
           `skipped queue ${JSON.stringify(name)}: it was being restored when the backup was taken`
         ),
+      ...kept.map(({ name }) =>
+        `skipped dead-letter queue ${
+          JSON.stringify(name)
+        }, because other queues use it. To replace it ` +
+        "with all their dead letters, name it with --queue"
+      ),
       ...this.queues.flatMap(({ name, settings: { feeds, deadLetterQueue } }) =>
         [...feeds.map(({ queue }) => queue), deadLetterQueue]
           .filter((target) => target !== "" && !restored.has(target))
+          .filter((target) => !kept.some((queue) => queue.name === target))
           .map((target) =>
             `queue ${JSON.stringify(name)} sends messages to queue ${
               JSON.stringify(target)
@@ -142,6 +154,23 @@ export class RestorePlan {
       feeds: feeds.map((feed) => ({ ...feed, queue: this.#renamed(feed.queue) })),
     };
   }
+}
+
+/** The dead-letter queues among `wanted` that no pattern names, and that a queue outside the restore uses. */
+function sharedWithOthers(
+  wanted: readonly QueueInfo[],
+  current: readonly QueueInfo[],
+  patterns: readonly string[] = [],
+): QueueInfo[] {
+  const names = new Set(wanted.map(({ name }) => name));
+  const existing = new Set(current.map(({ name }) => name));
+  const usedByOthers = new Set(
+    current.filter(({ name }) => !names.has(name)).map(({ settings }) => settings.deadLetterQueue),
+  );
+  return wanted.filter((queue) =>
+    usedByOthers.has(queue.name) && existing.has(queue.name) &&
+    unmatchedPatterns(patterns, [queue]).length === patterns.length
+  );
 }
 
 /** Gives a queue another name, and with it the one for its dead letters. */

@@ -205,3 +205,28 @@ Deno.test("a timeout before the commit is not reported as possibly applied", () 
     const { stderr } = await call(["restore", path]);
     assertMatch(stderr.join(), /^flowmq: late \(flowmq cluster status .*\)\. Nothing was restored/);
   }));
+
+Deno.test("restoring one queue leaves a dead-letter queue alone that other queues use", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      await call("queue add failed --for-dead-letters");
+      for (const name of ["orders", "mails"]) {
+        await call(`queue add ${name} --dead-letter-queue failed`);
+      }
+      await call(`backup ${directory}/b`);
+      await call("pub mails later");
+      assertEquals((await call("sub mails --count 1 --reject why")).code, ExitCode.ok);
+      await using client = await connect(server);
+      const count = async () => (await textsIn(client, "failed")).length;
+      await until("the message is dead-lettered", async () => await count() === 1);
+      const restore = `restore ${directory}/b --queue orders`;
+      const replaced = await call(`${restore} --replace`);
+      assertMatch(replaced.stderr.join(), /skipped dead-letter queue "failed"/);
+      assertMatch(replaced.stderr.join(), /replaced 1 existing queue/);
+      await call("queue rm orders");
+      assertEquals((await call(restore)).code, ExitCode.ok);
+      assertEquals(await count(), 1);
+      await call(`${restore} --queue failed --replace`);
+      assertEquals(await count(), 0);
+    })
+  ));

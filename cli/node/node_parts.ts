@@ -8,6 +8,7 @@
 export { forkNode, planFork } from "../../broker/recovery/fork_node.ts";
 export { recoverNode } from "../../broker/recovery/recover_node.ts";
 export { planRecovery } from "../../broker/recovery/recovery_plan.ts";
+export { isFork } from "../../broker/cluster/cluster_identity.ts";
 export { findAnswering } from "../../broker/recovery/still_there.ts";
 export { lookAtSurvivor, parseSurvivor, writeSurvivor } from "../../broker/recovery/survivor.ts";
 export { liveSetOf } from "../../broker/snapshots/live_set.ts";

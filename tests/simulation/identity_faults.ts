@@ -4,7 +4,7 @@
  * @module
  */
 
-import { startNode } from "../../broker/mod.ts";
+import { type RunningNode, startNode } from "../../broker/mod.ts";
 import type { ClusterMember, NodeConfig } from "../../broker/common/config.ts";
 import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
 import { formatAddress } from "../../runtime/address.ts";
@@ -22,7 +22,7 @@ export class Clone {
   disk: SimulatedDisk;
   /** Why its last process has ended. */
   failure: Error | undefined;
-  isRunning = false;
+  node: RunningNode | undefined;
   readonly #cluster: SimulatedCluster;
   readonly #id: number;
   readonly #random: Random;
@@ -49,6 +49,10 @@ export class Clone {
       random: random.fork().next,
     });
     rollBack({ disk: this.disk, replaceDisk() {} } as SimulatedNode, backUp(original));
+  }
+
+  get isRunning(): boolean {
+    return this.node !== undefined;
   }
 
   get member(): ClusterMember {
@@ -90,7 +94,7 @@ export class Clone {
       this.kill();
     };
     startNode(config, runtime).then((node) => {
-      this.isRunning = true;
+      this.node = node;
       return node.failed;
     }).then(end, end);
   }
@@ -99,7 +103,7 @@ export class Clone {
     if (this.#process === undefined) return;
     this.#process.die("killed");
     this.#process = undefined;
-    this.isRunning = false;
+    this.node = undefined;
     this.disk = this.disk.kill();
   }
 }

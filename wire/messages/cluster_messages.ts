@@ -170,6 +170,8 @@ export interface NodeStatus {
     readonly nodes: readonly number[];
     /** Whether this node is on the recovered side, rather than in the original cluster. */
     readonly isRecovered: boolean;
+    /** Whether the other side was recovered too, so that neither is the original. */
+    readonly areBothRecovered?: boolean;
   };
   /** The other nodes. Versions 0.1.0 and 0.2.0 do not tell. */
   readonly peers?: readonly PeerStatus[];
@@ -241,7 +243,7 @@ const nodeStatus: Reader<NodeStatus> = record({
   "featureLevelMax?": uint,
   "holdsUpgrade?": boolean,
   "clusterUid?": text,
-  "split?": record({ nodes: [uint], isRecovered: boolean }),
+  "split?": record({ nodes: [uint], isRecovered: boolean, "areBothRecovered?": boolean }),
   "peers?": [peer],
   shards: [shardStatus],
 });

@@ -32,7 +32,7 @@ const flags = {
   }),
   cluster: clusterFlag({
     help:
-      "As flowmq serve has it. Only clusters need this that never ran FlowMQ 0.3.0 on all nodes.",
+      "As for flowmq serve. Needed only for a fork, or a cluster that never ran FlowMQ 0.3.0 on all nodes.",
   }),
   undo: switchFlag({
     help: "Return a node that a mistaken recovery left out to its original cluster.",
@@ -89,12 +89,18 @@ export const clusterRecover = defineCommand({
         .filter((one) => !here.some(({ node }) => node === one.node));
       const survivors = [...here, ...elsewhere];
       const plan = parts.planRecovery(survivors, cluster);
-      const answering = (await parts.findAnswering(plan.leftOut, runtime.dialer)).map(idOf);
+      // A fork lists the addresses of its original until it has run.
+      const isFork = parts.isFork(survivors[0]!.clusterId);
+      const dialed = isFork && cluster !== undefined
+        ? cluster.filter(({ id }) => plan.leftOut.some((node) => node.id === id))
+          .map(({ id, peerAddress }) => ({ id, peerAddress: formatAddress(peerAddress) }))
+        : plan.leftOut;
+      const answering = (await parts.findAnswering(dialed, runtime.dialer)).map(idOf);
       const texts = new Map(survivors.map((one) => [one, parts.writeSurvivor(one)]));
       const recovery = { here, elsewhere, texts, plan, cluster, answering };
       if (lost === undefined) return proposal(recovery);
       checkLost(lost, plan, survivors);
-      if (answering.length > 0) throw new StillThereError(answering);
+      if (answering.length > 0) throw new StillThereError(answering, isFork);
       for (const { directory } of here) checkOwner(directory);
       // All directories are checked before the first one changes.
       for (const one of here.filter((one) => isPending(one, plan))) {
@@ -155,12 +161,13 @@ function checkStopped(directory: string, holder: number | undefined): void {
 
 /** Nodes that are said to be lost can be reached. */
 class StillThereError extends CommandError {
-  constructor(nodes: readonly number[]) {
-    super(
-      `${namesOf(nodes)} can be reached, so nothing was changed. A node that runs with an empty ` +
-        "data directory is lost: stop it, and run this command again. Without --lost, it prints all steps",
-      ExitCode.refused,
-    );
+  constructor(nodes: readonly number[], isFork: boolean) {
+    const advice = isFork
+      ? "This is a fork, so they may be nodes of the original cluster: leave them running, and give the fork's own " +
+        "addresses with --cluster"
+      : "A node that runs with an empty data directory is lost: stop it, and run this command again. " +
+        "Without --lost, it prints all steps";
+    super(`${namesOf(nodes)} can be reached, so nothing was changed. ${advice}`, ExitCode.refused);
   }
 }
 

@@ -35,6 +35,21 @@ Deno.test("cluster fork appends to the audit log of the directory, which stays v
   assertEquals([code, stdout.includes("audit.log")], [ExitCode.ok, false]);
 });
 
+Deno.test("a fork of one disk is recovered while the original's nodes run", async () => {
+  await using machines = await Machines.start(3);
+  {
+    await using client = await machines.cluster.connect();
+    await publish(client, "first");
+    await machines.has(1, 6);
+  }
+  await machines.stop(1);
+  const path = machines.path(1);
+  await flowmq(["cluster", "fork", path, "--name", "staging"]);
+  const recover = ["cluster", "recover", path, "--lost", "2,3"];
+  assertMatch((await flowmq(recover)).stderr.join(), /original cluster: leave them running/);
+  assertEquals((await flowmq([...recover, "--cluster", "1=127.0.0.1:1"])).code, ExitCode.ok);
+});
+
 Deno.test("status and recover explain a majority that restarted with empty directories", async () => {
   await using machines = await Machines.start(3);
   {

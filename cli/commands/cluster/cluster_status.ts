@@ -174,6 +174,13 @@ function splitRemarks({ nodes }: ClusterHealth): string[] {
   const ids = [...new Set(splits.flatMap((split) => split.nodes))].sort((a, b) => a - b);
   const others = namesOf(ids);
   const was = ids.length === 1 ? "was" : "were";
+  if (splits.some(({ areBothRecovered }) => areBothRecovered)) {
+    return [
+      `There are two clusters: ${others} ${was} recovered separately.`,
+      "Each may hold messages that the other lacks. Save the messages of one (flowmq export), stop its nodes, and add " +
+      "them to the other with an empty directory and --join.",
+    ];
+  }
   return [
     splits.every(({ isRecovered }) => isRecovered)
       ? `There are two clusters: this one was recovered without ${others}, which ${was} not lost.`

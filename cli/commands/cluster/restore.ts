@@ -77,20 +77,21 @@ export const restore = clusterCommand({
     // A lost terminal interrupts the restore, which then cleans up. Under nohup it continues.
     using _hangup = { [Symbol.dispose]: terminal.onReload(() => {}) };
     const file = await openBackup(path!, terminal);
-    const restorer = await readPlan(file, {
+    const choice = {
       ...(queues.length === 0 && !usersOnly ? {} : { queues }),
       ...(as === undefined ? {} : { as }),
       isPaused,
-    });
-    const { plan } = restorer;
-    const names = plan.queues.map(({ name }) => name).sort();
+    };
+    const restorer = await readPlan(file, choice);
     if ((usersOnly || flags.users) && restorer.users.length === 0) {
       const problem = `${file.name} has no users: only a backup without --queue includes them`;
       if (usersOnly) throw new CommandError(problem);
       terminal.stderr.line(`warning: ${problem}`);
     }
     const result = await ask(async (client) => {
-      const wanted = new Set(names);
+      restorer.choose({ ...choice, current: await client.queues() });
+      const { plan } = restorer;
+      const wanted = new Set(plan.queues.map(({ name }) => name));
       const isAtomic = await awaitOtherRestores(client, wanted, terminal);
       const all = await client.queues();
       const present = all.filter(({ name, state }) => wanted.has(name) && state !== "deleting");
@@ -126,7 +127,8 @@ export const restore = clusterCommand({
       return { users: users.length, skipped: missing.length - users.length, replacedNames };
     });
     const { users, skipped, replacedNames } = result;
-    const { messages } = restorer;
+    const { messages, plan } = restorer;
+    const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - beganMs);
     const what = usersOnly
       ? formatMany(users, "user")

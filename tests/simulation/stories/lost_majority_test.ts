@@ -11,9 +11,9 @@ import { recoverNode } from "../../../broker/recovery/recover_node.ts";
 import { newDisk } from "../../../storage/_testing.ts";
 import { shardsIn } from "../../../storage/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
-import { Clone } from "../identity_faults.ts";
+import { Clone, isListed } from "../identity_faults.ts";
 import { Random } from "../world/random.ts";
-import { EPOCH_MS } from "../world/world.ts";
+import { EPOCH_MS, type Machine } from "../world/world.ts";
 import { backUp, rollBack } from "./disks.ts";
 import { Stage } from "./stage.ts";
 
@@ -27,6 +27,16 @@ async function recover(node: SimulatedNode, nowMs: number): Promise<void> {
   const runtime = { files: disk, clock: { now: () => nowMs }, random: () => 0.5, processId: 1 };
   await clock.run(recoverNode(runtime, "data", survivor, planRecovery([survivor])));
   rollBack(node, backUp(copy));
+}
+
+/** Recovers a copy that the checkers do not watch: they would take the entries in doubt for committed too early. */
+async function recoverClone(stage: Stage, node: SimulatedNode, host: string | Machine) {
+  const clone = new Clone(stage.cluster, node, host, new Random(node.id));
+  const survivor = lookAtSurvivor(clone.disk, "data");
+  const clock = { now: () => EPOCH_MS + stage.world.nowMs };
+  const runtime = { files: clone.disk, clock, random: () => 0.5, processId: 1 };
+  await stage.wait(recoverNode(runtime, "data", survivor, planRecovery([survivor])));
+  return clone;
 }
 
 Deno.test("the last node goes on with all that was confirmed, and the others end when they come back", async () => {
@@ -86,17 +96,32 @@ Deno.test("recovery cancels an addition of shards that no survivor has data of",
   void client.editCluster({ shards: 3 }).catch(() => {});
   await stage.until(() => leader.meta!.shards === 3);
   for (const node of cluster.nodes) node.destroy();
-  // The checkers would take the entries in doubt, which recovery keeps, for committed too early.
-  const recovered = new Clone(cluster, leader, "10.1.0.1", new Random(1));
-  const { disk } = recovered;
-  const survivor = lookAtSurvivor(disk, "data");
-  const clock = { now: () => EPOCH_MS + stage.world.nowMs };
-  const runtime = { files: disk, clock, random: () => 0.5, processId: 1 };
-  await stage.wait(recoverNode(runtime, "data", survivor, planRecovery([survivor])));
+  const recovered = await recoverClone(stage, leader, "10.1.0.1");
   recovered.start();
   await stage.pass(5_000);
   assertEquals([recovered.isRunning, recovered.failure], [true, undefined]);
-  assertEquals(shardsIn(disk, "data"), [0]);
+  assertEquals(shardsIn(recovered.disk, "data"), [0]);
+});
+
+Deno.test("two survivors that were recovered separately both report two clusters", async () => {
+  const stage = new Stage(1);
+  await stage.start();
+  const { cluster } = stage;
+  await stage.until(() => isListed(cluster) && cluster.converged);
+  for (const node of cluster.nodes) node.destroy();
+  const members = cluster.nodes.map(({ id, peerAddress }) => ({ id, peerAddress }));
+  const survivors = [];
+  for (const node of cluster.nodes.slice(0, 2)) {
+    node.machine.poweredOn = true;
+    survivors.push(await recoverClone(stage, node, node.machine));
+  }
+  cluster.network.poweredOn();
+  for (const survivor of survivors) survivor.start(members);
+  await stage.pass(40_000);
+  assertEquals(survivors.map(({ node }) => node!.status().split), [
+    { nodes: [2], isRecovered: true, areBothRecovered: true },
+    { nodes: [1], isRecovered: true, areBothRecovered: true },
+  ]);
 });
 
 for (const isNotifiedBefore of [true, false]) {
