@@ -15,7 +15,7 @@ import { makeHandler } from "./handler.ts";
 import { type Handler, type HttpRequest, pathOf } from "./common/host.ts";
 import { LimitError } from "./common/limit_error.ts";
 import { defaultTimeouts, httpLimits, type Timeouts } from "./common/limits.ts";
-import { describeProblem, problemResponse, RequestError } from "./common/problem.ts";
+import { describeProblem, problemResponse, RequestError, SHUTTING_DOWN } from "./common/problem.ts";
 import { type HttpStats, increment } from "./common/stats.ts";
 import {
   DISCONNECTED,
@@ -133,11 +133,10 @@ class Server implements HttpServer, Transport {
   }
 
   async close(): Promise<void> {
-    const reason = "The node is shutting down: retry on another node";
     const closed = this.#closePort();
     this.#closing.abort();
     for (const connection of this.#connections.keys()) {
-      connection.drain(new RequestError(reason, "shuttingDown", 503));
+      connection.drain(new RequestError(SHUTTING_DOWN, "shuttingDown", 503));
     }
     const ended = Promise.all([
       closed,

@@ -85,8 +85,7 @@ export class FairShare<H extends Holder> {
   /** The stalled holder of an owner that holds most. */
   stalledOf(name: string, nowMs: number, canEvict: (holder: H) => boolean): H | undefined {
     const owner = this.#owners.get(name);
-    const isEligible = (holder: H) =>
-      waitedMs(holder, nowMs) >= STALLED_AFTER_MS && canEvict(holder);
+    const isEligible = (holder: H) => isStalled(holder, nowMs) && canEvict(holder);
     return owner && bestVictim(owner, nowMs, isEligible);
   }
 
@@ -97,6 +96,11 @@ export class FairShare<H extends Holder> {
     }
     return largest;
   }
+}
+
+/** Whether a holder's client has stopped making progress. */
+export function isStalled(holder: Holder, nowMs: number): boolean {
+  return waitedMs(holder, nowMs) >= STALLED_AFTER_MS;
 }
 
 function waitedMs({ waitingSinceMs }: Holder, nowMs: number): number {

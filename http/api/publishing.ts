@@ -20,6 +20,15 @@ import { anyContent, named } from "./schemas.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 
+/** Responses have headers like these, so callers try them in requests. */
+const OPTION_HEADERS = [
+  "flowmq-key",
+  "flowmq-headers",
+  "flowmq-delay",
+  "flowmq-priority",
+  "flowmq-ttl",
+];
+
 /** What a message can be published with: the flags of `flowmq pub`. */
 const query = {
   key: text("Messages with the same key go to the same partition, so they keep their order."),
@@ -89,6 +98,10 @@ export const publishMessage = operation({
   async answer({ request, host, client, path, query: { lines, ...query }, warn }) {
     const options = optionsOf(query);
     const key = request.headers.get("idempotency-key");
+    const ignored = OPTION_HEADERS.find((name) => request.headers.has(name));
+    if (ignored !== undefined) {
+      warn("header-ignored", `${ignored} has no effect: options belong in the query`);
+    }
     if (lines ?? LINES.test(request.headers.get("content-type") ?? "")) {
       if (request.headers.has("ce-id")) {
         warn("header-ignored", "ce-* headers do not apply to JSON Lines: put headers in each line");

@@ -110,6 +110,9 @@ export class RequestError extends Error {
   }
 }
 
+/** The reason for requests that a stopping node ends. */
+export const SHUTTING_DOWN = "The node is shutting down: retry on another node";
+
 /** Describes an error. If it is a bug, the log gets the details, and the description has none of them. */
 export function describeProblem(error: unknown, request: HttpRequest, log: Logger): Problem {
   const known = knownProblem(error);
@@ -137,7 +140,9 @@ function knownProblem(error: unknown): Problem | undefined {
   const name = errorName(error.code) ?? "internal";
   const status = STATUS[name];
   if (status === undefined) return undefined;
-  const described = problem(status, name, detailOf(name, error.message));
+  // The client that has closed is the node's own.
+  const detail = name === "clientClosed" ? SHUTTING_DOWN : detailOf(name, error.message);
+  const described = problem(status, name, detail);
   return error.maybeApplied ? { ...described, maybeApplied: true } : described;
 }
 

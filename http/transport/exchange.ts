@@ -11,7 +11,7 @@ import type { HttpRequest, ReadLimits, RequestHeaders, Sender, Upgrade } from ".
 import { LimitError } from "../common/limit_error.ts";
 import type { Timeouts } from "../common/limits.ts";
 import { problemResponse, requestProblem } from "../common/problem.ts";
-import type { MemoryAccount, MemoryLimit } from "./memory.ts";
+import type { Claim, MemoryAccount, MemoryLimit } from "./memory.ts";
 import type { Scheduler } from "./scheduler.ts";
 
 /** What the connections of a port share. */
@@ -64,8 +64,9 @@ export interface RequestHead {
 /** Responses are written in pieces of this size: each piece that the client takes counts as progress. */
 const PIECE_BYTES = 64 * 1024;
 
-/** How long an upload waits for memory, and how often it retries, in milliseconds. */
-const RESERVE_MS_MAX = 3_000;
+/** An upload waits for memory until no other one has got any for the first time, and at most for the second. In milliseconds. */
+const RESERVE_MS = 3_000;
+const RESERVE_MS_MAX = 20_000;
 const RESERVE_RETRY_MS = 100;
 
 const NO_BYTES = new Uint8Array();
@@ -140,9 +141,9 @@ export class Exchange implements HttpRequest, Sender {
     return this.#transport.scheduler.step(this.account.owner);
   }
 
-  hold(bytes: number): void {
+  hold(bytes: number, claim?: Claim): void {
     try {
-      this.account.hold(bytes, this.status !== undefined);
+      this.account.hold(bytes, claim);
     } catch (error) {
       this.failure ??= error as LimitError;
       throw error;
@@ -150,12 +151,16 @@ export class Exchange implements HttpRequest, Sender {
   }
 
   async reserve(bytes: number): Promise<void> {
-    for (let waitedMs = 0; waitedMs < RESERVE_MS_MAX; waitedMs += RESERVE_RETRY_MS) {
+    const { clock, memory } = this.#transport;
+    const startMs = clock.monotonic();
+    for (let waitedMs = 0; waitedMs < RESERVE_MS_MAX; waitedMs = clock.monotonic() - startMs) {
       if (this.#readError !== undefined) throw this.#readError;
-      if (this.account.tryHold(bytes)) return;
-      await sleep(this.#transport.clock, RESERVE_RETRY_MS);
+      const isPatient = waitedMs < RESERVE_MS;
+      if (this.account.tryHold(bytes, isPatient ? "patient upload" : "upload")) return;
+      if (!isPatient && clock.monotonic() - memory.uploadAdmittedAtMs >= RESERVE_MS) break;
+      await sleep(clock, RESERVE_RETRY_MS);
     }
-    this.hold(bytes);
+    this.hold(bytes, "upload");
   }
 
   limitRead(limits: ReadLimits): void {
@@ -219,6 +224,7 @@ export class Exchange implements HttpRequest, Sender {
       this.status ??= response.status;
       this.fail(error instanceof LimitError ? error : DISCONNECTED);
       this.#channel.destroy();
+      if (this.failure instanceof LimitError && this.failure.reason === "memory") this.#refuse();
     }
     this.#isEnded = true;
     this.stopReading(DISCONNECTED);
@@ -233,11 +239,10 @@ export class Exchange implements HttpRequest, Sender {
       this.hold(bytes.length - this.account.bytes);
     } catch (error) {
       // Only reads and receives have large responses, so no confirmation is lost.
-      this.onRefused?.();
+      this.#refuse();
       return await this.#send(problemResponse(requestProblem(error as LimitError)));
     }
-    this.status = response.status;
-    this.#channel.start(response, bytes.length);
+    this.#start(response, bytes.length);
     await this.#write(this.method === "HEAD" ? NO_BYTES : bytes, true);
   }
 
@@ -245,8 +250,7 @@ export class Exchange implements HttpRequest, Sender {
     const reader = response.body!.getReader();
     const cancel = () => void reader.cancel().catch(() => {});
     this.defer(cancel);
-    this.status = response.status;
-    this.#channel.start(response, undefined);
+    this.#start(response, undefined);
     if (this.method === "HEAD") return await this.#write(NO_BYTES, true);
     this.signal.throwIfAborted();
     this.signal.addEventListener("abort", cancel);
@@ -262,6 +266,17 @@ export class Exchange implements HttpRequest, Sender {
       await this.#write(value, false);
       this.hold(-value.length);
     }
+  }
+
+  #refuse(): void {
+    this.onRefused?.();
+    this.onRefused = undefined;
+  }
+
+  #start(response: Response, length: number | undefined): void {
+    this.status = response.status;
+    this.account.isResponding = true;
+    this.#channel.start(response, length);
   }
 
   async #write(bytes: Uint8Array, isLast: boolean): Promise<void> {

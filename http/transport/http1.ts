@@ -10,7 +10,7 @@
 import { Buffer } from "node:buffer";
 import HttpParser from "npm:bare-http-parser@2.1.4";
 import type { PortConnection } from "../../broker/mod.ts";
-import type { AcceptedStream } from "../../runtime/runtime.ts";
+import type { AcceptedStream, TimerId } from "../../runtime/runtime.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { LimitError } from "../common/limit_error.ts";
 import { problemResponse, requestProblem } from "../common/problem.ts";
@@ -37,6 +37,9 @@ interface ParserEvent {
 /** An idle connection has the small read buffer. A read that fills its buffer is followed by a large one. */
 const READ_BYTES = { small: 4 * 1024, large: 64 * 1024 } as const;
 
+/** At shutdown, a connection is closed once it has been idle for this many milliseconds. */
+const DRAIN_MS = 50;
+
 /** The first byte of a TLS client. */
 const TLS_HANDSHAKE = 0x16;
 
@@ -59,6 +62,8 @@ export class Http1Connection implements HttpConnection, Channel {
   #failWrite: ((error: Error) => void) | undefined;
   #isNew = true;
   #isEnded = false;
+  #isDraining = false;
+  #drainTimer: TimerId | undefined;
   /** When the connection is closed, unless a request is being handled. */
   #deadlineMs: number;
   #hasPartialHead = false;
@@ -120,12 +125,20 @@ export class Http1Connection implements HttpConnection, Channel {
   }
 
   drain(reason: Error): void {
-    this.#keepsAlive = false;
-    if (this.#exchange === undefined) this.destroy();
-    else this.#exchange.stopReading(reason);
+    this.#isDraining = true;
+    if (this.#exchange !== undefined) {
+      this.#keepsAlive = false;
+      return this.#exchange.stopReading(reason);
+    }
+    const { clock } = this.#transport;
+    const idleMs = clock.monotonic() - (this.#connection.waitingSinceMs ?? -Infinity);
+    if (idleMs >= DRAIN_MS) return this.destroy();
+    // A busy client's next request may be on its way. It can retry a 503, but not a reset.
+    this.#drainTimer = clock.setTimeout(() => this.#exchange ?? this.destroy(), DRAIN_MS - idleMs);
   }
 
   destroy(): void {
+    if (this.#drainTimer !== undefined) this.#transport.clock.clearTimeout(this.#drainTimer);
     this.#keepsAlive = false;
     this.#stream.close();
     this.#failWrite?.(DISCONNECTED);
@@ -252,7 +265,8 @@ export class Http1Connection implements HttpConnection, Channel {
     }
     const hasBody = coding !== undefined || Number(headers["content-length"]) > 0;
     this.#isHttp10 = version === "HTTP/1.0";
-    this.#keepsAlive = this.#isHttp10 ? options.includes("keep-alive") : !options.includes("close");
+    this.#keepsAlive = !this.#isDraining &&
+      (this.#isHttp10 ? options.includes("keep-alive") : !options.includes("close"));
     this.#awaitsContinue = hasBody && !this.#isHttp10 &&
       headers["expect"]?.toLowerCase() === "100-continue";
     this.#hasUnreadBody = true;

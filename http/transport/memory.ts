@@ -5,7 +5,7 @@
  * @module
  */
 
-import { FairShare, type Holder } from "../../runtime/fair_share.ts";
+import { FairShare, type Holder, isStalled } from "../../runtime/fair_share.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { LimitError } from "../common/limit_error.ts";
 
@@ -18,12 +18,23 @@ const USER_SHARE = 0.75;
 /** Responses that have begun may exceed the limits by this factor before they are cut off. */
 const OVERDRAFT = 1.25;
 
+/** Large uploads leave this part of the limit to other requests: a worker has to drain the queue that they wait for. */
+const UPLOAD_RESERVE = 0.125;
+
+/**
+ * What memory is wanted for. A response that has begun cannot be refused with a status. A large upload can wait: while it
+ * is `patient`, it cuts off no response that is being read.
+ */
+export type Claim = "request" | "begun response" | "upload" | "patient upload";
+
 /** The owner of all requests without a login. */
 const ANONYMOUS = "";
 
 /** The memory of one port. */
 export class MemoryLimit {
   readonly bytesMax: number;
+  /** When a large upload last got its memory, on the monotonic clock. */
+  uploadAdmittedAtMs = -Infinity;
   readonly #clock: Clock;
   readonly #accounts = new FairShare<MemoryAccount>();
 
@@ -51,17 +62,21 @@ export class MemoryLimit {
    *
    * @returns Whether it fits. If not, the account keeps its old size.
    */
-  resize(account: MemoryAccount, bytes: number, mayOverdraw: boolean): boolean {
+  resize(account: MemoryAccount, bytes: number, claim: Claim): boolean {
     const accounts = this.#accounts;
     const { owner } = account;
     const growth = bytes - (account.bytes > EXEMPT_BYTES ? account.bytes : 0);
-    const bytesMax = mayOverdraw ? this.bytesMax * OVERDRAFT : this.bytesMax;
+    const bytesMax = claim === "begun response" ? this.bytesMax * OVERDRAFT : this.bytesMax;
+    const isUpload = claim === "upload" || claim === "patient upload";
+    const reserved = isUpload ? bytesMax * UPLOAD_RESERVE : 0;
     const canEvict = (other: MemoryAccount) =>
-      other !== account && other.waitingSinceMs !== undefined;
+      other !== account && other.waitingSinceMs !== undefined &&
+      (claim !== "patient upload" || !other.isResponding ||
+        isStalled(other, this.#clock.monotonic()));
     while (growth > 0 && bytes > EXEMPT_BYTES) {
       const wanted = accounts.totalOf(owner) + growth;
-      const isOverShare = wanted > bytesMax * USER_SHARE;
-      if (!isOverShare && accounts.total + growth <= bytesMax) break;
+      const isOverShare = wanted > bytesMax * USER_SHARE - reserved;
+      if (!isOverShare && accounts.total + growth <= bytesMax - reserved) break;
       const nowMs = this.#clock.monotonic();
       const victim = isOverShare
         ? accounts.stalledOf(owner, nowMs, canEvict)
@@ -70,6 +85,7 @@ export class MemoryLimit {
       victim.close();
       victim.evict(this.fullError());
     }
+    if (isUpload) this.uploadAdmittedAtMs = this.#clock.monotonic();
     if (bytes > EXEMPT_BYTES) accounts.set(account, owner, bytes);
     else accounts.delete(account);
     return true;
@@ -87,6 +103,7 @@ export class MemoryLimit {
 /** The memory of one request or WebSocket. */
 export class MemoryAccount implements Holder {
   waitingSinceMs: number | undefined;
+  isResponding = false;
   readonly evict: (error: LimitError) => void;
   readonly #limit: MemoryLimit;
   #owner = ANONYMOUS;
@@ -110,25 +127,24 @@ export class MemoryAccount implements Holder {
   set owner(owner: string) {
     if (owner === this.#owner) return;
     this.#owner = owner;
-    if (this.#bytes > EXEMPT_BYTES) this.#limit.resize(this, this.#bytes, false);
+    if (this.#bytes > EXEMPT_BYTES) this.#limit.resize(this, this.#bytes, "request");
   }
 
   /**
    * Counts more bytes, or fewer.
    *
-   * @param mayOverdraw For a response that has begun, and cannot be refused with a status.
    * @throws {LimitError} If more do not fit.
    */
-  hold(bytes: number, mayOverdraw = false): void {
-    if (!this.tryHold(bytes, mayOverdraw)) throw this.#limit.fullError();
+  hold(bytes: number, claim?: Claim): void {
+    if (!this.tryHold(bytes, claim)) throw this.#limit.fullError();
   }
 
   /** The same, and returns whether they fit. */
-  tryHold(bytes: number, mayOverdraw = false): boolean {
+  tryHold(bytes: number, claim: Claim = this.isResponding ? "begun response" : "request"): boolean {
     if (this.#isClosed) return true;
     const size = this.#bytes + bytes;
     const isCounted = size > EXEMPT_BYTES || this.#bytes > EXEMPT_BYTES;
-    if (isCounted && !this.#limit.resize(this, size, mayOverdraw)) return false;
+    if (isCounted && !this.#limit.resize(this, size, claim)) return false;
     this.#bytes = size;
     return true;
   }

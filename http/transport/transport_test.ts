@@ -164,7 +164,8 @@ Deno.test("one user's unfinished uploads and wrong tokens do not lock out anothe
   const headers = { authorization: `Bearer ${token}` };
   const response = await node.ask("POST /v1/queues/q/messages", { headers, body: "x".repeat(1e6) });
   assertEquals([response.status, (await response.json()).offset], [201, 0]);
-  assert(await metric(node, 'http_rejections_total{reason="memory"}', token) > 0);
+  const rejected = () => metric(node, 'http_rejections_total{reason="memory"}', token);
+  await until("the greedy user is refused", async () => await rejected() > 0);
 });
 
 Deno.test("a burst of uploads beyond the memory limit is stored, and a refused receive uses up no attempt", async () => {
@@ -193,6 +194,27 @@ Deno.test("a burst of uploads beyond the memory limit is stored, and a refused r
   await until(
     "the messages are ready again",
     async () => (await node.json("GET /v1/queues/q")).ready === 16,
+  );
+});
+
+Deno.test("a receive whose response is cut off for memory uses up no attempt", async () => {
+  await using node = await HttpNode.start({}, SMALL);
+  await node.json("PUT /v1/queues/q", { body: { maxDeliveries: 1, leaseMs: 600_000 } });
+  const body = "x".repeat(1e6);
+  for (let i = 0; i < 16; i++) await node.json("POST /v1/queues/q/messages", { body });
+  using unread = new DisposableStack();
+  for (let i = 0; i < 2; i++) {
+    const raw = unread.use(await RawHttp.open(node.url));
+    await raw.send("POST /v1/queues/q/messages:receive?max=4 HTTP/1.1\r\nHost: node\r\n\r\n");
+    await raw.readHead();
+  }
+  await until("a response is cut off", async () => {
+    await Promise.all([1, 2, 3, 4].map(() => node.json("POST /v1/queues/up/messages", { body })));
+    return await rejections(node, "memory") > 0;
+  });
+  await until(
+    "its messages are ready",
+    async () => (await node.json("GET /v1/queues/q")).ready as number > 8,
   );
 });
 

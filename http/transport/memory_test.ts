@@ -1,0 +1,30 @@
+import { assert, assertEquals } from "@std/assert";
+import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
+import { MemoryLimit } from "./memory.ts";
+
+const MIB = 1 << 20;
+
+function setUp() {
+  const memory = new MemoryLimit(64 * MIB, { ...denoClock, monotonic: () => 0 });
+  const evicted: string[] = [];
+  const open = (owner: string) => Object.assign(memory.open(() => evicted.push(owner)), { owner });
+  return { evicted, open };
+}
+
+Deno.test("uploads that wait for a full queue leave memory for their user's worker", () => {
+  const { open } = setUp();
+  let uploads = 0;
+  while (open("shop").tryHold(MIB, "upload")) uploads++;
+  assertEquals(uploads, 40);
+  assert(open("shop").tryHold(8 * MIB));
+});
+
+Deno.test("an upload cuts off another user's response only after it has waited", () => {
+  const { evicted, open } = setUp();
+  const response = Object.assign(open("worker"), { isResponding: true, waitingSinceMs: 0 });
+  response.hold(48 * MIB);
+  assert(!open("shop").tryHold(20 * MIB, "patient upload"));
+  assertEquals(evicted, []);
+  assert(open("shop").tryHold(20 * MIB, "upload"));
+  assertEquals(evicted, ["worker"]);
+});
