@@ -52,6 +52,9 @@ const STALL_MS_MAX = 5_000;
 /** How long a client has to read why its connection ends, in milliseconds. */
 const FAREWELL_MS_MAX = 5_000;
 
+/** A client that sends more than this after its error is not listening, and only costs CPU time. */
+const FAREWELL_BYTES_MAX = 24 * 1024 * 1024;
+
 /** How often a client hears from its node while it sends a long frame, in milliseconds. */
 const PART_INTERVAL_MS = 1_000;
 
@@ -68,7 +71,7 @@ export class ClientConnection implements ClientLink {
   readonly #events: ConnectionEvents;
   readonly #frameRoom: FrameRoom;
   readonly #clock: Clock;
-  readonly #log: Logger;
+  readonly #log: Pick<Logger, "warn" | "debug">;
   readonly #via: PortConnection | undefined;
   /** When something was last heard. */
   #heardAtMs: number;
@@ -97,7 +100,7 @@ export class ClientConnection implements ClientLink {
     events: ConnectionEvents,
     frameRoom: FrameRoom,
     clock: Clock,
-    log: Logger,
+    log: Pick<Logger, "warn" | "debug">,
     via?: PortConnection,
   ) {
     this.name = stream.remoteAddress;
@@ -299,7 +302,9 @@ export class ClientConnection implements ClientLink {
   async #hearOut(): Promise<void> {
     const dropped = new Uint8Array(16 * 1024);
     try {
-      while (await this.#stream.read(dropped) !== null);
+      for (let left = FAREWELL_BYTES_MAX; left > 0;) {
+        left -= await this.#stream.read(dropped) ?? left;
+      }
     } catch {
       // The client has closed the connection before it got everything.
     }

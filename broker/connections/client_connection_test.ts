@@ -83,6 +83,7 @@ function connect(
   const connection = new ClientConnection(stream, welcome, events, frameRoom, clock, silentLogger);
   const running = connection.run();
   return {
+    stream,
     heard,
     running,
     close: () => connection.close(),
@@ -104,6 +105,16 @@ function connect(
     },
   };
 }
+
+Deno.test("a client that keeps sending after a malformed frame is disconnected early", async () => {
+  const client = connect();
+  Object.assign(client.stream, { closeWrite: () => Promise.resolve() });
+  const zeros = new Uint8Array(16 * 1024);
+  await Promise.all(Array.from({ length: 1_000 }, () => client.send(zeros)));
+  assertEquals(client.isClosed(), false);
+  await Promise.all(Array.from({ length: 1_000 }, () => client.send(zeros)));
+  await client.running;
+});
 
 Deno.test("a client that pings, and takes nothing of what it is owed, is given up", async () => {
   const client = connect();

@@ -53,13 +53,19 @@ export class ClientListener {
   async serve(stream: AcceptedStream, via?: PortConnection): Promise<unknown> {
     if (this.#isClosed) return stream.close();
     const { welcome, clock, log } = this.#host;
+    // Any stranger can cause these warnings, so each host gets one per minute.
+    const warn: Logger["warn"] = (message, fields) => {
+      if (this.#throttle.allows(`${hostOf(stream.remoteAddress)} ${message}`)) {
+        log.warn(message, fields);
+      }
+    };
     const connection = new ClientConnection(
       stream,
       welcome,
       this.#host,
       this.#frameRoom,
       clock,
-      log,
+      { warn, debug: (message, fields) => log.debug(message, fields) },
       via,
     );
     this.#connections.add(connection);

@@ -125,4 +125,5 @@ const termsAfter = await terms();
 console.log(`terms of the shards: ${termsBefore} before, ${termsAfter} after`);
 const hasPassed = running === 3 && termsAfter === termsBefore &&
   failures.every((count) => count === 0);
+if (!hasPassed) console.log(`data and logs: ${cluster.keep()}`);
 Deno.exitCode = hasPassed ? 0 : 1;
