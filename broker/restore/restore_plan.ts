@@ -34,7 +34,7 @@ export interface RestoreChoice {
   readonly as?: string;
   /** Whether the queues wait, and their schedules, also those that did not. */
   readonly isPaused?: boolean;
-  /** The cluster's queues. A dead-letter queue that others among them use is restored only if it is named. */
+  /** The cluster's queues. A dead-letter queue that they may share is replaced only if it is named. */
   readonly current?: readonly QueueInfo[];
 }
 
@@ -98,7 +98,7 @@ export class RestorePlan {
       ...kept.map(({ name }) =>
         `skipped dead-letter queue ${
           JSON.stringify(name)
-        }, because other queues use it. To replace it ` +
+        }, because other queues may use it. To replace it ` +
         "with all their dead letters, name it with --queue"
       ),
       ...this.queues.flatMap(({ name, settings: { feeds, deadLetterQueue } }) =>
@@ -156,7 +156,7 @@ export class RestorePlan {
   }
 }
 
-/** The dead-letter queues among `wanted` that no pattern names, and that a queue outside the restore uses. */
+/** The existing dead-letter queues among `wanted` that no pattern names, and that may hold messages of other queues. */
 function sharedWithOthers(
   wanted: readonly QueueInfo[],
   current: readonly QueueInfo[],
@@ -167,10 +167,14 @@ function sharedWithOthers(
   const usedByOthers = new Set(
     current.filter(({ name }) => !names.has(name)).map(({ settings }) => settings.deadLetterQueue),
   );
-  return wanted.filter((queue) =>
-    usedByOthers.has(queue.name) && existing.has(queue.name) &&
-    unmatchedPatterns(patterns, [queue]).length === patterns.length
-  );
+  const own = new Set(wanted.map(({ name }) => deadLetterQueueOf(name)));
+  return wanted.filter((queue) => {
+    const { name } = queue;
+    // Any queue may have used a shared one in the past.
+    const isShared = usedByOthers.has(name) || patterns.length > 0 && !own.has(name);
+    const isNamed = unmatchedPatterns(patterns, [queue]).length < patterns.length;
+    return existing.has(name) && isShared && !isNamed;
+  });
 }
 
 /** Gives a queue another name, and with it the one for its dead letters. */

@@ -70,7 +70,9 @@ Deno.test("flowmq restore touches no queue that is there, unless it is told to",
     assertEquals(refused.code, ExitCode.refused);
     assertMatch(refused.stderr[0]!, /queue "jobs" is there already, and nothing was done: --as /);
     const copied = await call(["restore", path, "--queue", "jobs", "--as", "copy", "--paused"]);
-    assertEquals(copied.stderr.slice(1), ["nothing is delivered before flowmq queue resume"]);
+    assertEquals(copied.stderr.slice(1), [
+      "nothing is delivered before flowmq queue resume; schedules need flowmq queue schedule resume",
+    ]);
     assertEquals((await client.queue("copy").info()).paused, true);
     assertEquals(await textsIn(client, "copy"), texts);
 
@@ -223,10 +225,23 @@ Deno.test("restoring one queue leaves a dead-letter queue alone that other queue
       const replaced = await call(`${restore} --replace`);
       assertMatch(replaced.stderr.join(), /skipped dead-letter queue "failed"/);
       assertMatch(replaced.stderr.join(), /replaced 1 existing queue/);
+      await call("queue edit mails --dead-letter-queue elsewhere");
       await call("queue rm orders");
       assertEquals((await call(restore)).code, ExitCode.ok);
       assertEquals(await count(), 1);
       await call(`${restore} --queue failed --replace`);
       assertEquals(await count(), 0);
+    })
+  ));
+
+Deno.test("replacing a queue warns of fan-out copies that are still on their way to it", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      await call("queue add sink --max-messages 1");
+      await call("queue add hub --feeds sink --feeds-only");
+      for (const body of ["a", "b", "c"]) await call(`pub hub ${body}`);
+      await call(`backup ${directory}/b`);
+      const { stderr } = await call(`restore ${directory}/b --queue sink --replace --dry-run`);
+      assertMatch(stderr.join(), /queue "sink" also gets [23] pending messages/);
     })
   ));

@@ -65,6 +65,8 @@ export interface HttpRequest {
   reserve?(bytes: number): Promise<void>;
   /** Set by the handler: called if its response is replaced by an error or cut off, because it does not fit into memory. */
   onRefused?: (() => void) | undefined;
+  /** Set by a handler whose protocol has its own error format, for that error. */
+  errorResponse?: ((error: Error) => Response) | undefined;
   limitRead?(limits: ReadLimits): void;
   /** For loops that wait for no I/O: returns a promise to await when they have to yield to the event loop. */
   step?(): Promise<void> | undefined;

@@ -27,10 +27,14 @@ export function sqsHandler(host: HttpHost): Handler {
 }
 
 async function answer(request: HttpRequest, host: HttpHost, from: Sender): Promise<Response> {
+  const errorResponse = request.errorResponse = (error: unknown): Response =>
+    errorAnswer(sqsErrorOf(error, request, host.log), request);
   try {
     const jsonAction = jsonActionOf(request);
     const isJson = jsonAction !== undefined;
     const signer = await signerOf(request, host, from);
+    // Without a signature to check, the caller is known now, and its upload can wait for its own share of memory.
+    if (signer.key === undefined) await host.clientFor(request);
     const body = await readBytes(request, host.messageBytesMax * ESCAPED_MAX);
     const form = isJson ? undefined : readForm(new URL(request.url).search.slice(1), body);
     const action = knownAction(jsonAction ?? form!.get("Action"));
@@ -46,7 +50,7 @@ async function answer(request: HttpRequest, host: HttpHost, from: Sender): Promi
     const requestId = crypto.randomUUID();
     return isJson ? jsonAnswer(output, requestId) : xmlAnswer(action, output, requestId);
   } catch (error) {
-    return errorAnswer(sqsErrorOf(error, request, host.log), request);
+    return errorResponse(error);
   }
 }
 

@@ -91,6 +91,7 @@ export class Exchange implements HttpRequest, Sender {
   failure: Error | undefined;
   upgrade: Upgrade | undefined;
   onRefused: (() => void) | undefined;
+  errorResponse: ((error: Error) => Response) | undefined;
   readonly #transport: Transport;
   readonly #channel: Channel;
   readonly #hasBody: boolean;
@@ -101,6 +102,7 @@ export class Exchange implements HttpRequest, Sender {
   #failRead: ((error: Error) => void) | undefined;
   #readEndMs = Infinity;
   #readStallMsMax = Infinity;
+  #hasReserved = false;
   #isWriting = false;
   #isEnded = false;
   #onEnd: (() => void)[] | undefined;
@@ -153,6 +155,7 @@ export class Exchange implements HttpRequest, Sender {
   async reserve(bytes: number): Promise<void> {
     const { clock, memory } = this.#transport;
     const startMs = clock.monotonic();
+    this.#hasReserved = true;
     for (let waitedMs = 0; waitedMs < RESERVE_MS_MAX; waitedMs = clock.monotonic() - startMs) {
       if (this.#readError !== undefined) throw this.#readError;
       const isPatient = waitedMs < RESERVE_MS;
@@ -169,12 +172,17 @@ export class Exchange implements HttpRequest, Sender {
     this.#readStallMsMax = limits === "body" ? timeouts.stallMs : Infinity;
   }
 
-  /** @throws {LimitError} If the port has no space for another connection of this user. */
+  /** @throws {LimitError} If the port has no space for another connection, or for the upload, of this user. */
   logIn(user: string | undefined): void {
     const refusal = this.connection.logIn(user);
     if (refusal !== undefined) throw this.failure = new LimitError("connections", refusal);
     this.user = user;
-    this.account.owner = this.connection.owner!;
+    const { account } = this;
+    // A signed request logs in after its upload, which has to fit its user's share all the same.
+    const moved = this.#hasReserved && account.owner !== this.connection.owner ? account.bytes : 0;
+    account.hold(-moved);
+    account.owner = this.connection.owner!;
+    this.hold(moved, "upload");
   }
 
   /** Runs a callback when the response has ended. */
@@ -240,7 +248,10 @@ export class Exchange implements HttpRequest, Sender {
     } catch (error) {
       // Only reads and receives have large responses, so no confirmation is lost.
       this.#refuse();
-      return await this.#send(problemResponse(requestProblem(error as LimitError)));
+      const limit = error as LimitError;
+      return await this.#send(
+        this.errorResponse?.(limit) ?? problemResponse(requestProblem(limit)),
+      );
     }
     this.#start(response, bytes.length);
     await this.#write(this.method === "HEAD" ? NO_BYTES : bytes, true);

@@ -23,7 +23,8 @@ import { requestUrl } from "./head.ts";
 /** In earlier versions of Deno, `node:http2` cannot serve a stream that it has not accepted itself. */
 export const hasHttp2: boolean = !isDenoBefore("2.9.6");
 
-const STREAMS_MAX = 100;
+/** As in 0.3.0. */
+const STREAMS_MAX = 200;
 
 /** What the library may buffer for a session, and for each stream: its flow control window. */
 const SESSION_MEGABYTES_MAX = 1;

@@ -85,7 +85,7 @@ export class MemoryLimit {
       victim.close();
       victim.evict(this.fullError());
     }
-    if (isUpload) this.uploadAdmittedAtMs = this.#clock.monotonic();
+    if (isUpload && growth > 0) this.uploadAdmittedAtMs = this.#clock.monotonic();
     if (bytes > EXEMPT_BYTES) accounts.set(account, owner, bytes);
     else accounts.delete(account);
     return true;

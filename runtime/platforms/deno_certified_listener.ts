@@ -103,9 +103,12 @@ async function* certified(
         localAddress: place(localAddress, localPort),
         closeWrite: () => new Promise((resolve) => socket.end(resolve)),
       };
-      yield socket.authorized === true
+      const certificate = socket.getPeerCertificate();
+      // A resumed session is authorized by its first handshake, however long ago that was.
+      const hasExpired = Date.parse(certificate?.valid_to) < Date.now();
+      yield socket.authorized === true && !hasExpired
         ? stream
-        : new RefusedStreamError(stream, whyRefused(socket.getPeerCertificate()));
+        : new RefusedStreamError(stream, whyRefused(certificate));
     }
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -126,7 +129,7 @@ function whyRefused(certificate: { valid_from?: string; valid_to?: string } | un
     ? "has ended, or the clock of the node is wrong"
     : Date.parse(from) > nowMs
     ? "is only valid later, or the clock of the node is wrong"
-    : "is not from the CA that the node knows (--tls-client-ca)";
+    : "is not from the CA that the node knows (--tls-client-ca), or is not an X.509 v3 client certificate";
   return `The node does not take the certificate of this client: it ${reason}`;
 }
 

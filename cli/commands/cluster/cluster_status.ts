@@ -185,7 +185,7 @@ function splitRemarks({ nodes }: ClusterHealth): string[] {
     splits.every(({ isRecovered }) => isRecovered)
       ? `There are two clusters: this one was recovered without ${others}, which ${was} not lost.`
       : `There are two clusters: ${others} ${was} recovered without the other nodes, which were not lost.`,
-    "Each may hold messages that the other lacks. To keep the original cluster: save the messages of the recovered one " +
+    "Each may hold messages that the other lacks. To keep the original cluster, if it still has a majority: save the messages of the recovered one " +
     "(flowmq export), stop its nodes, move their data directories aside, and start them as before.",
   ];
 }
@@ -453,7 +453,7 @@ export const clusterStatus = clusterCommand({
         ...table,
         ...(notes.length > 0 ? ["", ...notes] : []),
       ],
-      exitCode: health.isWell ? ExitCode.ok : ExitCode.failed,
+      exitCode: health.isWell && splitRemarks(health).length === 0 ? ExitCode.ok : ExitCode.failed,
     };
   },
 });

@@ -50,7 +50,7 @@ export const restore = clusterCommand({
       help: "Another name for the only queue, and so for its dead letters.",
     }),
     paused: switchFlag({
-      help: "Nothing is delivered, and no schedule is due, before flowmq queue resume.",
+      help: "Pause the restored queues and their schedules.",
     }),
     replace: switchFlag({ help: "Atomically replace existing queues of the same names." }),
     users: switchFlag({ help: "Bring back users that are missing, too." }),
@@ -101,10 +101,15 @@ export const restore = clusterCommand({
       if (replaced.length > 0 && !replace) throw areThere(replaced);
       const problem = plan.problemBeside(all);
       if (problem !== undefined) {
-        throw new CommandError(`cannot restore: ${problem}`, ExitCode.refused);
+        throw new CommandError(
+          `cannot restore: ${problem}. Change the existing queues with flowmq queue edit, or use --as`,
+          ExitCode.refused,
+        );
       }
       const deletesFirst = replaced.length > 0 && !isAtomic;
       if (deletesFirst) await prepareDeletion(file, terminal);
+      const replacedNames = replaced.map(({ name }) => name);
+      const pending = await pendingCopies(client, all, replacedNames);
       const existing = new Set((await client.users.list()).map(({ name }) => name));
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
@@ -123,10 +128,12 @@ export const restore = clusterCommand({
         });
       }
       if (!dryRun) await restoreUsers(client, users, existing.size === 0);
-      const replacedNames = replaced.map(({ name }) => name);
-      return { users: users.length, skipped: missing.length - users.length, replacedNames };
+      const wantsUsers = flags.users || usersOnly;
+      const keptUsers = wantsUsers ? restorer.users.length - missing.length : 0;
+      const skipped = missing.length - users.length;
+      return { users: users.length, skipped, keptUsers, replacedNames, pending };
     });
-    const { users, skipped, replacedNames } = result;
+    const { users, skipped, keptUsers, replacedNames, pending } = result;
     const { messages, plan } = restorer;
     const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - beganMs);
@@ -152,6 +159,10 @@ export const restore = clusterCommand({
         : `restored ${what}: ${formatMs(ms)}`,
       notes: [
         ...plan.warnings,
+        ...pending,
+        keptUsers === 0
+          ? undefined
+          : `left ${formatMany(keptUsers, "existing user")} unchanged, with their current tokens`,
         dryRun || replacedNames.length === 0
           ? undefined
           : `replaced ${
@@ -163,10 +174,35 @@ export const restore = clusterCommand({
             formatMany(skipped, "user")
           } that the cluster lacks: flowmq restore FILE --users-only restores them`,
       ],
-      textNotes: [isPaused ? "nothing is delivered before flowmq queue resume" : undefined],
+      textNotes: [
+        isPaused
+          ? "nothing is delivered before flowmq queue resume; schedules need flowmq queue schedule resume"
+          : undefined,
+      ],
     };
   },
 });
+
+/** Warnings for replaced queues with fan-out copies on their way: these still arrive. */
+async function pendingCopies(
+  client: Client,
+  all: readonly QueueInfo[],
+  replaced: readonly string[],
+): Promise<string[]> {
+  const targets = new Set(all.flatMap(({ settings }) => settings.feeds.map(({ queue }) => queue)));
+  const warnings: string[] = [];
+  for (const name of replaced.filter((name) => targets.has(name))) {
+    const { count } = await client.queue(name).incoming({ limit: 0 });
+    if (count === 0) continue;
+    warnings.push(
+      `warning: queue ${JSON.stringify(name)} also gets ${
+        formatMany(count, "pending message")
+      } from other ` +
+        "queues, which may duplicate restored ones",
+    );
+  }
+  return warnings;
+}
 
 async function readPlan({ bytes, name }: BackupFile, choice: RestoreChoice): Promise<Restorer> {
   // Half of a node, which other commands need not load.
