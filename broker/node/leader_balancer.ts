@@ -138,6 +138,8 @@ export class LeaderBalancer {
     const counts = candidates.map((node) => leaders.filter((leader) => leader === node).length);
     if (led.length - Math.min(...counts) <= 1) return [];
     const groups = led.map((shard) => this.#host.followersOf(shard));
+    // A new leader would start again to time the outage after which the standby gets its vote.
+    if (groups.some(awaitsStandby)) return [];
     const isVoting = (node: NodeId): boolean =>
       groups.every((followers) =>
         followers.some(({ nodeId, hasVote, state }) =>
@@ -148,4 +150,10 @@ export class LeaderBalancer {
       this.#host.hasRoom(node) && (node === nodeId || isVoting(node))
     );
   }
+}
+
+/** Whether a voter is unreachable, and a non-voter could take its vote. */
+function awaitsStandby(followers: readonly FollowerStatus[]): boolean {
+  return followers.some(({ hasVote, state }) => hasVote && state === "silent") &&
+    followers.some(({ hasVote, state }) => !hasVote && state !== "silent");
 }
