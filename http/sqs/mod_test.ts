@@ -5,7 +5,8 @@ import { sqsHandler } from "./mod.ts";
 
 Deno.test("clients of SQS understand it when the node has too much to do", async () => {
   const logins = { findKey: () => Promise.resolve(undefined) };
-  const handler = sqsHandler({ messageBytesMax: 1_024, node: { logins } } as unknown as HttpHost);
+  const host = { messageBytesMax: 1_024, node: { logins }, clientFor: () => Promise.resolve() };
+  const handler = sqsHandler(host as unknown as HttpHost);
   const ask = async (headers: Record<string, string>) => {
     const request = Object.assign(
       new Request("http://node/", { method: "POST", headers, body: "x" }),
