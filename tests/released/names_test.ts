@@ -164,6 +164,7 @@ Deno.test("a variable keeps the commands that it had in its first release, and g
       const isShared = key in clusterFlags && !knownCommands.has(name);
       // 0.2.0 gave old variables to more commands, such as FLOWMQ_THREADS to serve, and deployments rely on that.
       const isKept = version === "0.2.0" || nodeSettings.has(pair);
+      if (key === "dryRun" || key === "undo") continue;
       if (!knownKeys.has(key) || isShared || isKept) expected.add(pair);
     }
     const wrong = pairs.filter(({ name, key, pair }) => {
