@@ -85,7 +85,13 @@ export { placeByName } from "./catalog/catalog_queue.ts";
 export { type CommandDeclaration, COMMANDS, declarationOf } from "./format/command_table.ts";
 export * from "./format/commands.ts";
 export type { Deliveries, Effects, LoginsEnded } from "./messages/effects.ts";
-export { FEATURE_LEVEL, LEVEL_VERSIONS } from "./format/feature_level.ts";
+export {
+  type Feature,
+  FEATURE_LEVEL,
+  FEATURES,
+  hasFeature,
+  LEVEL_VERSIONS,
+} from "./format/feature_level.ts";
 export { idIn } from "./tables/foreign_ids.ts";
 export { InvariantError } from "./structures/invariant.ts";
 export { DEFAULT_LIMITS } from "./format/limits.ts";

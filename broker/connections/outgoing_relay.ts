@@ -15,6 +15,7 @@ import {
 import type { ClientLink } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import type { RelayConnections, RelayHost } from "./relay_host.ts";
+import { hasFeature } from "../../queue/mod.ts";
 
 /** With more than this of requests waiting to be relayed, this node stops reading the clients that sent them. */
 const REQUEST_BYTES_MAX = 4 << 20;
@@ -88,7 +89,8 @@ export class OutgoingRelay {
     const level = this.#levels.of(to);
     if (level === undefined) return false;
     // With a node of level 0 in it, the cluster has no users.
-    return level === 0 || this.#connections.send(to, [encodeRelayLogin(id, tokenHash)]);
+    return !hasFeature(level, "users") ||
+      this.#connections.send(to, [encodeRelayLogin(id, tokenHash)]);
   }
 
   /** Back-pressure for a client whose requests are relayed; `undefined` if there is room for more. */

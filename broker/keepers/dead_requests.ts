@@ -10,9 +10,6 @@
 import type { Transfer } from "../../queue/mod.ts";
 import { decodeMessage, isReplyQueue, type MessageBounds, requestNoteOf } from "../../wire/mod.ts";
 
-/** The feature level from which on shards know the command `answerRequest`. */
-export const ANSWERS_LEVEL = 2;
-
 /**
  * Finds the reply queue of a dead letter.
  *

@@ -11,6 +11,7 @@
 
 import {
   columnsOf,
+  hasFeature,
   type PartitionIdentity,
   type PartitionInfo,
   type RememberedText,
@@ -95,7 +96,8 @@ export class GrowthKeeper extends Keeper<Task> {
 
   /** Whether a partition still has to pass its texts on. Before feature level 2 there are none. */
   #isSilent({ id, growingFrom }: PartitionIdentity): boolean {
-    return this.shard.machine.level >= 2 && this.#passedOn.get(id) !== growingFrom;
+    return hasFeature(this.shard.machine.level, "deduplicationWindows") &&
+      this.#passedOn.get(id) !== growingFrom;
   }
 
   /** Lets the new partitions know the texts that have moved to them. */

@@ -29,6 +29,7 @@ import {
 } from "../replication/member_plan.ts";
 import { mayLead } from "../replication/successor.ts";
 import { Keeper } from "./keeper.ts";
+import { hasFeature } from "../../queue/mod.ts";
 
 /** From one step of a change to the next, in milliseconds. */
 const STEP_MS = 100;
@@ -97,7 +98,7 @@ export class MemberKeeper extends Keeper<"look"> {
 
   get #lacksList(): boolean {
     const { id, machine } = this.shard;
-    return id === 0 && machine.level >= 2 && machine.members === undefined;
+    return id === 0 && hasFeature(machine.level, "members") && machine.members === undefined;
   }
 
   /** Writes down the nodes that there are, now that all of them understand such a list. */
@@ -184,12 +185,15 @@ export class MemberKeeper extends Keeper<"look"> {
   async #report(list: MemberList, missing: readonly NodeId[]): Promise<boolean> {
     const { id: shard, machine } = this.shard;
     // Below level 3, following a revision implies that the shard has every node.
-    if (missing.length > 0 && machine.level < 3) return false;
+    if (missing.length > 0 && !hasFeature(machine.level, "failedJoins")) return false;
     const hasArrival = list.nodes.some(({ id, missingFrom }) =>
       missingFrom?.includes(shard) === true && !missing.includes(id)
     );
     if (!hasArrival && (list.followed[shard] ?? 0) >= list.revision) return false;
-    await this.#follow(list.revision, machine.level < 3 ? undefined : missing);
+    await this.#follow(
+      list.revision,
+      !hasFeature(machine.level, "failedJoins") ? undefined : missing,
+    );
     return true;
   }
 

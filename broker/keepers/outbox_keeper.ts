@@ -14,6 +14,7 @@
 
 import {
   deadLetterQueueOf,
+  hasFeature,
   isReplyQueue,
   type QueueInfo,
   queueSettings,
@@ -43,7 +44,7 @@ import {
 } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { LogDates } from "../common/running_shard.ts";
-import { ANSWERS_LEVEL, replyQueueFor } from "./dead_requests.ts";
+import { replyQueueFor } from "./dead_requests.ts";
 import { Keeper } from "./keeper.ts";
 
 /** Where a partition is. */
@@ -125,7 +126,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
     const ids: number[] = [];
     /** By id: where the dead letters go next that were requests. */
     const replyQueues = new Map<number, string>();
-    const mayAnswer = this.shard.machine.level >= ANSWERS_LEVEL;
+    const mayAnswer = hasFeature(this.shard.machine.level, "replies");
     let entry: Entry | undefined;
     let comesBack = false;
     for (const transfer of transfers.values()) {
@@ -146,7 +147,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
       firstId: ids[0]!,
       lastId: ids.at(-1)!,
       // Older nodes take no notice, and have no queues that feed others.
-      comesBack: comesBack && this.shard.machine.level >= 2,
+      comesBack: comesBack && hasFeature(this.shard.machine.level, "fanOut"),
     };
     return { ids, replyQueues, command: encodeTransfer(head, messages) };
   }

@@ -13,11 +13,8 @@
  * @module
  */
 
-import { ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
+import { FEATURES, hasFeature, ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
 import type { MemberList } from "../../queue/mod.ts";
-
-/** The feature level that introduced the member list. Raising further would end a held upgrade. */
-const MEMBERS_LEVEL = 2;
 
 /** More transfers than a survivor can lack. */
 const TRANSFERS_AHEAD = 2 ** 32;
@@ -40,7 +37,8 @@ export function machineAfterLoss(
   shardCount: number = Infinity,
 ): ShardMachine {
   const { appliedIndex: index, timestampMs } = machine;
-  const isRaised = members !== undefined && machine.level < MEMBERS_LEVEL;
+  // Raising the level further than the member list needs would end a held upgrade.
+  const isRaised = members !== undefined && !hasFeature(machine.level, "members");
   const restorer = ShardMachine.restorer({ shard: machine.shard });
   let count = 0;
   const take = (part: SnapshotPart) => {
@@ -84,7 +82,7 @@ export function machineAfterLoss(
   }
   const next = restorer.finish();
   if (isRaised) {
-    next.apply({ index, term, timestampMs }, { kind: "raiseLevel", level: MEMBERS_LEVEL });
+    next.apply({ index, term, timestampMs }, { kind: "raiseLevel", level: FEATURES.members });
   }
   return next;
 }

@@ -11,6 +11,7 @@
 import type { Raft } from "../../raft/mod.ts";
 import type { RaftTimings } from "../common/config.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
+import { hasFeature } from "../../queue/mod.ts";
 
 /** Timers may end so much too early. */
 const EARLY_MS = 1;
@@ -71,7 +72,8 @@ export class RaftClock {
     if (ticks === 0) return;
     this.#countedTick += ticks;
     this.idleTicks += ticks;
-    const mayRest = this.idleTicks > this.#timings.restTicks && this.#host.levels.common >= 1;
+    const mayRest = this.idleTicks > this.#timings.restTicks &&
+      hasFeature(this.#host.levels.common, "quiescence");
     this.#raft.tick(mayRest, ticks);
   }
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { type Reply, SettleOperation } from "../../queue/mod.ts";
+import { hasFeature, type Reply, SettleOperation } from "../../queue/mod.ts";
 import { DeliverBuilder, frameHeaderBytes, type RequestOf } from "../../wire/mod.ts";
 import { MessageCopier } from "../clients/message_copier.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -26,7 +26,9 @@ export function receive(call: ShardCall, request: RequestOf<"receive">): void {
   if (shard.hasBegunTerm && waits.hasLeft(partitionId)) return lease(call, request);
   call.read(() => {
     const { machine } = shard;
-    if (waits.hasLeft(partitionId) || machine.level < 2) return lease(call, request);
+    if (waits.hasLeft(partitionId) || !hasFeature(machine.level, "sessionlessLeases")) {
+      return lease(call, request);
+    }
     if (machine.stats(partitionId) === undefined) return refuseGone(call);
     waits.claim(partitionId)();
     answer(call, partitionId, { kind: "received", messages: [], endsAtMs: shard.nowMs });

@@ -8,6 +8,7 @@ import type { CommandOf, Redrive, RedriveInfo } from "../../queue/mod.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import { refuseUnknown, type ShardCall } from "./shard_call.ts";
 import type { LogDates } from "../common/running_shard.ts";
+import { hasFeature } from "../../queue/mod.ts";
 
 export function startRedrive(call: ShardCall, request: RequestOf<"startRedrive">): void {
   // The letters go only where this user may publish. Nobody, if the cluster has no users.
@@ -37,7 +38,9 @@ export function listRedrives(
 
 function propose(call: ShardCall, command: CommandOf<"startRedrive" | "cancelRedrive">): void {
   const { link, frame, shard } = call;
-  if (shard.machine.level < 2) return refuseUnknown(link, frame, shard);
+  if (!hasFeature(shard.machine.level, "redrives")) {
+    return refuseUnknown(link, frame, shard, "redrives");
+  }
   call.propose(command, ({ reply }) => {
     if (reply.kind !== "redrive") return call.refuseReply(reply);
     call.answer({ kind: "redriveReply", redrive: infoOf(reply.redrive, shard) });

@@ -6,6 +6,8 @@
 
 import {
   type ArriveStateCommand,
+  FEATURES,
+  hasFeature,
   Rehearsal,
   type RehearsalResult,
   type ShardMachine,
@@ -69,7 +71,9 @@ export function restorePartition(
       `A partition is not restored by the command ${command.kind}`,
     );
   }
-  if (shard.machine.level < 2) return call.refuse("overloaded", neededFor(2, shard));
+  if (!hasFeature(shard.machine.level, "restores")) {
+    return call.refuse("overloaded", neededFor(FEATURES.restores, shard));
+  }
   if (shard.full) return refuseFull(link, frame);
   // What has come before is known then.
   if (!shard.hasBegunTerm) return call.refuse("overloaded", "The shard has just got a new leader");

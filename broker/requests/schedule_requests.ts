@@ -7,6 +7,7 @@
 
 import {
   type CommandOf,
+  FEATURES,
   isSameWork,
   levelOfScheduled,
   type Schedule,
@@ -27,8 +28,12 @@ export function addSchedule(
   call: ShardCall,
   request: RequestOf<"addSchedule" | "ensureSchedule">,
 ): void {
-  const level = request.kind === "ensureSchedule" ? 2 : levelOfScheduled(request.message);
-  if (call.shard.machine.level < level) return refuseUnknown(call.link, call.frame, call.shard);
+  const level = request.kind === "ensureSchedule"
+    ? FEATURES.scheduleUpdates
+    : levelOfScheduled(request.message);
+  if (call.shard.machine.level < level) {
+    return refuseUnknown(call.link, call.frame, call.shard, "scheduleUpdates");
+  }
   const problem = sizeProblem(call.shard, request);
   if (problem !== undefined) return call.refuse("messageTooLarge", problem);
   withNextMs(call, () => timingOf(call.shard, request), (nextMs, timing) => {

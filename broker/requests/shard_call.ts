@@ -4,7 +4,14 @@
  * @module
  */
 
-import { type CommandFrom, declarationOf, LEVEL_VERSIONS, type Reply } from "../../queue/mod.ts";
+import {
+  type CommandFrom,
+  declarationOf,
+  type Feature,
+  FEATURES,
+  LEVEL_VERSIONS,
+  type Reply,
+} from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { ClientRequest, ErrorName, Frame, ServerReply, WireLimits } from "../../wire/mod.ts";
@@ -59,10 +66,12 @@ export function refuseUnknown(
   link: ClientLink,
   frame: Frame,
   shard: Shard,
+  feature: Feature,
 ): void {
+  const level = FEATURES[feature];
   const { hasBegunTerm, agreements } = shard;
-  const name = hasBegunTerm && !agreements.includes(2) ? "unknownRequest" : "overloaded";
-  refuse(link, frame, name, neededFor(2, shard));
+  const name = hasBegunTerm && !agreements.includes(level) ? "unknownRequest" : "overloaded";
+  refuse(link, frame, name, neededFor(level, shard));
 }
 
 /** A request that waits for its one answer. */

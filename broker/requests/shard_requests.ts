@@ -7,6 +7,8 @@
 import {
   type CommandOf,
   FEATURE_LEVEL,
+  FEATURES,
+  hasFeature,
   levelOfSettings,
   type QueueSettings,
   queueSettings,
@@ -201,7 +203,9 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
   purgePartition: purge,
 
   emptyPartition(call, { partitionId }) {
-    if (call.shard.machine.level < 2) return refuseUnknown(call.link, call.frame, call.shard);
+    if (!hasFeature(call.shard.machine.level, "leasedPurges")) {
+      return refuseUnknown(call.link, call.frame, call.shard, "leasedPurges");
+    }
     purge(call, { kind: "purgePartition", partitionId, leased: true });
   },
 
@@ -322,7 +326,9 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
 
   setUserWithKey(call, request) {
     const { hash, secret } = request.addToken;
-    if (call.shard.machine.level < 2) return call.refuse("overloaded", neededFor(2, call.shard));
+    if (!hasFeature(call.shard.machine.level, "accessKeys")) {
+      return call.refuse("overloaded", neededFor(FEATURES.accessKeys, call.shard));
+    }
     if (hashToken(secret) !== hash) {
       return call.refuse("invalidArgument", "The hash of a key is not that of its secret");
     }
@@ -455,8 +461,8 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     shard.counters.publishRejected("messageTooLarge");
     return refuseTooLarge(link, frame, tooLarge, limits);
   }
-  if (hasUniqueTimes(frame.payload) && shard.machine.level < 2) {
-    return refuseUnknown(link, frame, shard);
+  if (hasUniqueTimes(frame.payload) && !hasFeature(shard.machine.level, "deduplicationWindows")) {
+    return refuseUnknown(link, frame, shard, "deduplicationWindows");
   }
   const refusal = earlyRefusal(frame.payload, shard);
   if (refusal !== undefined) return rejectPublish(link, frame, shard, refusal);
@@ -499,12 +505,12 @@ function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits):
 function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   if (shard.full) return refuseFull(link, frame);
   checkSettleCommand(frame.payload);
-  if (shard.machine.level < 2) {
+  if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
     // Older nodes know nothing of messages that belong to no session, or are given back without a failure.
     if (publishSessionId(frame.payload) === 0) {
-      return refuse(link, frame, "overloaded", neededFor(2, shard));
+      return refuse(link, frame, "overloaded", neededFor(FEATURES.sessionlessLeases, shard));
     }
-    if (isReturn(frame.payload)) return refuseUnknown(link, frame, shard);
+    if (isReturn(frame.payload)) return refuseUnknown(link, frame, shard, "sessionlessLeases");
   }
   proposeSettle(link, frame, shard);
 }

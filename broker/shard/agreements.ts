@@ -5,7 +5,7 @@
  * @module
  */
 
-import { FEATURE_LEVEL } from "../../queue/mod.ts";
+import { FEATURE_LEVEL, hasFeature } from "../../queue/mod.ts";
 import { CLOCK_TOLERANCE_MS } from "../cluster/calendar_clock.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -78,6 +78,6 @@ export class Agreements {
 
   /** Whether this node leads, and all nodes understand commands about users and the calendar. */
   get #canWrite(): boolean {
-    return this.#shard.hasBegunTerm && this.#shard.machine.level >= 1;
+    return this.#shard.hasBegunTerm && hasFeature(this.#shard.machine.level, "users");
   }
 }

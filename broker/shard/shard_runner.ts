@@ -21,6 +21,7 @@ import type { Rounds } from "../common/rounds.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
+import { hasFeature } from "../../queue/mod.ts";
 
 /** How often a leader whose disk is nearly full, or too slow, tries to hand over, in milliseconds. */
 const RELIEVE_MS = 1_000;
@@ -135,7 +136,7 @@ export class ShardRunner {
   /** Version 0.1.0 knows no journal. It does not open the logs any more that have feature level 1. */
   #shareSyncs(): void {
     if (this.#sharesSyncs || this.#shards.size < 2) return;
-    for (const { machine } of this.list()) if (machine.level < 1) return;
+    for (const { machine } of this.list()) if (!hasFeature(machine.level, "sharedSyncs")) return;
     this.#sharesSyncs = true;
     this.#opener.shareSyncs();
   }

@@ -10,6 +10,7 @@ import type { NodeStatus } from "../../mod.ts";
 import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import type { NodeView } from "../../http/common/cluster_health.ts";
 import { namesOf } from "./node_names.ts";
+import { hasFeature } from "../../queue/format/feature_level.ts";
 
 /** A node without which the next feature level cannot be switched on, or that holds it off. */
 export interface Delay {
@@ -116,7 +117,7 @@ export function adviceOnLost({ delays, level = 0 }: ClusterVersions): string | u
   const away = delays.filter(({ why }) => why === "away").map(({ node }) => node);
   if (away.length === 0) return undefined;
   const finish = `flowmq cluster upgrade finish --lost ${away.join(",")}`;
-  return level < 2
+  return !hasFeature(level, "members")
     ? `To give up ${namesOf(away)}, run ${finish}, and then flowmq cluster replace or remove.`
     : `To give up ${namesOf(away)}, run flowmq cluster replace or remove first, or ${finish}.`;
 }

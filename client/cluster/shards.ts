@@ -12,6 +12,7 @@ import {
   type ReplyTo,
   type RequestKind,
   type RequestToAsk,
+  versionFor,
 } from "../../wire/mod.ts";
 import { Backoff, sleep, untilAborted } from "../../runtime/waiting.ts";
 import { checkRequest } from "../common/check_request.ts";
@@ -147,29 +148,11 @@ function refusalOf(what: string, request: ClientRequest, error: FlowMQError): Fl
     return new QueueNotFoundError(request.name, { maybeApplied, cause: error });
   }
   if (code !== ErrorCode.unknownRequest) return error;
-  const version = SINCE_0_3.has(request.kind) ? "0.3.0" : "0.2.0";
+  const version = versionFor(request.kind);
   const message = `Cannot ${what} before all nodes have FlowMQ ${version} or later ` +
     "(flowmq cluster status shows what that waits for)";
   return new FlowMQError(message, { code, maybeApplied, cause: error });
 }
-
-const SINCE_0_3: ReadonlySet<ClientRequest["kind"]> = new Set([
-  "receive",
-  "awaitMessages",
-  "endWait",
-  "ensureSchedule",
-  "emptyPartition",
-  "finishUpgrade",
-  "holdShard",
-  "joinCluster",
-  "removeNode",
-  "drainNode",
-  "listMembers",
-  "restoreQueue",
-  "startRedrive",
-  "cancelRedrive",
-  "listRedrives",
-]);
 
 /** Requests that come often, and whose values the client has checked or made itself. */
 const SURE: ReadonlySet<ClientRequest["kind"]> = new Set([

@@ -10,13 +10,18 @@ import { ErrorCode, type PublishMessageOptions, type Receipt } from "../../clien
 import type { HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
+import { hasFeature } from "../../queue/format/feature_level.ts";
 
 const upgraded = new WeakSet<HttpHost>();
 
 /** A retry may reach a node of 0.3.0, which hashes only the body and keeps quotes, until feature level 3. */
 function isUpgraded(host: HttpHost): boolean {
   if (upgraded.has(host)) return true;
-  if (!host.node.status().shards.some(({ featureLevel = 0 }) => featureLevel >= 3)) return false;
+  if (
+    !host.node.status().shards.some(({ featureLevel = 0 }) =>
+      hasFeature(featureLevel, "idempotencyDigests")
+    )
+  ) return false;
   upgraded.add(host);
   return true;
 }

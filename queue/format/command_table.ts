@@ -15,6 +15,7 @@ import type { RememberedSnapshot } from "./machine_snapshot.ts";
 import type { ScheduledMessage, ScheduleTiming } from "./schedule.ts";
 import type { LettersToQueue } from "./redrive.ts";
 import type { QueueSettings } from "./settings.ts";
+import { FEATURES } from "./feature_level.ts";
 
 /** Who may have a command written: clients, by a request; other nodes, as it is; the leader of the shard, by itself. */
 export type Sender = "client" | "node" | "leader";
@@ -69,7 +70,7 @@ export const COMMANDS = {
   receive: {
     code: 62,
     from: ["client"],
-    level: 2,
+    level: FEATURES.sessionlessLeases,
     fields: {
       partitionId: "uint",
       countMax: "uint",
@@ -117,7 +118,7 @@ export const COMMANDS = {
   answerRequest: {
     code: 67,
     from: ["node"],
-    level: 2,
+    level: FEATURES.replies,
     fields: {
       /** Of the transfer. */
       id: "uint",
@@ -132,7 +133,7 @@ export const COMMANDS = {
   startRedrive: {
     code: 84,
     from: ["client"],
-    level: 2,
+    level: FEATURES.redrives,
     fields: {
       partitionId: "uint",
       /** Chosen by the client. */
@@ -150,14 +151,14 @@ export const COMMANDS = {
   cancelRedrive: {
     code: 85,
     from: ["client"],
-    level: 2,
+    level: FEATURES.redrives,
     fields: { partitionId: "uint", id: "text" },
   },
   /** Send the next letters of a redrive on their way. */
   moveDeadLetters: {
     code: 86,
     from: ["leader"],
-    level: 2,
+    level: FEATURES.redrives,
     fields: {
       partitionId: "uint",
       /** The redrive. */
@@ -175,7 +176,7 @@ export const COMMANDS = {
   failRedrive: {
     code: 87,
     from: ["leader"],
-    level: 2,
+    level: FEATURES.redrives,
     fields: { partitionId: "uint", id: "text", reason: "text" },
   },
 
@@ -265,7 +266,12 @@ export const COMMANDS = {
    * Clocks were set: from here on, the calendar is this far ahead of the time of the log, or behind
    * it where the number is negative. The time of the log goes on evenly.
    */
-  setCalendar: { code: 47, from: ["leader"], level: 1, fields: { aheadMs: "integer" } },
+  setCalendar: {
+    code: 47,
+    from: ["leader"],
+    level: FEATURES.calendar,
+    fields: { aheadMs: "integer" },
+  },
 
   // Partitions. The keeper of the catalog proposes these.
 
@@ -312,7 +318,7 @@ export const COMMANDS = {
   inheritTexts: {
     code: 66,
     from: ["node"],
-    level: 2,
+    level: FEATURES.deduplicationWindows,
     fields: {
       partitionId: "uint",
       /** The number of the old partition. */
@@ -333,12 +339,17 @@ export const COMMANDS = {
    * A partition that is to move stands still from now on, so that its state can be copied to its new shard.
    * Idempotent.
    */
-  closePartition: { code: 51, from: ["node"], level: 1, fields: { partitionId: "uint" } },
+  closePartition: {
+    code: 51,
+    from: ["node"],
+    level: FEATURES.queueMoves,
+    fields: { partitionId: "uint" },
+  },
   /** A partition that was closed here, or was to move here, lives in another shard. Idempotent. */
   leavePartition: {
     code: 52,
     from: ["node"],
-    level: 1,
+    level: FEATURES.queueMoves,
     fields: {
       partitionId: "uint",
       /** The revision of its queue's info that it knew when it was closed, or by which it stays. */
@@ -347,8 +358,8 @@ export const COMMANDS = {
       shard: "uint",
     },
   },
-  arriveMessages: { code: 53, from: ["client", "node"], level: 1 },
-  arriveState: { code: 54, from: ["client", "node"], level: 1 },
+  arriveMessages: { code: 53, from: ["client", "node"], level: FEATURES.queueMoves },
+  arriveState: { code: 54, from: ["client", "node"], level: FEATURES.queueMoves },
 
   // The catalog, in shard 0.
 
@@ -393,7 +404,7 @@ export const COMMANDS = {
   restoreQueue: {
     code: 74,
     from: ["client"],
-    level: 2,
+    level: FEATURES.restores,
     fields: {
       name: "text",
       settings: "settings",
@@ -411,14 +422,14 @@ export const COMMANDS = {
   endRestoration: {
     code: 75,
     from: ["client"],
-    level: 2,
+    level: FEATURES.restores,
     fields: { restoration: "text", shardCount: "uint" },
   },
   /** Like `restoreQueue`, for a restore that holds a lease and may replace queues. Idempotent. */
   stageQueue: {
     code: 111,
     from: ["client"],
-    level: 3,
+    level: FEATURES.atomicRestores,
     fields: {
       name: "text",
       settings: "settings",
@@ -434,7 +445,7 @@ export const COMMANDS = {
   commitRestoration: {
     code: 112,
     from: ["client"],
-    level: 3,
+    level: FEATURES.atomicRestores,
     fields: {
       restoration: "text",
       /** The number of queues that the client has filled, and their highest id. The staged queues must be these. */
@@ -447,16 +458,21 @@ export const COMMANDS = {
   abortRestoration: {
     code: 113,
     from: ["client", "leader"],
-    level: 3,
+    level: FEATURES.atomicRestores,
     fields: { restoration: "text" },
   },
   /** A backup is complete and synced. Shard 0 stores the date of this command. */
-  recordBackup: { code: 110, from: ["client"], level: 3, fields: { isPartial: "boolean" } },
+  recordBackup: {
+    code: 110,
+    from: ["client"],
+    level: FEATURES.backupTimes,
+    fields: { isPartial: "boolean" },
+  },
   /** Have the partitions of a queue move to other shards, while it is in use. */
   moveQueue: {
     code: 55,
     from: ["client"],
-    level: 1,
+    level: FEATURES.queueMoves,
     fields: {
       name: "text",
       /** Where to: the first partition goes to the first shard, and so on, in turns. Without it, where the fewest live. */
@@ -466,7 +482,7 @@ export const COMMANDS = {
     },
   },
   /** Have the partitions of a queue stay that are to move. Those that are closed by now go on. */
-  cancelMove: { code: 60, from: ["client"], level: 1, fields: { name: "text" } },
+  cancelMove: { code: 60, from: ["client"], level: FEATURES.queueMoves, fields: { name: "text" } },
   /**
    * A shard has carried out a task for a partition; or, as the action `drain`, the messages from before the queue grew
    * have ended.
@@ -491,7 +507,7 @@ export const COMMANDS = {
   partitionMoved: {
     code: 56,
     from: ["node"],
-    level: 1,
+    level: FEATURES.queueMoves,
     fields: {
       queueName: "text",
       partitionId: "uint",
@@ -510,7 +526,7 @@ export const COMMANDS = {
   setUser: {
     code: 48,
     from: ["client", "leader"],
-    level: 1,
+    level: FEATURES.users,
     fields: {
       name: "text",
       /** Whether the user is to be made. */
@@ -522,7 +538,7 @@ export const COMMANDS = {
       removeToken: "text?",
     },
   },
-  removeUser: { code: 49, from: ["client"], level: 1, fields: { name: "text" } },
+  removeUser: { code: 49, from: ["client"], level: FEATURES.users, fields: { name: "text" } },
   /**
    * Bring the copy up to date. Idempotent. The reply has the revision of the shard: what is older, or leaves out changes
    * that the shard does not have, changes nothing.
@@ -530,13 +546,18 @@ export const COMMANDS = {
   copyUsers: {
     code: 50,
     from: ["node"],
-    level: 1,
+    level: FEATURES.users,
     // As in `UserChanges`.
     fields: { since: "uint", revision: "uint", users: "users" },
   },
 
   /** Add the users of a backup that are not there. Idempotent. */
-  restoreUsers: { code: 76, from: ["client"], level: 2, fields: { users: "users" } },
+  restoreUsers: {
+    code: 76,
+    from: ["client"],
+    level: FEATURES.restores,
+    fields: { users: "users" },
+  },
 
   // The number of shards, in shard 0: see `shard_numbers.ts`.
 
@@ -544,7 +565,7 @@ export const COMMANDS = {
   addShards: {
     code: 57,
     from: ["client"],
-    level: 1,
+    level: FEATURES.addedShards,
     fields: {
       /** How many there are, unless shard 0 knows better. */
       from: "uint",
@@ -559,7 +580,7 @@ export const COMMANDS = {
   foundShards: {
     code: 58,
     from: ["node"],
-    level: 1,
+    level: FEATURES.addedShards,
     fields: {
       /** How many shards there are to be. */
       count: "uint",
@@ -570,7 +591,7 @@ export const COMMANDS = {
     },
   },
   /** The new shards work: there are this many now. */
-  shardsAdded: { code: 59, from: ["node"], level: 1, fields: { count: "uint" } },
+  shardsAdded: { code: 59, from: ["node"], level: FEATURES.addedShards, fields: { count: "uint" } },
 
   // The nodes of the cluster, in shard 0: see `member_table.ts`.
 
@@ -578,7 +599,7 @@ export const COMMANDS = {
   beginMembers: {
     code: 68,
     from: ["leader"],
-    level: 2,
+    level: FEATURES.members,
     fields: {
       /** A random text, by which nodes tell this cluster from others. */
       uid: "text",
@@ -590,7 +611,7 @@ export const COMMANDS = {
   addNode: {
     code: 69,
     from: ["client"],
-    level: 2,
+    level: FEATURES.members,
     fields: {
       peerAddress: "text",
       /** Of its data directory. */
@@ -600,21 +621,31 @@ export const COMMANDS = {
     },
   },
   /** Let a node go. */
-  removeNode: { code: 70, from: ["client", "leader"], level: 2, fields: { node: "uint" } },
+  removeNode: {
+    code: 70,
+    from: ["client", "leader"],
+    level: FEATURES.members,
+    fields: { node: "uint" },
+  },
   /** The other nodes reach a node at another address now. */
-  moveNode: { code: 71, from: ["node"], level: 2, fields: { node: "uint", peerAddress: "text" } },
+  moveNode: {
+    code: 71,
+    from: ["node"],
+    level: FEATURES.members,
+    fields: { node: "uint", peerAddress: "text" },
+  },
   /** Have a node lead no shard, or let it lead again. */
   drainNode: {
     code: 72,
     from: ["client"],
-    level: 2,
+    level: FEATURES.members,
     fields: { node: "uint", isDrained: "boolean" },
   },
   /** The replicas of a shard are in line with this revision of the list. */
   followMembers: {
     code: 73,
     from: ["node"],
-    level: 2,
+    level: FEATURES.members,
     fields: {
       shard: "uint",
       revision: "uint",
@@ -661,7 +692,7 @@ export const COMMANDS = {
   planSchedule: {
     code: 61,
     from: ["leader"],
-    level: 2,
+    level: FEATURES.scheduleUpdates,
     fields: {
       partitionId: "uint",
       /** The schedule. */

@@ -1,34 +1,9 @@
 /**
  * The feature level of a shard: which rules its machine follows, and what may be in its log and snapshots.
  *
- * A cluster is upgraded one node after the other, and all replicas must do the same with the same log. So a
- * rule that an older version does not have holds only from one command on: `raiseLevel`, which a leader
- * proposes when all nodes of the cluster understand the level.
- *
- * | level | since | what it brings                                                              |
- * | ----- | ----- | --------------------------------------------------------------------------- |
- * | 0     | 0.1.0 |                                                                             |
- * | 1     | 0.2.0 | `raiseLevel`; `setCalendar`, which messages with a date and schedules follow |
- * |       |       | suspects, which are delivered alone (`outcomes.ts`)                         |
- * |       |       | users (`access.ts`)                                                         |
- * |       |       | more shards than the cluster began with (`shard_numbers.ts`)                |
- * |       |       | queues that move to other shards (`moving_queues.ts`)                       |
- * |       |       | logs that share syncs (`storage/log/journal.ts`)                                |
- * | 2     | 0.3.0 | `planSchedule`: schedules go on when the calendar has gone back              |
- * |       |       | leases that belong to no session (`receive`)                                |
- * |       |       | texts that are unique for a time (`remembered_texts.ts`)                    |
- * |       |       | a partition that moves takes back suspects (`Partition.close`)              |
- * |       |       | queues that feed others (`copies.ts`), or share one for dead letters        |
- * |       |       | nodes that join and leave (`member_table.ts`)                                |
- * |       |       | queues that come back from a backup (`restore_commands.ts`)                  |
- * |       |       | keys for the SQS API, with their secrets (`users.ts`)                        |
- * |       |       | redrives that go on by themselves (`redrive_commands.ts`)                    |
- * | 3     | 0.4.0 | a growing queue keeps the longest deduplication window (`unique_messages.ts`) |
- * |       |       | a failed join blocks no other membership change (`member_table.ts`)          |
- * |       |       | atomic restores (`restorations.ts`), and the time of the last backup         |
- *
- * From level 1 on, leases and sessions that end at the same time do so in portions: see `dueAtOnce` in
- * `limits.ts`.
+ * In a rolling upgrade all replicas must do the same with the same log. So a rule that an older version lacks holds only
+ * from one command on: `raiseLevel`, which a leader proposes when all nodes understand the level. Code asks for a
+ * feature by name, and only this file has the numbers.
  *
  * @module
  */
@@ -38,3 +13,81 @@ export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"];
 
 /** The highest level that this version understands. */
 export const FEATURE_LEVEL = LEVEL_VERSIONS.length - 1;
+
+/** The level that each feature needs. A released entry never changes. */
+export const FEATURES = {
+  /** `raiseLevel`, and the level in snapshots. */
+  storedLevel: 1,
+  /** Messages with a date, and schedules, follow the calendar (`calendar.ts`). */
+  calendar: 1,
+  /** Poison candidates are delivered alone (`outcomes.ts`). */
+  poisonCandidates: 1,
+  /** Leases and sessions that expire at the same time do so in portions (`dueAtOnce` in `limits.ts`). */
+  boundedExpiry: 1,
+  /** Users and permissions (`access.ts`). */
+  users: 1,
+  /** More shards than the cluster began with (`shard_numbers.ts`). */
+  addedShards: 1,
+  /** Queues move to other shards (`moving_queues.ts`). */
+  queueMoves: 1,
+  /** Logs share syncs (`storage/log/journal.ts`). */
+  sharedSyncs: 1,
+  /** An idle shard sends no heartbeats (`raft_clock.ts`). */
+  quiescence: 1,
+
+  /** Schedules can be replaced, can delay and deduplicate, and continue after the calendar has gone back. */
+  scheduleUpdates: 2,
+  /** Leases without a session (`receive`), and releases that use up no attempt. */
+  sessionlessLeases: 2,
+  /** Deduplication for a time (`remembered_texts.ts`). */
+  deduplicationWindows: 2,
+  /** A partition that moves takes back its poison candidates (`Partition.close`). */
+  withdrawnPoisonCandidates: 2,
+  /** Fan-out (`copies.ts`). */
+  fanOut: 2,
+  /** Several queues use one dead-letter queue. */
+  sharedDeadLetterQueues: 2,
+  /** A request that is dead-lettered gets a reply (`dead_requests.ts`). */
+  replies: 2,
+  /** Tags of queues. */
+  tags: 2,
+  /** A default delay for the messages of a queue. */
+  queueDelays: 2,
+  /** A rate limit for a whole queue. */
+  queueRates: 2,
+  /** Queues that are deleted when unused. */
+  queueExpiry: 2,
+  /** A queue's own limit on the size of messages. */
+  queueMessageSizes: 2,
+  /** Rate limits that are not whole numbers. */
+  fractionalRates: 2,
+  /** A purge can include leased messages. */
+  leasedPurges: 2,
+  /** Nodes join and leave (`member_table.ts`), and an upgrade can be held. */
+  members: 2,
+  /** Backups, and queues and users that are restored from them (`restore_commands.ts`). */
+  restores: 2,
+  /** Keys for the SQS API, with their secrets (`users.ts`). */
+  accessKeys: 2,
+  /** Redrives that the cluster runs (`redrive_commands.ts`). */
+  redrives: 2,
+
+  /** A growing queue keeps the longest deduplication window (`unique_messages.ts`). */
+  longestDeduplicationWindow: 3,
+  /** A failed join blocks no other membership change (`member_table.ts`). */
+  failedJoins: 3,
+  /** A restore replaces queues atomically (`restorations.ts`). */
+  atomicRestores: 3,
+  /** The time of the last backup is stored. */
+  backupTimes: 3,
+  /** The digest of an `Idempotency-Key` covers more than the message's body (`http/api/idempotency.ts`). */
+  idempotencyDigests: 3,
+} as const;
+
+/** The name of a feature. */
+export type Feature = keyof typeof FEATURES;
+
+/** Whether a feature is switched on at a level. */
+export function hasFeature(level: number, feature: Feature): boolean {
+  return level >= FEATURES[feature];
+}

@@ -4,6 +4,8 @@
  * @module
  */
 
+import { FEATURES } from "./feature_level.ts";
+
 /**
  * When a schedule is due: by a cron expression in a time zone, or at equal distances. The leader
  * works out the times; the machine only compares them.
@@ -35,7 +37,7 @@ export interface ScheduledMessage {
 
 /** The feature level that a schedule with such a message takes. */
 export function levelOfScheduled({ delayMs, unique }: ScheduledMessage): number {
-  return delayMs === undefined && unique === undefined ? 0 : 2;
+  return delayMs === undefined && unique === undefined ? 0 : FEATURES.scheduleUpdates;
 }
 
 /** A schedule of a partition. It is never changed, only replaced. */

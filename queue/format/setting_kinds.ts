@@ -7,6 +7,7 @@
 import { type Feed, feedsProblem } from "./feeds.ts";
 import { queueNameProblem } from "./queue_name.ts";
 import { sortedTags, type Tags, tagsProblem } from "./tags.ts";
+import { FEATURES } from "./feature_level.ts";
 
 /** The default of a setting, and the values that it may have. */
 export interface Setting<T> {
@@ -60,7 +61,7 @@ export function perSecond(
     min: 0,
     max,
     isRate: true,
-    levelOf: (value) => Number.isInteger(value) ? 0 : 2,
+    levelOf: (value) => Number.isInteger(value) ? 0 : FEATURES.fractionalRates,
     problem(value) {
       if (typeof value === "number" && (value === 0 || value >= least && value <= max)) return;
       return wrong(rule(`0 to ${max}, and not less than one a day`), value);

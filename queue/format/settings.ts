@@ -22,6 +22,7 @@ import {
   wholeNumber,
 } from "./setting_kinds.ts";
 import { changedTags, type TagChanges, tagChangesProblem, type Tags, tagsProblem } from "./tags.ts";
+import { type Feature, FEATURES } from "./feature_level.ts";
 
 /** Settings of a queue. Every field has a value: see {@linkcode queueSettings}. */
 export interface QueueSettings {
@@ -114,8 +115,6 @@ export interface GivenSettings extends Partial<QueueSettings> {
 }
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
-
-const TAGS_LEVEL = 2;
 
 /** Every setting. Snapshots have the fields in this order: add at the end. */
 export const QUEUE_SETTINGS = {
@@ -221,7 +220,7 @@ export const QUEUE_SETTINGS = {
     rule: (range) => `A history must reach back ${range} milliseconds, where 0 is none`,
   }),
   delayMs: since(
-    2,
+    "queueDelays",
     wholeNumber({
       default: 0,
       min: 0,
@@ -230,30 +229,33 @@ export const QUEUE_SETTINGS = {
     }),
   ),
   ratePerSecond: since(
-    2,
+    "queueRates",
     perSecond({
       max: 1_000_000,
       rule: (range) => `In a second, ${range} messages may be delivered, where 0 is any number`,
     }),
   ),
-  deadLetterQueue: since(2, queueName({ what: "The queue for dead letters" })),
+  deadLetterQueue: since(
+    "sharedDeadLetterQueues",
+    queueName({ what: "The queue for dead letters" }),
+  ),
   forDeadLetters: since(
-    2,
+    "sharedDeadLetterQueues",
     onOrOff({
       default: false,
       rule: (range) => `Whether a queue is for dead letters must be ${range}`,
     }),
   ),
-  feeds: since(2, feedList()),
+  feeds: since("fanOut", feedList()),
   feedsOnly: since(
-    2,
+    "fanOut",
     onOrOff({
       default: false,
       rule: (range) => `Whether messages go that other queues get must be ${range}`,
     }),
   ),
   removeUnusedMs: since(
-    2,
+    "queueExpiry",
     wholeNumber({
       default: 0,
       min: 0,
@@ -261,9 +263,9 @@ export const QUEUE_SETTINGS = {
       rule: (range) => `An unused queue must end after ${range} milliseconds, where 0 is never`,
     }),
   ),
-  tags: since(TAGS_LEVEL, tagMap()),
+  tags: since("tags", tagMap()),
   messageBytesMax: since(
-    2,
+    "queueMessageSizes",
     wholeNumber({
       default: 0,
       min: 0,
@@ -273,7 +275,7 @@ export const QUEUE_SETTINGS = {
     }),
   ),
   receiveWaitMs: since(
-    2,
+    "sessionlessLeases",
     wholeNumber({
       default: 0,
       min: 0,
@@ -284,9 +286,9 @@ export const QUEUE_SETTINGS = {
   ),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
-/** A setting that older versions do not know: a queue can have it from a feature level on. */
-function since<S extends { readonly default: unknown }>(level: number, setting: S): S {
-  return { ...setting, levelOf: () => level };
+/** A setting that older versions do not know: a queue can have it once its feature is switched on. */
+function since<S extends { readonly default: unknown }>(feature: Feature, setting: S): S {
+  return { ...setting, levelOf: () => FEATURES[feature] };
 }
 
 const NAMES = Object.keys(QUEUE_SETTINGS) as (keyof QueueSettings)[];
@@ -334,7 +336,7 @@ export function isSameSetting<N extends keyof QueueSettings>(
 
 /** The feature level that a queue with these settings needs. */
 export function levelOfSettings(given: GivenSettings): number {
-  if (given.changeTags !== undefined) return TAGS_LEVEL;
+  if (given.changeTags !== undefined) return FEATURES.tags;
   const levels = NAMES.filter((name) =>
     given[name] !== undefined && !isSameSetting(given[name], DEFAULTS[name])
   ).map((name) => (QUEUE_SETTINGS[name] as Setting<unknown>).levelOf?.(given[name]) ?? 0);

@@ -12,6 +12,7 @@ import { adminsEndAtMs, hasLost, userProblem } from "../tables/access.ts";
 import type { CommandOf } from "../format/commands.ts";
 import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** Makes a user, or changes one. */
 export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Reply {
@@ -62,7 +63,9 @@ export function restoreUsers(tables: ShardTables, command: CommandOf<"restoreUse
   const refusal = refuseShard(tables, true);
   if (refusal !== undefined) return refusal;
   const { access, calendarMs, level, limits: { users: usersMax } } = tables;
-  if (level < 2) return refused("overloaded", "Users can be restored when all nodes are upgraded");
+  if (!hasFeature(level, "restores")) {
+    return refused("overloaded", "Users can be restored when all nodes are upgraded");
+  }
   const missing = command.users.filter(({ name }) => access.find(name) === undefined)
     .map((user) => ({ ...user, tokens: user.tokens.filter(({ hash }) => !access.hasToken(hash)) }));
   const problem = missing.map((user) => userProblem(user, level))
@@ -93,7 +96,7 @@ export function copyUsers(tables: ShardTables, command: CommandOf<"copyUsers">):
 
 /** Refuses what is for shard 0, or for the others, and everything while a node may not know of users. */
 function refuseShard({ level, shard }: ShardTables, isForFirst: boolean): Reply | undefined {
-  if (level === 0) {
+  if (!hasFeature(level, "users")) {
     return refused(
       "overloaded",
       "There can be users when all nodes of the cluster are there and have FlowMQ 0.2.0 or later",

@@ -12,6 +12,7 @@
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /**
  * Sets the calendar, and moves the messages that wait for a date. Goes over all of them: clocks are
@@ -20,13 +21,16 @@ import type { ShardTables } from "./shard_tables.ts";
  */
 export function setCalendar(tables: ShardTables, aheadMs: number): Reply {
   const { calendarAheadMsMax } = COMMAND_BOUNDS;
-  if (tables.level < 1 || !isIntegerIn(aheadMs, -calendarAheadMsMax, calendarAheadMsMax)) {
+  if (
+    !hasFeature(tables.level, "calendar") ||
+    !isIntegerIn(aheadMs, -calendarAheadMsMax, calendarAheadMsMax)
+  ) {
     return refused("invalidArgument", `The calendar cannot be ahead of the log by ${aheadMs} ms`);
   }
   const laterMs = tables.calendarAheadMs - aheadMs;
   tables.calendarAheadMs = aheadMs;
   if (laterMs === 0) return OK;
-  if (laterMs > 0 && tables.level >= 2) tables.schedules.doubt();
+  if (laterMs > 0 && hasFeature(tables.level, "scheduleUpdates")) tables.schedules.doubt();
   for (const partition of tables.partitions.busy) {
     if (partition.moveDates(laterMs)) tables.touch(partition);
   }
@@ -37,7 +41,7 @@ export function setCalendar(tables: ShardTables, aheadMs: number): Reply {
 export function raiseLevel(tables: ShardTables, level: number): Reply {
   if (level <= tables.level) return OK;
   // Until now, a schedule that was fired for a date that has not come stood still until then.
-  if (tables.level < 2 && level >= 2) {
+  if (!hasFeature(tables.level, "scheduleUpdates") && hasFeature(level, "scheduleUpdates")) {
     tables.schedules.doubt(({ lastMs }) => lastMs > tables.calendarMs);
   }
   tables.level = level;

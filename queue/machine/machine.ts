@@ -82,6 +82,7 @@ import { changeShards, type ShardNumbers } from "./shard_numbers.ts";
 import { ShardTables } from "./shard_tables.ts";
 import { type Tally, UNREAD } from "../partition/tally.ts";
 import { hashAll } from "./state_hash.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** A partition that has to move to another shard. */
 export interface PartitionMove {
@@ -560,7 +561,7 @@ export class ShardMachine {
       case "recordBackup":
         return applyBackupCommand(tables, command);
       case "moveQueue":
-        if (tables.level < 1) return refused("overloaded", NOT_UPGRADED);
+        if (!hasFeature(tables.level, "queueMoves")) return refused("overloaded", NOT_UPGRADED);
         return tables.catalog?.move(tables.shardNumbers!.widen(command)) ??
           notCatalog(this.shard);
       case "cancelMove":

@@ -7,6 +7,7 @@
 import { refused, type Reply } from "../format/replies.ts";
 import type { MemberCommand } from "../tables/member_table.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** Carries out a command about the nodes. */
 export function changeMembers(
@@ -16,13 +17,16 @@ export function changeMembers(
   if (members === undefined) {
     return refused("invalidArgument", `Shard 0 knows the nodes of the cluster, and not ${shard}`);
   }
-  if (level < 2) {
+  if (!hasFeature(level, "members")) {
     return refused(
       "overloaded",
       "Nodes can join and leave when all nodes of the cluster are there and have FlowMQ 0.3.0 or later",
     );
   }
-  if (level < 3 && command.kind === "followMembers" && command.missing !== undefined) {
+  if (
+    !hasFeature(level, "failedJoins") && command.kind === "followMembers" &&
+    command.missing !== undefined
+  ) {
     return refused("overloaded", "Shard 0 has not reached feature level 3 yet");
   }
   const { count = 0, coming = 0 } = shardNumbers ?? {};

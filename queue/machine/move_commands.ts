@@ -30,6 +30,7 @@ import {
   partsOfSchedules,
   partsOfSessions,
 } from "./table_parts.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** Has a partition that is to move stand still, and gathers all that belongs to it. */
 export function closePartition(tables: ShardTables, partitionId: number): Reply {
@@ -145,8 +146,9 @@ export function arriveState(
     return refused("invalidArgument", `Partition ${command.partitionId} comes without its state`);
   }
   const { calendarAheadMs } = command;
-  if (command.from === BACKUP_HOME && tables.level >= 3) arrival.sealed = { calendarAheadMs };
-  else settleIn(tables, arrival, calendarAheadMs);
+  if (command.from === BACKUP_HOME && hasFeature(tables.level, "atomicRestores")) {
+    arrival.sealed = { calendarAheadMs };
+  } else settleIn(tables, arrival, calendarAheadMs);
   return THERE;
 }
 
@@ -167,7 +169,9 @@ function arrivalOf(
   tables: ShardTables,
   { partitionId, revision, after }: ArriveMessagesCommand | ArriveStateCommand,
 ): Arrival | Reply {
-  if (tables.level < 1) return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  if (!hasFeature(tables.level, "queueMoves")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
   if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
   const { arrivals, departures, partitions } = tables;
   const departure = departures.find(partitionId);

@@ -19,6 +19,7 @@ import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /**
  * Acks messages and publishes others: all, or nothing where one of the leases is lost.
@@ -60,7 +61,7 @@ export function settleAndPublish(
     );
   }
   // What somebody publishes while taking a dead letter out is that letter, and goes back.
-  const as = partition.isForDead && tables.level >= 2 ? "return" : undefined;
+  const as = partition.isForDead && hasFeature(tables.level, "fanOut") ? "return" : undefined;
   targets.forEach((target, position) => outbox.post(target, meta.index, position, as));
   settles.add(command.sequence);
   tables.touch(partition);

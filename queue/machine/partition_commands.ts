@@ -30,6 +30,7 @@ import {
 import { queueSettingsProblem, sharedSettings } from "../format/settings.ts";
 import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** Publishes a batch, once: a repeat gets the first answer. */
 export function publish(tables: ShardTables, meta: CommandMeta, command: PublishCommand): Reply {
@@ -107,7 +108,9 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
 /** Leases ready messages to no session. */
 export function receive(tables: ShardTables, command: CommandOf<"receive">): Reply {
   const { partitionId, countMax, leaseMs } = command;
-  if (tables.level < 2) return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  if (!hasFeature(tables.level, "sessionlessLeases")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
   const { receiveCountMax, looseLeaseMsMax } = COMMAND_BOUNDS;
   if (!isIntegerIn(countMax, 1, receiveCountMax)) {
     return refused(
@@ -134,12 +137,12 @@ export function receive(tables: ShardTables, command: CommandOf<"receive">): Rep
 export function settle(tables: ShardTables, command: SettleCommand): Reply {
   const { sessionId, consumerId, partitionId, operation, offsets, deliveryCounts, delayMs = 0 } =
     command;
-  const isLoose = sessionId === 0 && tables.level >= 2;
+  const isLoose = sessionId === 0 && hasFeature(tables.level, "sessionlessLeases");
   const session = tables.sessions.get(sessionId);
   if (session === undefined && !isLoose) return sessionNotFound(sessionId);
   if (
     offsets.length > COMMAND_BOUNDS.settleCountMax || offsets.length !== deliveryCounts.length ||
-    !isIntegerIn(operation, 0, tables.level >= 2 ? 4 : 3) ||
+    !isIntegerIn(operation, 0, hasFeature(tables.level, "sessionlessLeases") ? 4 : 3) ||
     !isIntegerIn(delayMs, 0, COMMAND_BOUNDS.commandTimeMsMax) ||
     !isIntegerIn(command.leaseMs ?? 1, 1, COMMAND_BOUNDS.looseLeaseMsMax)
   ) {
@@ -207,7 +210,7 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
   if (tables.partitions.size >= partitionsPerShard) {
     return limitReached("partitions of a shard", partitionsPerShard);
   }
-  if (tables.level >= 3) {
+  if (hasFeature(tables.level, "atomicRestores")) {
     // A client has committed a restore without sending all of this partition.
     tables.arrivals.get(partitionId)?.abandon();
     tables.arrivals.delete(partitionId);

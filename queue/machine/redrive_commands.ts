@@ -17,6 +17,7 @@ import { refused, type Reply } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** A redrive may lag behind its rate by so much and make up for it, in milliseconds. */
 const BEHIND_MS_MAX = 200;
@@ -26,7 +27,9 @@ export function startRedrive(tables: ShardTables, command: CommandOf<"startRedri
   const { partitionId, id, to, diedIn, ratePerSecond, user } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);
-  if (tables.level < 2) return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  if (!hasFeature(tables.level, "redrives")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
   const { queueName } = partition.identity;
   const problem = problemOf(command) ?? sourceProblem(partition, to);
   if (problem !== undefined) return refused("invalidArgument", problem);

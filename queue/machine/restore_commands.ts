@@ -7,7 +7,7 @@
 
 import { declarationOf } from "../format/command_table.ts";
 import type { CommandOf } from "../format/commands.ts";
-import { LEVEL_VERSIONS } from "../format/feature_level.ts";
+import { hasFeature, LEVEL_VERSIONS } from "../format/feature_level.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
 
@@ -36,7 +36,7 @@ export function applyBackupCommand(tables: ShardTables, command: BackupCommand):
     case "stageQueue":
       return catalog.stage(shardNumbers!.widen(command));
     case "endRestoration":
-      if (level >= 3) return catalog.commit(shardNumbers!.widen(command));
+      if (hasFeature(level, "atomicRestores")) return catalog.commit(shardNumbers!.widen(command));
       catalog.endRestoration(shardNumbers!.widen(command));
       return OK;
     case "commitRestoration":

@@ -14,6 +14,7 @@ import { nameProblem, utf8Length } from "../format/queue_name.ts";
 import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
 import type { Schedule, ScheduledMessage, ScheduleTiming } from "../format/schedule.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /**
  * Makes a schedule. One that does the same already is fine. With `replace`, one that does something else gets these
@@ -40,7 +41,7 @@ export function addSchedule(
       return { kind: "schedule", schedule: existing, created: false };
     }
     // Older versions do not know of it.
-    if (command.replace === true && tables.level >= 2) {
+    if (command.replace === true && hasFeature(tables.level, "scheduleUpdates")) {
       return replace(tables, meta, existing, command);
     }
     return refused("scheduleExists", `There is another schedule "${id}" already`);
@@ -102,7 +103,9 @@ export function resumeSchedule(tables: ShardTables, command: CommandOf<"resumeSc
     return scheduleNotFound(tables, command);
   }
   // It may have been fired for a date that has not come, while clocks were wrong.
-  const lastMs = tables.level < 2 ? schedule.lastMs : Math.min(schedule.lastMs, tables.calendarMs);
+  const lastMs = !hasFeature(tables.level, "scheduleUpdates")
+    ? schedule.lastMs
+    : Math.min(schedule.lastMs, tables.calendarMs);
   if (!isNextMs(nextMs, lastMs)) {
     return refused("invalidArgument", `Schedule "${id}" cannot be due at ${nextMs} next`);
   }
@@ -120,7 +123,7 @@ export function planSchedule(tables: ShardTables, command: CommandOf<"planSchedu
   }
   const isCurrent = !schedule.paused && schedule.nextMs === fromMs &&
     aheadMs === tables.calendarAheadMs;
-  if (!isCurrent || tables.level < 2 || !isNextMs(nextMs, 0)) {
+  if (!isCurrent || !hasFeature(tables.level, "scheduleUpdates") || !isNextMs(nextMs, 0)) {
     return refused("invalidArgument", `Schedule "${schedule.id}" does not wait for ${fromMs}`);
   }
   return changed(tables, planned(schedule, nextMs));

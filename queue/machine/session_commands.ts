@@ -21,6 +21,7 @@ import { limitReached, OK, refused, type Reply, sessionNotFound } from "../forma
 import type { Session } from "../sessions/session_table.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /**
  * Opens an attached session. Where a producer's name is given, it takes over from the last session
@@ -33,7 +34,7 @@ export function openSession(
 ): Reply {
   const { timeoutMs, clientName, producer } = command;
   // Older nodes do not know of users before.
-  const user = tables.level === 0 ? undefined : command.user;
+  const user = !hasFeature(tables.level, "users") ? undefined : command.user;
   const { sessionTimeoutMsMin, sessionTimeoutMsMax, clientNameLengthMax } = COMMAND_BOUNDS;
   if (!isIntegerIn(timeoutMs, sessionTimeoutMsMin, sessionTimeoutMsMax)) {
     return refused(
@@ -186,7 +187,11 @@ export function beginTerm(tables: ShardTables): void {
  * many as one command may. The others stay due. On feature level 0, all end at once.
  */
 export function expireSessions(tables: ShardTables): void {
-  for (let left = tables.level === 0 ? Infinity : tables.limits.dueAtOnce; left > 0; left--) {
+  for (
+    let left = !hasFeature(tables.level, "boundedExpiry") ? Infinity : tables.limits.dueAtOnce;
+    left > 0;
+    left--
+  ) {
     const session = tables.sessions.due(tables.nowMs);
     if (session === undefined) return;
     if (session.state === "ended") {

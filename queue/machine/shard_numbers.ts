@@ -19,6 +19,7 @@ import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import type { ShardFounder, ShardNumbersSnapshot } from "../format/machine_snapshot.ts";
 import { OK, refused, type Reply } from "../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** Carries out a command about the number of shards. */
 export function changeShards(
@@ -28,7 +29,7 @@ export function changeShards(
   if (shardNumbers === undefined) {
     return refused("invalidArgument", `Shard 0 knows how many shards there are, and not ${shard}`);
   }
-  if (level === 0) {
+  if (!hasFeature(level, "addedShards")) {
     return refused(
       "overloaded",
       "There can be more shards when all nodes of the cluster are there and have FlowMQ 0.2.0 or later",

@@ -50,6 +50,7 @@ import { TextRoom } from "../messages/remembered_texts.ts";
 import { Tombstones } from "../moves/tombstones.ts";
 import { UNREAD } from "../partition/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** The tables of one shard. */
 export class ShardTables {
@@ -227,7 +228,7 @@ export class ShardTables {
     for (let left = this.limits.dueAtOnce; left > 0;) {
       const partition = this.#watch.due(this.nowMs);
       if (partition === undefined) return;
-      left -= partition.passTime(this.nowMs, left, this.level >= 1);
+      left -= partition.passTime(this.nowMs, left, hasFeature(this.level, "boundedExpiry"));
       this.touch(partition);
     }
   }
@@ -247,9 +248,9 @@ export class ShardTables {
     const members = this.members?.list;
     const head: ShardPart = {
       kind: "shard",
-      version: this.level === 0 ? SNAPSHOT_VERSION_0 : SNAPSHOT_VERSION,
+      version: !hasFeature(this.level, "storedLevel") ? SNAPSHOT_VERSION_0 : SNAPSHOT_VERSION,
       shard: this.shard,
-      ...(this.level === 0 ? {} : { level: this.level }),
+      ...(!hasFeature(this.level, "storedLevel") ? {} : { level: this.level }),
       ...(this.calendarAheadMs === 0 ? {} : { calendarAheadMs: this.calendarAheadMs }),
       appliedIndex: this.appliedIndex,
       timestampMs: this.nowMs,

@@ -50,6 +50,7 @@ import type { OffsetSet } from "../structures/offset_set.ts";
 import { PRIORITY_MAX, ReadyLines } from "./ready_lines.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** At least this many offsets are passed one by one, before the table is asked for the next message. */
 const STEPS_MIN = 1_000;
@@ -317,7 +318,7 @@ export class Messages {
       if (hasKey) this.#table.setHash(offset, hashKey(key));
       if (dueMs > nowMs) {
         this.delay(offset, dueMs, 0, priority);
-        if (atMs !== undefined && level > 0) this.#delayed.dated.add(offset);
+        if (atMs !== undefined && hasFeature(level, "calendar")) this.#delayed.dated.add(offset);
       } else if (hasKey || priority > 0 || (this.#isHolding && key === undefined)) {
         this.makeReady(offset, 0, priority);
       }

@@ -18,6 +18,7 @@ import {
   type TextRoom,
 } from "./remembered_texts.ts";
 import { type UniqueCapture, type UniqueMessage, UniqueTable } from "./unique_table.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** The batch that is being published. */
 export interface NewestBatch {
@@ -123,7 +124,10 @@ export class UniqueMessages {
     for (const one of texts) {
       if (one.endsMs <= nowMs) continue;
       const known = this.#remembered?.find(one.text, nowMs);
-      if (known === undefined || (level >= 3 && outlasts(one, known))) this.remembered.add(one);
+      if (
+        known === undefined ||
+        (hasFeature(level, "longestDeduplicationWindow") && outlasts(one, known))
+      ) this.remembered.add(one);
     }
   }
 

@@ -47,6 +47,7 @@ import { settleLoose } from "./loose_leases.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { type Tally, UNREAD } from "./tally.ts";
 import { UniqueMessages } from "../messages/unique_messages.ts";
+import { hasFeature } from "../format/feature_level.ts";
 
 /** What may change of a partition's identity. */
 export type QueueState = Pick<
@@ -112,7 +113,7 @@ export class Partition {
 
   /** Whether suspects are delivered alone: see `outcomes.ts`. */
   get knowsSuspects(): boolean {
-    return this.#shard.level >= 1;
+    return hasFeature(this.#shard.level, "poisonCandidates");
   }
 
   /** Counts what happens to its messages. */
@@ -441,7 +442,9 @@ export class Partition {
   close(nowMs: number, level: number): void {
     for (const consumer of this.consumers) {
       const seemsDelivered = consumer.suspectWaits && consumer.held === 1;
-      if (seemsDelivered && level >= 2) this.dispatcher.withdraw(consumer, nowMs);
+      if (seemsDelivered && hasFeature(level, "withdrawnPoisonCandidates")) {
+        this.dispatcher.withdraw(consumer, nowMs);
+      }
       consumer.attached = false;
       consumer.receiving = false;
       this.refresh(consumer);

@@ -69,7 +69,8 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     breaks: "schedules go on when the calendar has gone back",
     edits: [{
       file: "queue/machine/calendar.ts",
-      find: "if (laterMs > 0 && tables.level >= 2) tables.schedules.doubt();",
+      find:
+        'if (laterMs > 0 && hasFeature(tables.level, "scheduleUpdates")) tables.schedules.doubt();',
       replace: "",
     }],
     foundBy: "stories",

@@ -45,6 +45,7 @@ import { restoreReplies, restoreRequests } from "./restore_messages.ts";
 import { scheduleReplies, scheduleRequests } from "./schedule_messages.ts";
 import { sessionPushes, sessionReplies, sessionRequests } from "./session_messages.ts";
 import { trendReplies, trendRequests } from "./trend_messages.ts";
+import { type Feature, FEATURES, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 
 const requests = {
   ...clusterRequests,
@@ -89,6 +90,13 @@ export const RequestType = {
   settleAndPublish: 25,
   ...requestTable.types,
 } as const;
+
+/** The oldest version that all nodes need for a request that a node did not know. */
+export function versionFor(kind: ClientRequest["kind"]): string {
+  const { feature }: { feature?: Feature } = (requests as Record<string, object>)[kind] ?? {};
+  // Without a feature, only 0.1.0 can lack it.
+  return LEVEL_VERSIONS[FEATURES[feature ?? "storedLevel"]]!;
+}
 
 /** Frame type of a publish with messages that are unique for a time: older nodes do not know it, and say so. */
 export const publishUniqueFor = 29;

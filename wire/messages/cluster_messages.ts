@@ -16,6 +16,7 @@ import {
   type TypeOf,
   uint,
 } from "../format/readers.ts";
+import { needs } from "./message_table.ts";
 
 /** The version of the client protocol that is spoken here. */
 export const clientProtocolVersion = 1;
@@ -305,7 +306,7 @@ export const clusterRequests = {
   /** Gives the cluster more shards, if there are not so many yet. Answered when they work. */
   editCluster: [7, { shards: uint }, "done"],
   /** Switches on what all nodes understand, also if some hold it off. */
-  finishUpgrade: [8, { "lost?": [uint] }, "done"],
+  finishUpgrade: needs("members", [8, { "lost?": [uint] }, "done"]),
 } as const;
 
 export const clusterReplies = {

@@ -6,18 +6,19 @@
 
 import { memberList } from "../format/member_list.ts";
 import { boolean, text, uint } from "../format/readers.ts";
+import { needs } from "./message_table.ts";
 
 export const memberRequests = {
   /**
    * A node with an empty directory wants to belong to the cluster, and gets a number. It is known by its directory, and
    * may ask again.
    */
-  joinCluster: [80, { peerAddress: text, incarnation: text }, "joinReply"],
+  joinCluster: needs("members", [80, { peerAddress: text, incarnation: text }, "joinReply"]),
   /** Answered when it is on record: the shards let the node go one after the other. */
-  removeNode: [81, { node: uint }, "done"],
+  removeNode: needs("members", [81, { node: uint }, "done"]),
   /** The same: the node hands over what it leads. */
-  drainNode: [82, { node: uint, isDrained: boolean }, "done"],
-  listMembers: [83, {}, "memberListReply", "reads"],
+  drainNode: needs("members", [82, { node: uint, isDrained: boolean }, "done"]),
+  listMembers: needs("members", [83, {}, "memberListReply", "reads"]),
 } as const;
 
 export const memberReplies = {

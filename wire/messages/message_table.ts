@@ -11,6 +11,7 @@
  * @module
  */
 
+import type { Feature } from "../../queue/mod.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { encodeFrame } from "../format/frame.ts";
 import type { PayloadLimits } from "../format/limits.ts";
@@ -21,6 +22,11 @@ import { type Plain, type Reader, readerOf, type Shape, type TypeOf } from "../f
  * its reply, and says if it only reads: then surely nothing has happened when no reply comes.
  */
 export type Declaration = readonly [type: number, fields: Shape, reply?: string, effect?: "reads"];
+
+/** Declares a request that nodes serve only when a feature is switched on. */
+export function needs<const D extends Declaration>(feature: Feature, declaration: D): D {
+  return Object.assign(declaration, { feature });
+}
 
 /** Messages by their names. */
 export type Declarations = { readonly [kind: string]: Declaration };

@@ -5,10 +5,11 @@
  */
 
 import { boolean, bytes, u32, uint } from "../format/readers.ts";
+import { needs } from "./message_table.ts";
 
 export const receiveRequests = {
   /** Leases messages of a partition that are ready. */
-  receive: [26, {
+  receive: needs("sessionlessLeases", [26, {
     partitionId: u32,
     /** The most messages: there may be fewer, or none. */
     countMax: uint,
@@ -18,9 +19,9 @@ export const receiveRequests = {
     "shared?": boolean,
     /** Whether several messages of a key may come together, in their order, where the queue is in order by key. */
     "keyRuns?": boolean,
-  }, "received"],
+  }, "received"]),
   /** Waits until one of some partitions of a shard has messages that are ready. */
-  awaitMessages: [
+  awaitMessages: needs("sessionlessLeases", [
     27,
     {
       /** Chosen by the client, for `endWait`; no other wait of its connection has it. */
@@ -31,9 +32,9 @@ export const receiveRequests = {
     },
     "messagesAwaited",
     "reads",
-  ],
+  ]),
   /** Has a wait answered at once. Its client wants nothing any more. */
-  endWait: [28, { waitId: u32 }, "messagesAwaited", "reads"],
+  endWait: needs("sessionlessLeases", [28, { waitId: u32 }, "messagesAwaited", "reads"]),
 } as const;
 
 export const receiveReplies = {

@@ -6,6 +6,7 @@
 
 import type { RedriveInfo } from "../../queue/format/redrive.ts";
 import { type Reader, record, text, u32, uint, word } from "../format/readers.ts";
+import { needs } from "./message_table.ts";
 
 const redriveInfo: Reader<RedriveInfo> = record({
   id: text,
@@ -24,7 +25,7 @@ const redriveInfo: Reader<RedriveInfo> = record({
 const name = { partitionId: u32, id: text };
 
 export const redriveRequests = {
-  startRedrive: [
+  startRedrive: needs("redrives", [
     84,
     {
       ...name,
@@ -35,10 +36,10 @@ export const redriveRequests = {
       "ratePerSecond?": uint,
     },
     "redriveReply",
-  ],
-  cancelRedrive: [85, name, "redriveReply"],
+  ]),
+  cancelRedrive: needs("redrives", [85, name, "redriveReply"]),
   /** The oldest come first. */
-  listRedrives: [86, { partitionId: u32 }, "redriveList", "reads"],
+  listRedrives: needs("redrives", [86, { partitionId: u32 }, "redriveList", "reads"]),
 } as const;
 
 export const redriveReplies = {

@@ -7,6 +7,7 @@
 import { boolean, bytes, text, uint } from "../format/readers.ts";
 import { storedUser } from "./access_messages.ts";
 import { allSettings } from "./queue_messages.ts";
+import { needs } from "./message_table.ts";
 
 /** The leader aborts a restore that was begun with `stageQueue` and not renewed for this long, in milliseconds. */
 export const RESTORE_LEASE_MS = 15_000;
@@ -16,40 +17,44 @@ export const RESTORE_NAMES_MAX = 100;
 
 export const restoreRequests = {
   /** Makes a queue that nobody can use before `endRestoration`. Its partitions are still to arrive. */
-  restoreQueue: [95, {
+  restoreQueue: needs("restores", [95, {
     name: text,
     settings: allSettings,
     paused: boolean,
     "growingFrom?": uint,
     /** A random text, the same for all queues that come back together. */
     restoration: text,
-  }, "queueReply"],
+  }, "queueReply"]),
   /** Brings something of a partition. A repeat changes nothing. */
-  restorePartition: [96, {
+  restorePartition: needs("restores", [96, {
     /** A command `arriveMessages` or `arriveState`. */
     arrival: bytes,
-  }, "arrivingReply"],
+  }, "arrivingReply"]),
   /** Lets the queues of a restoration be used. */
-  endRestoration: [97, { restoration: text }, "done"],
+  endRestoration: needs("restores", [97, { restoration: text }, "done"]),
   /** Like `restoreQueue`, with a lease. With `replace`, a queue of this name stays in use until the commit. */
-  stageQueue: [121, {
+  stageQueue: needs("atomicRestores", [121, {
     name: text,
     settings: allSettings,
     paused: boolean,
     "growingFrom?": uint,
     restoration: text,
     replace: boolean,
-  }, "queueReply"],
+  }, "queueReply"]),
   /** See the command. It also succeeds after an abort: the ids in `listQueues` show the outcome. */
-  commitRestoration: [122, { restoration: text, queues: uint, lastQueueId: uint }, "done"],
+  commitRestoration: needs("atomicRestores", [122, {
+    restoration: text,
+    queues: uint,
+    lastQueueId: uint,
+  }, "done"]),
   /** Deletes the staged queues of a restore, unless it is committed. */
-  abortRestoration: [123, { restoration: text }, "done"],
+  abortRestoration: needs("atomicRestores", [123, { restoration: text }, "done"]),
   /** Renews the lease of a restore. */
-  renewRestoration: [124, { restoration: text }, "done"],
+  renewRestoration: needs("atomicRestores", [124, { restoration: text }, "done"]),
   /** Lists the restores that are neither committed nor aborted. */
-  listRestorations: [125, {}, "restorationList", "reads"],
+  listRestorations: needs("atomicRestores", [125, {}, "restorationList", "reads"]),
   /** Adds users that are not there. */
-  restoreUsers: [98, { users: [storedUser] }, "done"],
+  restoreUsers: needs("restores", [98, { users: [storedUser] }, "done"]),
 } as const;
 
 export const restoreReplies = {

@@ -21,6 +21,7 @@ import {
   uint,
   word,
 } from "../format/readers.ts";
+import { needs } from "./message_table.ts";
 
 const everySoOften = readerOf({ everyMs: uint });
 const byCalendar = readerOf({ cron: text, timeZone: text });
@@ -73,11 +74,11 @@ export const scheduleRequests = {
     "scheduleReply",
   ],
   /** The same, for what older nodes would leave out: `replace`, and all that a message can ask for. */
-  ensureSchedule: [
+  ensureSchedule: needs("scheduleUpdates", [
     65,
     { ...name, timing: scheduleTiming, message: scheduledMessage, replace: boolean },
     "scheduleReply",
-  ],
+  ]),
   removeSchedule: [61, name, "done"],
   pauseSchedule: [62, name, "scheduleReply"],
   resumeSchedule: [63, name, "scheduleReply"],

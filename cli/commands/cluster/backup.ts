@@ -19,6 +19,7 @@ import { formatBytes, formatMany, formatMs } from "../../terminal/format.ts";
 import { writeNewFile } from "../../terminal/new_file.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
+import { hasFeature } from "../../../queue/format/feature_level.ts";
 
 /** How often a file is begun anew when the node that is read from has gone. */
 const attemptsMax = 3;
@@ -80,7 +81,7 @@ export const backup = clusterCommand({
       const { level, ...written } = isPiped
         ? await write(client, job, terminal, stdout).catch(failOnClosedPipe)
         : await writeFile(client, job, terminal, path!);
-      if (level >= 3) {
+      if (hasFeature(level, "backupTimes")) {
         const request = { kind: "recordBackup", isPartial: queues.length > 0 } as const;
         await coreOf(client).shards.ask("record the backup", request).catch((error) => {
           notes.push(

@@ -21,6 +21,7 @@ import { formatCount, formatMany, formatMs } from "../../terminal/format.ts";
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
+import { hasFeature } from "../../../queue/format/feature_level.ts";
 
 type Users = Restorer["users"];
 
@@ -242,7 +243,7 @@ async function awaitOtherRestores(
     const other = listed.restorations.find(({ queues, idleMs }) =>
       idleMs !== undefined && queues.some((name) => names.has(name))
     );
-    if (other === undefined) return listed.level >= 3;
+    if (other === undefined) return hasFeature(listed.level, "atomicRestores");
     const queue = JSON.stringify(other.queues.find((name) => names.has(name)));
     if (other.idleMs! < lastIdleMs) {
       throw new CommandError(
