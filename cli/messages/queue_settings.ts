@@ -153,6 +153,12 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
       "number. 5/m is five a minute.",
     show: (rate) => showRate(rate),
   },
+  rateBurst: {
+    flag: "rateBurst",
+    help:
+      "How many messages may be delivered at once after a pause, on top of --rate and --key-rate.",
+    show: (count) => count === 0 ? "no bursts" : `bursts of ${count}`,
+  },
   deadLetterQueue: {
     flag: "deadLetterQueue",
     help: "The queue that its dead letters go to. Several queues may have the same one.",

@@ -54,6 +54,11 @@ export const SETTINGS: { readonly [N in SettingName]: Told } = {
     help:
       "How many messages may be delivered in a second, or as in 5/m in a minute. 0 is any number.",
   },
+  rateBurst: {
+    group: "delivery",
+    name: "Burst",
+    help: "How many messages may be delivered at once after a pause, on top of the rate limits.",
+  },
   receiveWaitMs: {
     group: "delivery",
     name: "Wait",

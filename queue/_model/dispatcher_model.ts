@@ -6,7 +6,7 @@
 
 import type { ConsumersModel } from "./consumers_model.ts";
 import { HappeningKind } from "../partition/happenings.ts";
-import { freeAtMs, type KeyModel } from "./key_model.ts";
+import { type KeyModel, pace } from "./key_model.ts";
 import type { ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { OutcomesModel } from "./outcomes_model.ts";
@@ -17,6 +17,7 @@ import type { QueueSettings } from "../format/settings.ts";
 /** The partition that messages are in. */
 interface OwnerModel {
   readonly settings: QueueSettings;
+  readonly number: number;
   readonly paused: boolean;
   readonly growingFrom: number | undefined;
   readonly isHolding: boolean;
@@ -162,7 +163,7 @@ export class DispatcherModel {
   #noteDelivery(message: ModelMessage): void {
     if (message.deliveryCount > 1) this.redelivered++;
     if (this.rate > 0) {
-      this.#fullAtMs = Math.max(this.#fullAtMs, this.#shard.nowMs) + 1_000 / this.rate;
+      this.#fullAtMs = Math.max(this.#fullAtMs, this.#shard.nowMs) + this.#pace.tokenMs;
     }
     this.#partition.noteLease(HappeningKind.leased, message);
   }
@@ -175,7 +176,18 @@ export class DispatcherModel {
 
   /** When the next message may go, as far as the rate is concerned. */
   get freeAtMs(): number {
-    return freeAtMs(this.#fullAtMs, this.rate);
+    return this.#pace.freeAtMs(this.#fullAtMs);
+  }
+
+  get #pace() {
+    const { settings, number, growingFrom: count = settings.partitions } = this.#partition;
+    const { ratePerSecond: total, rateBurst } = settings;
+    const { level } = this.#shard;
+    const isWhole = level >= 3 && Number.isInteger(total) && total >= count;
+    const share = isWhole
+      ? Math.floor(total / count) + (number < total % count ? 1 : 0)
+      : this.rate;
+    return pace(share, rateBurst / count, level);
   }
 
   /** Whether a message may go. If not, the partition rests until one may. */

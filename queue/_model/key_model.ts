@@ -22,10 +22,21 @@ type Messages = readonly KeyedMessage[];
 /** A key, or, as `undefined`, all messages without one. */
 type Key = string | undefined;
 
-/** When a bucket has a token: it holds what comes in a second, but at least one. */
-export function freeAtMs(fullAtMs: number, rate: number): number {
-  if (rate === 0) return 0;
-  return rate < 1 ? Math.round(fullAtMs) : Math.round(fullAtMs - 1_000 + 1_000 / rate);
+/** How long a token takes, and how early one may be used, in milliseconds. */
+export function pace(
+  rate: number,
+  burst: number,
+  level: number,
+): { tokenMs: number; freeAtMs(fullAtMs: number): number } {
+  if (rate === 0) return { tokenMs: 0, freeAtMs: () => 0 };
+  const isStrict = burst === 0 && rate >= 1 && level >= 3;
+  const tokenMs = (isStrict ? 1_026 : 1_000) / rate;
+  const fillMs = isStrict
+    ? tokenMs + 25
+    : burst > 0
+    ? Math.max(1, burst) * tokenMs
+    : Math.max(1_000, tokenMs);
+  return { tokenMs, freeAtMs: (fullAtMs) => Math.round(fullAtMs - fillMs + tokenMs) };
 }
 
 /** The keys of a partition. */
@@ -39,7 +50,10 @@ export class KeyModel {
   readonly #inRuns = new Set<number>();
   #settings: QueueSettings;
 
-  constructor(settings: QueueSettings) {
+  readonly #shard: { readonly level: number };
+
+  constructor(settings: QueueSettings, shard: { readonly level: number }) {
+    this.#shard = shard;
     this.#settings = settings;
   }
 
@@ -94,8 +108,7 @@ export class KeyModel {
 
   /** When a key has some of its rate. */
   freeAtMs(key: string): number {
-    const { keyRatePerSecond: rate } = this.#limits;
-    return freeAtMs(this.#fullAtMs.get(key) ?? 0, rate);
+    return this.#pace.freeAtMs(this.#fullAtMs.get(key) ?? 0);
   }
 
   /** The first message of a key. */
@@ -110,7 +123,7 @@ export class KeyModel {
   taken(messages: Messages, key: Key, nowMs: number): void {
     const { keyRatePerSecond: rate } = this.#limits;
     if (key !== undefined && rate > 0) {
-      this.#fullAtMs.set(key, Math.max(this.#fullAtMs.get(key) ?? 0, nowMs) + 1_000 / rate);
+      this.#fullAtMs.set(key, Math.max(this.#fullAtMs.get(key) ?? 0, nowMs) + this.#pace.tokenMs);
     }
     this.wake(messages, key);
   }
@@ -163,6 +176,10 @@ export class KeyModel {
   purge(): void {
     this.turns = [];
     this.rests.clear();
+  }
+
+  get #pace() {
+    return pace(this.#settings.keyRatePerSecond, this.#settings.rateBurst, this.#shard.level);
   }
 
   get #limits() {

@@ -85,7 +85,7 @@ export class PartitionModel {
     this.revision = revision;
     this.growingFrom = growingFrom;
     this.feedPartitions = command.feedPartitions ?? [];
-    this.keys = new KeyModel(settings);
+    this.keys = new KeyModel(settings, shard);
     this.#shard = shard;
     this.consumers = new ConsumersModel(this, shard);
     this.#outcomes = new OutcomesModel(this, shard);

@@ -31,6 +31,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   keyRatePerSecond: fc.constantFrom(0, 0, 0, 0.7, 1, 3, 20),
   delayMs: fc.constantFrom(0, 0, 0, 0, 150),
   ratePerSecond: fc.constantFrom(0, 0, 0, 0, 0.9, 7, 30),
+  rateBurst: fc.constantFrom(0, 0, 4),
   fairKeys: fc.boolean(),
   historyMs: fc.constantFrom(0, 300, 2_500),
   feeds: fc.constantFrom<QueueSettings["feeds"]>(

@@ -82,6 +82,8 @@ export const FEATURES = {
   backupTimes: 3,
   /** The digest of an `Idempotency-Key` covers more than the message's body (`http/api/idempotency.ts`). */
   idempotencyDigests: 3,
+  /** A rate limit allows no burst, unless `rateBurst` is set (`key_limits.ts`). */
+  strictRates: 3,
 } as const;
 
 /** The name of a feature. */

@@ -103,6 +103,8 @@ export interface QueueSettings {
   readonly messageBytesMax: number;
   /** How long those wait for a message who receive without a consumer, and do not say it. @default {0} */
   readonly receiveWaitMs: number;
+  /** How many messages may be delivered at once after a pause, on top of `ratePerSecond` and `keyRatePerSecond`. @default {0} */
+  readonly rateBurst: number;
 }
 
 /** Some settings, as they are asked for. */
@@ -282,6 +284,15 @@ export const QUEUE_SETTINGS = {
       // A request over HTTP can wait for so long.
       max: 50_000,
       rule: (range) => `Who receives must wait for ${range} milliseconds`,
+    }),
+  ),
+  rateBurst: since(
+    "strictRates",
+    wholeNumber({
+      default: 0,
+      min: 0,
+      max: 1_000_000,
+      rule: (range) => `A burst must have ${range} messages, where 0 is no burst`,
     }),
   ),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { hasFeature } from "../format/feature_level.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
 /** What a key may do. */
@@ -14,24 +15,28 @@ export interface KeyLimits {
   readonly holds: boolean;
   /** How many messages of a key may be delivered in a second, perhaps less than one; 0 for any. */
   readonly ratePerSecond: number;
+  readonly rate: Rate;
 }
 
-/** What a key may do that nothing holds back. */
-export const NO_LIMITS: KeyLimits = { concurrency: Infinity, holds: false, ratePerSecond: 0 };
-
 /** Reads the limits out of the settings; `undefined` where keys mean nothing. */
-export function keyLimits(settings: QueueSettings): KeyLimits | undefined {
+export function keyLimits(settings: QueueSettings, level: number): KeyLimits | undefined {
   const { order, fairKeys, keyConcurrency, keyRatePerSecond: ratePerSecond } = settings;
   const holds = order === "key";
   if (!holds && !fairKeys && keyConcurrency === 0 && ratePerSecond === 0) return undefined;
-  return { concurrency: holds ? 1 : keyConcurrency || Infinity, holds, ratePerSecond };
+  const rate = new Rate(ratePerSecond, settings.rateBurst, level);
+  return { concurrency: holds ? 1 : keyConcurrency || Infinity, holds, ratePerSecond, rate };
 }
 
 const SECOND_MS = 1_000;
 
+/** How late a delivery may be without lowering the rate: timers and commits take time. */
+const SLACK_MS = 25;
+
 /**
- * Token buckets, of keys or of a partition: a bucket holds as many tokens as come in a second, but at least one, and
- * each delivery takes one. All there is to know of a bucket is when it will be full again.
+ * A token bucket, of a key or of a partition: each delivery takes a token. Its whole state is when it will be full again.
+ *
+ * Without a burst, n deliveries are spaced over a second plus the slack, and each may use up that slack. So no second has
+ * more than n, and about 97% of the rate is reached.
  */
 export class Rate {
   /** How long it takes until one more token comes; 0 without a limit. */
@@ -39,9 +44,18 @@ export class Rate {
   /** How long it takes until an empty bucket is full. */
   readonly #fillMs: number;
 
-  constructor(perSecond: number) {
-    this.#tokenMs = perSecond === 0 ? 0 : SECOND_MS / perSecond;
-    this.#fillMs = Math.max(SECOND_MS, this.#tokenMs);
+  /** @param burst How many deliveries may happen at once, on top of the rate; 0 for none. */
+  constructor(perSecond: number, burst: number, level: number) {
+    const tokenMs = perSecond === 0 ? 0 : SECOND_MS / perSecond;
+    this.#tokenMs = tokenMs;
+    if (burst > 0) this.#fillMs = Math.max(1, burst) * tokenMs;
+    else if (perSecond < 1 || !hasFeature(level, "strictRates")) {
+      this.#fillMs = Math.max(SECOND_MS, tokenMs);
+    } else {
+      // One more millisecond makes up for rounding.
+      this.#tokenMs = (SECOND_MS + SLACK_MS + 1) / perSecond;
+      this.#fillMs = this.#tokenMs + SLACK_MS;
+    }
   }
 
   /**
@@ -57,3 +71,11 @@ export class Rate {
     return this.#tokenMs === 0 ? 0 : Math.max(fullAtMs, nowMs) + this.#tokenMs;
   }
 }
+
+/** What a key may do that nothing holds back. */
+export const NO_LIMITS: KeyLimits = {
+  concurrency: Infinity,
+  holds: false,
+  ratePerSecond: 0,
+  rate: new Rate(0, 0, 0),
+};

@@ -19,7 +19,7 @@
 
 import { invariant } from "../structures/invariant.ts";
 import { NO_KEY } from "./key_hash.ts";
-import { type KeyLimits, NO_LIMITS, Rate } from "./key_limits.ts";
+import { type KeyLimits, NO_LIMITS } from "./key_limits.ts";
 import type { KeyRuns } from "./key_runs.ts";
 import { type KeyTable, Place } from "./key_table.ts";
 import type { KeyTimes } from "../format/machine_snapshot.ts";
@@ -48,7 +48,7 @@ export class KeyLine {
   /** Hashes of keys that have used up their rate, by when they may go on. */
   readonly #rests = new RankHeap();
   #limits = NO_LIMITS;
-  #rate = new Rate(0);
+  #rate = NO_LIMITS.rate;
 
   constructor(keys: KeyTable, runs: KeyRuns) {
     this.#keys = keys;
@@ -78,6 +78,7 @@ export class KeyLine {
   /** Sets what keys are allowed. All keys follow it from now on. */
   limit(limits: KeyLimits): void {
     const { concurrency, holds, ratePerSecond } = this.#limits;
+    this.#rate = limits.rate;
     if (
       limits.concurrency === concurrency && limits.holds === holds &&
       limits.ratePerSecond === ratePerSecond
@@ -87,7 +88,6 @@ export class KeyLine {
       ratePerSecond < 1 && limits.ratePerSecond !== ratePerSecond;
     this.#limits = limits;
     if (!limits.holds) this.#runs.clear();
-    this.#rate = new Rate(limits.ratePerSecond);
     this.#rests.clear();
     const { hashes, places, restedAtMs } = this.#keys;
     const free: number[] = [];

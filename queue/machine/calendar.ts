@@ -44,6 +44,13 @@ export function raiseLevel(tables: ShardTables, level: number): Reply {
   if (!hasFeature(tables.level, "scheduleUpdates") && hasFeature(level, "scheduleUpdates")) {
     tables.schedules.doubt(({ lastMs }) => lastMs > tables.calendarMs);
   }
+  const becomesStrict = !hasFeature(tables.level, "strictRates") &&
+    hasFeature(level, "strictRates");
   tables.level = level;
+  if (becomesStrict) {
+    for (const partition of tables.partitions.busy) {
+      partition.followLevel();
+    }
+  }
   return OK;
 }

@@ -262,8 +262,8 @@ Deno.test("key concurrency: so many of a key are in flight", () => {
   assertEquals(bench.dispatch(), "a2x2");
 });
 
-Deno.test("key rate: a second's worth at once, and then as many as come in a second", () => {
-  const bench = new Bench({ keyRatePerSecond: 3, leaseMs: 60_000 });
+Deno.test("key rate: a burst at once, and then as many as come in a second", () => {
+  const bench = new Bench({ keyRatePerSecond: 3, rateBurst: 3, leaseMs: 60_000 });
   bench.publish("a1 a2 a3 a4 a5 a6 a7 b1");
   bench.consumer(20);
   assertEquals(bench.dispatch(), "a1 b1 a2 a3");
@@ -277,6 +277,13 @@ Deno.test("key rate: a second's worth at once, and then as many as come in a sec
   assertEquals(bench.dispatch(), "a5 a6");
   bench.edit({ fairKeys: true, leaseMs: 60_000 });
   assertEquals(bench.dispatch(), "a7");
+});
+
+Deno.test("key rate: without a burst, the messages of a key are spaced evenly", () => {
+  const bench = new Bench({ keyRatePerSecond: 2, leaseMs: 60_000 });
+  bench.publish("a1 a2 b1");
+  bench.consumer(20);
+  assertEquals([bench.dispatch(), bench.partition.firstDeadlineMs], ["a1 b1", 488]);
 });
 
 Deno.test("key rate: one in five seconds, until an edit ends the wait", () => {
@@ -316,7 +323,7 @@ Deno.test("an edit counts for what is published from then on; what waits keeps i
 });
 
 Deno.test("a partition is the same from its parts: turns, rates, rests, and what holds a key", () => {
-  const bench = new Bench({ keyRatePerSecond: 2, keyConcurrency: 3 });
+  const bench = new Bench({ keyRatePerSecond: 2, rateBurst: 2, keyConcurrency: 3 });
   const consumer = bench.consumer(8);
   bench.publish("a1 a2 a3 a4 -1 b1 c1 c2");
   bench.publish("d1", { delayMs: 5_000 });
@@ -420,7 +427,7 @@ Deno.test("key runs: priorities count within a run, and what came back goes firs
 });
 
 Deno.test("key runs: the rates of key and queue end a run, and other limits have none", () => {
-  const bench = new Bench({ order: "key", keyRatePerSecond: 2 });
+  const bench = new Bench({ order: "key", keyRatePerSecond: 2, rateBurst: 2 });
   bench.publish("a1 a2 a3 b1");
   assertEquals(bench.receive(9), "a1 a2 b1");
   bench.settle(undefined, ack, "a1 a2");
@@ -428,7 +435,7 @@ Deno.test("key runs: the rates of key and queue end a run, and other limits have
   bench.pass(500);
   assertEquals(bench.receive(9), "a3");
 
-  const slow = new Bench({ order: "key", ratePerSecond: 2 });
+  const slow = new Bench({ order: "key", ratePerSecond: 2, rateBurst: 2 });
   slow.publish("a1 a2 a3 b1");
   assertEquals(slow.receive(9), "a1 a2");
 

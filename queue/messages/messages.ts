@@ -213,8 +213,8 @@ export class Messages {
    * Follows the settings of the queue. Messages that were published while keys meant nothing count
    * as having none.
    */
-  limitKeys(settings: QueueSettings): void {
-    const limits = keyLimits(settings);
+  limitKeys(settings: QueueSettings, level: number): void {
+    const limits = keyLimits(settings, level);
     if (!this.#keysMatter && (this.#keyed?.size ?? 0) === 0) {
       this.#keyed = limits === undefined ? undefined : new KeyedMessages(this.#table);
     }

@@ -173,7 +173,36 @@ Deno.test("new messages wait as their queue says, unless they ask for something 
   assertEquals(bench.publish({}), "5");
 });
 
-Deno.test("a queue delivers as many messages in a second as it may, and at least one at a time", () => {
+for (
+  const [ratePerSecond, partitions, share] of [[1, 1, 1], [10, 1, 10], [300, 1, 300], [10, 8, 2]]
+) {
+  Deno.test(`no second has more than ${share} deliveries at a rate of ${ratePerSecond} on ${partitions} partitions`, () => {
+    const bench = new Bench({ ratePerSecond: ratePerSecond!, partitions: partitions! }, 3);
+    bench.publish(...Array.from({ length: 5 * share! }, () => ({})));
+    const times: number[] = [];
+    // A receiver that is up to 20 ms late, and pauses once.
+    for (let step = 0; times.length < 5 * share!; step++) {
+      bench.pass(step === 100 ? 1_500 : 1 + step * 7 % 20);
+      for (const _ of bench.received(1_000).match(/\d+/g) ?? []) times.push(bench.nowMs);
+    }
+    assertEquals(times.filter((ms, i) => i >= share! && ms - times[i - share!]! < 1_000), []);
+    assert(times.at(-1)! - times[0]! < 5 * 1_026 + 1_500, "the rate is reached");
+  });
+}
+
+Deno.test("rates become strict with feature level 3, unless the queue has a burst", () => {
+  const bench = new Bench({ ratePerSecond: 3 });
+  bench.publish({}, {}, {}, {}, {}, {}, {}, {}, {});
+  assertEquals(bench.received(9), "0 1 2");
+  bench.apply({ kind: "raiseLevel", level: 3 });
+  bench.pass(5_000);
+  assertEquals(bench.received(9), "3");
+  bench.edit({ rateBurst: 2 });
+  bench.pass(5_000);
+  assertEquals(bench.received(9), "4 5");
+});
+
+Deno.test("below level 3, a queue delivers a second's worth at once, and at least one at a time", () => {
   const bench = new Bench({ ratePerSecond: 3 });
   bench.consume(9);
   assertEquals(bench.publish({}, {}, {}, {}, {}), "0 1 2", "what comes in a second");

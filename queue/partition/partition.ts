@@ -571,13 +571,19 @@ export class Partition {
     this.#messages.hold(this.#growth?.isNew ?? false);
   }
 
+  /** Applies the rules of a new feature level to the rate limits. */
+  followLevel(): void {
+    const { ratePerSecond, keyRatePerSecond } = this.#identity.settings;
+    if (ratePerSecond > 0 || keyRatePerSecond > 0) this.#applySettings();
+  }
+
   #applySettings(): void {
     const { queueName, settings, growingFrom = settings.partitions } = this.#identity;
     this.isForDead = isDeadLetterQueue(queueName, settings);
-    this.#messages.limitKeys(settings);
+    this.#messages.limitKeys(settings, this.#shard.level);
     // An old partition of a growing queue keeps the room and the rate that it had.
     this.#limits.set(settings, growingFrom);
-    this.dispatcher.rate.set(settings, growingFrom);
+    this.dispatcher.rate.set(settings, growingFrom, this.#identity.number, this.#shard.level);
     this.#retention.follow();
   }
 

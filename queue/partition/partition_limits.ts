@@ -4,6 +4,7 @@
  * @module
  */
 
+import { hasFeature } from "../format/feature_level.ts";
 import type { HeldBytes } from "../messages/held_bytes.ts";
 import type { Messages } from "../messages/messages.ts";
 import { Rate } from "../keys/key_limits.ts";
@@ -63,16 +64,27 @@ export class PartitionRate {
   /** Something waits for the rate, until then; `Infinity` where nothing does. */
   restsUntilMs = Infinity;
   #perSecond = 0;
-  #rate = new Rate(0);
+  #rate = new Rate(0, 0, 0);
   /** When its rate is unused again, or was. */
   #fullAtMs = 0;
 
-  /** Follows the settings. So many partitions share the rate. What was used of another rate is forgotten. */
-  set({ ratePerSecond }: QueueSettings, partitions: number): void {
+  /**
+   * Follows the settings. So many partitions share the rate. What was used of another rate is forgotten.
+   *
+   * @param number Of this partition.
+   */
+  set(settings: QueueSettings, partitions: number, number: number, level: number): void {
+    const { ratePerSecond, rateBurst } = settings;
     const perSecond = ratePerSecond / partitions;
+    // A share of 1.25 allows two deliveries in some seconds, so shares are whole numbers where they can be.
+    const isWhole = hasFeature(level, "strictRates") && Number.isInteger(ratePerSecond) &&
+      perSecond >= 1;
+    const share = isWhole
+      ? Math.floor(perSecond) + Number(number < ratePerSecond % partitions)
+      : perSecond;
+    this.#rate = new Rate(share, rateBurst / partitions, level);
     if (perSecond === this.#perSecond) return;
     this.#perSecond = perSecond;
-    this.#rate = new Rate(perSecond);
     this.isLimited = perSecond > 0;
     this.restore(UNUSED);
   }

@@ -184,7 +184,9 @@ export class ModelPartition {
   /** The partitions share the rate of their queue. While it grows, it is the old ones that do. */
   #limitRate(): void {
     const { ratePerSecond, partitions } = this.settings;
-    this.#rate.update(ratePerSecond / (this.growingFrom ?? partitions));
+    const share = ratePerSecond / (this.growingFrom ?? partitions);
+    // Some partitions get the remainder.
+    this.#rate.update(share < 1 ? share : Math.ceil(share));
   }
 
   /** A message goes out that had its turn. Tells what is too much, if the partition is over its rate. */
