@@ -36,9 +36,10 @@ const loadSqs = async (host: HttpHost) => (await import("./sqs/mod.ts")).sqsHand
 
 /** Whether a request is for the SQS API, which has the path `/` and those of its queues. */
 function isOfSqs({ method, url, headers }: HttpRequest, path: string): boolean {
-  // A proxy may leave its path prefix in place.
-  const isSqsJson = headers.get("x-amz-target")?.startsWith("AmazonSQS.") === true;
-  if (isSqsJson && !PARTS.some(([paths]) => paths.test(path))) return true;
+  // A proxy may leave its path prefix in place, and fog-aws posts to `/http://…`.
+  const isFromSdk = headers.get("x-amz-target")?.startsWith("AmazonSQS.") ||
+    headers.get("authorization")?.startsWith("AWS4-");
+  if (isFromSdk && !PARTS.some(([paths]) => paths.test(path))) return true;
   if (path !== "/") return /^\/\d{12}\/[^/]+\/?$/.test(path);
   return method === "POST" || /[?&]Action=/.test(url);
 }

@@ -23,7 +23,17 @@ export function pathPrefixOf(headers: RequestHeaders): string {
   return /^\/[^?#]*$/.test(prefix) ? prefix.replace(/\/$/, "") : "";
 }
 
-/** Each proxy may append its own value. The first is the client's. */
-function forwarded(headers: RequestHeaders, name: string): string | undefined {
-  return /^[^,\s]+/.exec(headers.get(`x-forwarded-${name}`) ?? "")?.[0];
+/**
+ * Reads `X-Forwarded-NAME`, or else that parameter of `Forwarded` (RFC 7239). Each proxy may append its own value. The
+ * first is the client's.
+ */
+export function forwarded(
+  headers: RequestHeaders,
+  name: "proto" | "host" | "port" | "prefix",
+): string | undefined {
+  const value = /^[^,\s]+/.exec(headers.get(`x-forwarded-${name}`) ?? "")?.[0];
+  if (value !== undefined) return value;
+  const pair = headers.get("forwarded")?.split(",", 1)[0]?.split(";").map((one) => one.trim())
+    .find((one) => one.toLowerCase().startsWith(`${name}=`));
+  return pair?.slice(name.length + 1).replaceAll('"', "") || undefined;
 }

@@ -37,8 +37,8 @@ async function answer(request: HttpRequest, host: HttpHost, from: Sender): Promi
     if (signer.key === undefined) await host.clientFor(request);
     const body = await readBytes(request, host.messageBytesMax * ESCAPED_MAX);
     const form = isJson ? undefined : readForm(new URL(request.url).search.slice(1), body);
-    const action = knownAction(jsonAction ?? form!.get("Action"));
-    const caller = await callerOf(signer, request, body, host, from);
+    const action = knownAction(jsonAction ?? form!.get("Action"), signer.signature?.service);
+    const caller = await callerOf(signer, action, request, body, host, from);
     const input = isJson ? readJsonInput(action, body) : readQueryInput(action, form!);
     checkNeeds(action, input, pathOf(request));
     await using own = isAdministrative(action)
@@ -59,8 +59,14 @@ function errorAnswer(error: SqsError, request: HttpRequest): Response {
   return write(error, crypto.randomUUID());
 }
 
-function knownAction(name: string | null): ActionName {
+function knownAction(name: string | null, service: string = "sqs"): ActionName {
   if (name !== null && Object.hasOwn(ACTIONS, name)) return name as ActionName;
+  if (service !== "sqs") {
+    throw new SqsError(
+      "InvalidAction",
+      `This request is for the AWS service "${service}". FlowMQ supports only SQS, and GetCallerIdentity of STS.`,
+    );
+  }
   if (name === null) {
     throw new SqsError("MissingAction", "The request must contain the parameter Action.");
   }

@@ -222,3 +222,61 @@ Deno.test("the paths of the port belong to one part each, whatever headers say",
     assertEquals(await isOfSqs(`POST ${path}`), true, path);
   }
 });
+
+/** Signs a form for an AWS service, and returns the XML of the response. */
+async function postSigned(
+  url: string,
+  key: Key,
+  service: string,
+  Action: string,
+  headers: HeadersInit = {},
+): Promise<string> {
+  const body = new URLSearchParams({ Action }).toString();
+  const client = new AwsClient({ ...key, service, region: "eu-central-1", retries: 0 });
+  return await (await client.fetch(url, { method: "POST", body, headers })).text();
+}
+
+Deno.test("STS GetCallerIdentity validates a key and names its user", async () => {
+  await using node = await HttpNode.start();
+  const identityOf = (key: Key) => postSigned(node.url, key, "sts", "GetCallerIdentity");
+  assertStringIncludes(await identityOf(someKey), "<Arn>arn:aws:iam::000000000000:root</Arn>");
+
+  await using client = await connect(node.cluster.server());
+  await client.users.add("ann", ["admin"]);
+  const key = keyOf(await client.users.add("shop", ["publish=orders"], { sqs: true }));
+  assertStringIncludes(
+    await identityOf(key),
+    '<GetCallerIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><GetCallerIdentityResult>' +
+      "<Arn>arn:aws:iam::000000000000:user/shop</Arn><UserId>shop</UserId><Account>000000000000</Account>",
+  );
+  assertStringIncludes(await identityOf(someKey), "InvalidClientTokenId");
+  assertStringIncludes(await identityOf({ ...key, secretAccessKey: "x" }), "SignatureDoesNotMatch");
+  const unsigned = await fetch(node.url, { method: "POST", body: "Action=GetCallerIdentity" });
+  assertStringIncludes(await unsigned.text(), "MissingAuthenticationToken");
+});
+
+Deno.test("signature errors name their cause", async () => {
+  await using node = await HttpNode.start();
+  await using client = await connect(node.cluster.server());
+  const key = keyOf(await client.users.add("ann", ["admin"], { sqs: true }));
+  assertMatch(await postSigned(node.url, key, "sns", "ListTopics"), /InvalidAction.*sns.*only SQS/);
+  assertMatch(
+    await postSigned(node.url, key, "sts", "ListQueues"),
+    /DoesNotMatch.*service &quot;sts/,
+  );
+  const headers = { "x-amz-content-sha256": "UNSIGNED-PAYLOAD" };
+  assertMatch(await postSigned(node.url, key, "sqs", "ListQueues", headers), /payload signing/);
+});
+
+Deno.test("signed forms are served at any path, and queue URLs follow the Forwarded header", async () => {
+  await using node = await HttpNode.start();
+  await ask(node, someKey, "CreateQueue", { QueueName: "orders" });
+  const forwarded = 'for=10.0.0.9;proto=https;host="mq.example:8443"';
+  assertStringIncludes(
+    await postSigned(`${node.url}/sqs/`, someKey, "sqs", "ListQueues", { forwarded }),
+    "<QueueUrl>https://mq.example:8443/000000000000/orders</QueueUrl>",
+  );
+  // fog-aws uses the whole queue URL as the path.
+  const url = `${node.url}/${node.url}/000000000000/orders`;
+  assertStringIncludes(await postSigned(url, someKey, "sqs", "PurgeQueue"), "<PurgeQueueResponse");
+});

@@ -7,6 +7,7 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Client } from "../../mod.ts";
+import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { askJson, askQuery, sqs } from "./sqs_client.ts";
 
@@ -641,4 +642,93 @@ Deno.test("a rolling restart loses and repeats no message of a FIFO queue", asyn
   }
   await Promise.all([sending, restarted]);
   assertEquals(received, Array.from({ length: sent }, (_, at) => `${at}`));
+});
+
+const CONTENT_BASED = { FifoQueue: "true", ContentBasedDeduplication: "true" };
+
+Deno.test("a deleted dead-letter queue can be created again after a message was dead-lettered", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const deleted = await SqsQueue.make(node, "failed.fifo", CONTENT_BASED);
+  const deadLetterTargetArn = "arn:aws:sqs:us-east-1:000000000000:failed.fifo";
+  const RedrivePolicy = JSON.stringify({ deadLetterTargetArn, maxReceiveCount: 1 });
+  const work = await SqsQueue.make(node, "work.fifo", { ...CONTENT_BASED, RedrivePolicy });
+  await deleted.do("DeleteQueue");
+  await work.send("poison", { MessageGroupId: "g" });
+  await work.receive({ VisibilityTimeout: 0 });
+  await until(
+    "the queue is created",
+    async () => (await client.queues()).some(({ name }) => name === "failed.fifo"),
+  );
+
+  const failed = await SqsQueue.make(node, "failed.fifo", CONTENT_BASED);
+  const AttributeNames = ["FifoQueue", "MessageRetentionPeriod"];
+  assertEquals(await failed.do("GetQueueAttributes", { AttributeNames }), {
+    Attributes: { FifoQueue: "true", MessageRetentionPeriod: "345600" },
+  });
+  assertEquals(bodiesOf(await failed.receive()), ["poison"]);
+});
+
+Deno.test("CreateQueue does not change the dead-letter queue of a queue that SQS did not create", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("jobs", { deadLetterQueue: "failed" });
+  await SqsQueue.make(node, "failed");
+  assertEquals((await client.queue("failed").info()).settings.ttlMs, 0);
+});
+
+Deno.test("the SequenceNumber of a group keeps rising when its queue grows", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const queue = await SqsQueue.make(node, "events.fifo", CONTENT_BASED);
+  const sendAll = (body: string) =>
+    Promise.all([..."abcdefgh"].map(async (MessageGroupId) => {
+      return (await queue.send(`${body} ${MessageGroupId}`, { MessageGroupId }))["SequenceNumber"]!;
+    }));
+  const before = await sendAll("old");
+  await queue.do("PurgeQueue");
+  await client.editQueue("events.fifo", { partitions: 4 });
+  await until(
+    "the queue has grown",
+    async () => (await client.queues())[0]!.growingFrom === undefined,
+  );
+  const after = await sendAll("new");
+  assert(after.every((number, at) => BigInt(number) > BigInt(before[at]!)), `${before} ${after}`);
+  const received: string[] = [];
+  while (received.length < after.length) {
+    const messages = await queue.receive({ AttributeNames: ["SequenceNumber"] });
+    received.push(...messages.map(({ Attributes }) => Attributes!["SequenceNumber"]!));
+  }
+  assertEquals(received.sort(), after.sort());
+});
+
+Deno.test("a FIFO batch is rejected as a whole if an entry lacks an ID", async () => {
+  await using node = await HttpNode.start();
+  const queue = await SqsQueue.make(node, "events.fifo", { FifoQueue: "true" });
+  const good = { Id: "a", MessageBody: "a", MessageGroupId: "g", MessageDeduplicationId: "1" };
+  const codeWithout = async (name: string) => {
+    const Entries = [good, { ...good, Id: "b", [name]: undefined }];
+    return (await queue.refused("SendMessageBatch", { Entries }))[0];
+  };
+  assertEquals(await codeWithout("MessageGroupId"), "MissingParameter");
+  assertEquals(await codeWithout("MessageDeduplicationId"), "InvalidParameterValue");
+  assertEquals(await queue.receive({ WaitTimeSeconds: 0 }), []);
+});
+
+Deno.test("a FIFO message without a deduplication key has its MessageId as one", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const queue = await SqsQueue.make(node, "events.fifo", CONTENT_BASED);
+  await client.queue("events.fifo").publish("x", { key: "g" });
+  const [message] = await queue.receive({ AttributeNames: ["All"] });
+  assertEquals(message!.Attributes!["MessageDeduplicationId"], message!.MessageId);
+});
+
+Deno.test("an attribute that is named like a dead-letter header is delivered", async () => {
+  await using node = await HttpNode.start();
+  const queue = await SqsQueue.make(node, "orders");
+  const MessageAttributes = { "flowmq-dead-queue": text("mine") };
+  await queue.send("x", { MessageAttributes });
+  const [message] = await queue.receive({ MessageAttributeNames: ["All"] });
+  assertEquals(message!.MessageAttributes, MessageAttributes);
 });

@@ -629,3 +629,58 @@ Deno.test("what has to wait for the upgrade of other nodes is no fault of the se
   const { status, body } = await askJson(node.url, "PurgeQueue", { QueueUrl });
   assertEquals([status, body["__type"]], [503, "com.amazonaws.sqs#ServiceUnavailable"]);
 });
+
+Deno.test("CreateQueue accepts booleans in any case, and its own name as an attribute", async () => {
+  await using node = await HttpNode.start();
+  const given = {
+    FifoQueue: "True",
+    ContentBasedDeduplication: "TRUE",
+    SqsManagedSseEnabled: "False",
+  };
+  const input = { QueueName: "a.fifo", Attributes: { ...given, QueueName: "a.fifo" } };
+  const { QueueUrl } = await sqs(node.url, "CreateQueue", input);
+  assertEquals(await sqs(node.url, "CreateQueue", input), { QueueUrl });
+  await sqs(node.url, "SetQueueAttributes", { QueueUrl, Attributes: given });
+  const AttributeNames = Object.keys(given);
+  assertEquals(await sqs(node.url, "GetQueueAttributes", { QueueUrl, AttributeNames }), {
+    Attributes: {
+      FifoQueue: "true",
+      ContentBasedDeduplication: "true",
+      SqsManagedSseEnabled: "false",
+    },
+  });
+  const renamed = { QueueName: "b", Attributes: { QueueName: "c" } };
+  assertEquals((await askJson(node.url, "CreateQueue", renamed)).status, 400);
+});
+
+Deno.test("a repeated CreateQueue compares policies as JSON, and knows the KMS default", async () => {
+  await using node = await HttpNode.start();
+  const create = async (Attributes: object) =>
+    (await askJson(node.url, "CreateQueue", { QueueName: "a", Attributes })).status;
+  assertEquals(await create({ KmsMasterKeyId: "k", Policy: '{"Id":"x","Statement":[]}' }), 200);
+  assertEquals(await create({ KmsDataKeyReusePeriodSeconds: "300" }), 200);
+  assertEquals(await create({ Policy: '{ "Statement": [],\n "Id": "x" }' }), 200);
+  assertEquals(await create({ Policy: '{"Id":"y","Statement":[]}' }), 400);
+  assertEquals(await create({ Policy: "" }), 400);
+});
+
+Deno.test("a RedrivePolicy keeps the account and region of its ARN", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const policyOf = (place: string, maxReceiveCount = 6) => ({
+    RedrivePolicy: JSON.stringify({ deadLetterTargetArn: `arn:aws:sqs:${place}`, maxReceiveCount }),
+  });
+  const queue = { QueueUrl: "orders", AttributeNames: ["RedrivePolicy"] };
+  const shown = async () => (await sqs(node.url, "GetQueueAttributes", queue))["Attributes"];
+  const [first, second] = ["eu-west-1:210987654321:dlq", "us-east-2:111111111111:dlq"];
+  await sqs(node.url, "CreateQueue", { QueueName: "dlq" });
+  await sqs(node.url, "CreateQueue", { QueueName: "orders", Attributes: policyOf(first) });
+  await sqs(node.url, "CreateQueue", { QueueName: "orders", Attributes: policyOf(second) });
+  assertEquals(await shown(), policyOf(first));
+  await sqs(node.url, "SetQueueAttributes", { ...queue, Attributes: policyOf(second) });
+  assertEquals(await shown(), policyOf(second));
+  await client.editQueue("orders", { maxDeliveries: 3 });
+  assertEquals(await shown(), policyOf(second, 3));
+  await client.editQueue("orders", { deadLetterQueue: "other" });
+  assertEquals(await shown(), policyOf("us-east-1:000000000000:other", 3));
+});

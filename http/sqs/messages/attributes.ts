@@ -8,12 +8,16 @@
  */
 
 import { createHash } from "node:crypto";
+import { unescape } from "node:querystring";
 import type { MessageHeaders } from "../../../client/mod.ts";
 import { badValue } from "../protocol/errors.ts";
 import type { MessageAttribute } from "../protocol/shapes.ts";
 import { isSqsText } from "./sqs_text.ts";
 
-/** The header with the types of attributes that are no String, as in `size=Number photo=Binary.png`. */
+/**
+ * The header with the types other than String, as in `size=Number photo=Binary.png`. As in RFC 8187, a `*` marks a
+ * percent-encoded one: `to*=String.postal%20address`.
+ */
 const TYPES = "aws.attribute-types";
 
 /** The header with the only system attribute that senders can set: the trace of AWS X-Ray. */
@@ -23,7 +27,7 @@ const ATTRIBUTES_MAX = 10;
 
 const NAME = /^(?!\.|(?:aws|amazon)\.)(?!.*\.(?:\.|$))[\w.-]{1,256}$/i;
 
-const TYPE = /^(String|Number|Binary)(\.[!-~]+)?$/;
+const TYPE = /^(String|Number|Binary)(\..+)?$/s;
 const TYPE_MAX = 256;
 
 const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i;
@@ -67,8 +71,8 @@ export function checkAttributes(attributes: MessageAttributes): CheckedAttribute
     const { type, value } = checked;
     values.set(name, checked);
     headers.push([name, typeof value === "string" ? value : value.toBase64()]);
-    if (type !== "String") types.push(`${name}=${type}`);
-    bytes += name.length + type.length + bytesOf(value).length;
+    if (type !== "String") types.push(writeType(name, type));
+    bytes += name.length + bytesOf(type).length + bytesOf(value).length;
   }
   if (types.length > 0) headers.push([TYPES, types.join(" ")]);
   return { headers: Object.fromEntries(headers), digest: digestOf(values), bytes };
@@ -82,10 +86,16 @@ function checkAttribute(name: string, attribute: MessageAttribute): Value {
     );
   }
   const { DataType: type = "", StringValue: text, BinaryValue: binary } = attribute;
-  if (!TYPE.test(type) || type.length > TYPE_MAX) {
+  if (!TYPE.test(type)) {
     throw badValue(
       `The message attribute '${name}' has an invalid message attribute type, the set of supported type prefixes is ` +
         "Binary, Number, and String.",
+    );
+  }
+  if (type.length > TYPE_MAX || !isSqsText(type)) {
+    throw badValue(
+      `The type of message attribute '${name}' is invalid. It can have up to ${TYPE_MAX} of the characters that a ` +
+        "message body can have.",
     );
   }
   const isBinary = type.startsWith("Binary");
@@ -172,13 +182,17 @@ function valueOf(text: string, type: string): Value {
   return { type: "Binary", value: bytesOf(text) };
 }
 
+function writeType(name: string, type: string): string {
+  return /^[!-~]+$/.test(type) ? `${name}=${type}` : `${name}*=${encodeURIComponent(type)}`;
+}
+
 /** Whoever publishes without SQS can write any text there. */
 function readTypes(text = ""): ReadonlyMap<string, string> {
   const types = new Map<string, string>();
   for (const one of text.split(" ")) {
-    const at = one.indexOf("=");
-    const type = one.slice(at + 1);
-    if (at > 0 && TYPE.test(type)) types.set(one.slice(0, at), type);
+    const [, name, isEncoded, written = ""] = /^([^*=]+)(\*)?=(.+)$/.exec(one) ?? [];
+    const type = isEncoded ? unescape(written) : written;
+    if (TYPE.test(type) && isSqsText(type)) types.set(name!, type);
   }
   return types;
 }

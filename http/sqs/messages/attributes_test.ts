@@ -125,3 +125,24 @@ Deno.test("headers of other ways in are attributes where they can be", () => {
   });
   assertEquals(showAttributes({ "content type": "text/plain" }, () => true), undefined);
 });
+
+Deno.test("custom types can have spaces and non-ASCII characters", () => {
+  const attributes = {
+    to: text("y", "String.postal address"),
+    size: text("1", "Number.größe"),
+    raw: binary("AAH+/w==", "Binary.a=b c%20"),
+    escaped: text("z", "String.a%20b"),
+  };
+  const { headers, digest } = checkAttributes(attributes)!;
+  assertEquals(showAttributes(headers, () => true), {
+    MessageAttributes: attributes,
+    MD5OfMessageAttributes: digest,
+  });
+  assertThrows(
+    () => checkAttributes({ a: text("y", "String.\0") }),
+    SqsError,
+    "The type of message",
+  );
+  const malformed = showAttributes({ a: "1", "aws.attribute-types": "a*=Number.%00%" }, () => true);
+  assertEquals(malformed?.MessageAttributes, { a: text("1") });
+});

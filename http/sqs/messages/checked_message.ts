@@ -105,23 +105,32 @@ function standardOptions(
   };
 }
 
+/**
+ * Checks that a message for a FIFO queue has a group ID and can be deduplicated.
+ *
+ * @throws {SqsError} If an ID is missing.
+ */
+export function requireFifoIds(given: MessageToSend, { isContentBased }: QueueRules): void {
+  if (given.MessageGroupId === undefined) throw missing("MessageGroupId");
+  if (given.MessageDeduplicationId !== undefined || isContentBased) return;
+  throw badValue(
+    "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly",
+  );
+}
+
 function fifoOptions(
-  { DelaySeconds, MessageGroupId, MessageDeduplicationId }: MessageToSend,
+  given: MessageToSend,
   body: Uint8Array,
-  { isContentBased, isDeduplicatedByGroup }: QueueRules,
+  rules: QueueRules,
 ): MessageProperties {
+  const { DelaySeconds, MessageGroupId, MessageDeduplicationId } = given;
   if (DelaySeconds) throw notOfType("DelaySeconds", DelaySeconds);
-  if (MessageGroupId === undefined) throw missing("MessageGroupId");
-  const key = checkId("MessageGroupId", MessageGroupId);
-  if (MessageDeduplicationId === undefined && !isContentBased) {
-    throw badValue(
-      "The queue should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided explicitly",
-    );
-  }
+  requireFifoIds(given, rules);
+  const key = checkId("MessageGroupId", MessageGroupId!);
   const id = MessageDeduplicationId === undefined
     ? hash("sha256", body)
     : checkId("MessageDeduplicationId", MessageDeduplicationId);
-  const unique = isDeduplicatedByGroup ? `${key} ${id}` : id;
+  const unique = rules.isDeduplicatedByGroup ? `${key} ${id}` : id;
   return { key, unique, uniqueForMs: DEDUPLICATION_MS };
 }
 

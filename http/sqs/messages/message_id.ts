@@ -32,9 +32,12 @@ export function messageId(clusterId: string, { partitionId, offset }: Place): st
   }-${place.slice(3)}`;
 }
 
-/** A number of a FIFO queue that is higher for each message of a group. SQS has them with 20 digits. */
-export function sequenceNumber(offset: number): string {
-  return String(offset).padStart(20, "0");
+/**
+ * The 20-digit number that rises with each message of a FIFO group. When a queue grows, a group can only move to a
+ * higher partition, where offsets start at 0, so the partition comes first.
+ */
+export function sequenceNumber(partition: number, offset: number): string {
+  return String(partition).padStart(5, "0") + String(offset).padStart(15, "0");
 }
 
 function hex(number: number, digits: number): string {

@@ -11,7 +11,7 @@ import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, type SqsError } from "../protocol/errors.ts";
 import type { SentMessage } from "../protocol/shapes.ts";
 import { answerBatch, batchError, checkEntries } from "./batches.ts";
-import { type CheckedMessage, checkMessage } from "./checked_message.ts";
+import { type CheckedMessage, checkMessage, requireFifoIds } from "./checked_message.ts";
 import { messageId, sequenceNumber } from "./message_id.ts";
 import { BYTES_MAX, type QueueRules, queueRules } from "./queue_rules.ts";
 
@@ -28,6 +28,8 @@ export const sending = {
   async SendMessageBatch(call) {
     const rules = await queueRules(call);
     const entries = checkEntries(call.input.Entries, "SendMessageBatchRequestEntry");
+    // As in SQS, a missing ID fails the whole batch.
+    if (rules.isFifo) { for (const entry of entries) requireFifoIds(entry, rules); }
     const trace = traceOf(call);
     const checked = entries.map((entry) => {
       try {
@@ -64,7 +66,7 @@ function senderFor({ client, host, queue }: Call, { isFifo }: QueueRules) {
     return {
       MessageId: messageId(host.node.clusterId, { partitionId: partitions[partition]!.id, offset }),
       ...digests,
-      ...(isFifo ? { SequenceNumber: sequenceNumber(offset) } : {}),
+      ...(isFifo ? { SequenceNumber: sequenceNumber(partition, offset) } : {}),
     };
   };
 }

@@ -27,6 +27,7 @@ const BODY_ENCODING = "content-transfer-encoding";
 /** A message, and where it is. */
 interface Seen {
   readonly message: LeasedMessage;
+  readonly id: string;
   readonly death: DeathNote | undefined;
   readonly isFifo: boolean;
   arnOf(queue: string): string;
@@ -39,11 +40,14 @@ const SYSTEM: Readonly<Record<string, (seen: Seen) => string | undefined>> = {
   ApproximateReceiveCount: ({ message, death }) =>
     String(message.deliveryCount + (death?.deliveryCount || 0)),
   ApproximateFirstReceiveTimestamp: () => String(Date.now()),
-  SequenceNumber: ({ message, isFifo }) => isFifo ? sequenceNumber(message.offset) : undefined,
+  SequenceNumber: ({ message, isFifo }) =>
+    isFifo ? sequenceNumber(message.partition, message.offset) : undefined,
   MessageGroupId: ({ message }) => message.key,
-  MessageDeduplicationId({ message: { key, options }, death }) {
+  MessageDeduplicationId({ message: { key, options }, id, death, isFifo }) {
     const unique = death?.unique ?? options.unique;
-    return unique === undefined ? undefined : deduplicationIdOf(unique, key);
+    if (unique !== undefined) return deduplicationIdOf(unique, key);
+    // Consumers of FIFO queues expect one, also of messages that were redriven or published without SQS.
+    return isFifo ? id : undefined;
   },
   AWSTraceHeader: ({ message }) => message.headers[TRACE],
   DeadLetterQueueSourceArn: ({ death, arnOf }) => death && arnOf(death.queue),
@@ -63,13 +67,15 @@ export function messageView(
     const death = deathOf(headers);
     const text = textOf(message);
     const body = text ?? message.body.toBase64();
+    const id = messageId(clusterId, firstPlaceOf(message, death));
+    const ownHeaders = death === undefined ? headers : withoutDeathNote(headers);
     return {
-      MessageId: messageId(clusterId, firstPlaceOf(message, death)),
+      MessageId: id,
       ReceiptHandle: leaseId,
       MD5OfBody: hash("md5", body),
       Body: body,
-      ...attributesIn(system, { message, death, isFifo, arnOf }),
-      ...attributesOf(message, isWanted, text === undefined),
+      ...attributesIn(system, { message, id, death, isFifo, arnOf }),
+      ...attributesOf(ownHeaders, isWanted, text === undefined),
     };
   };
 }
@@ -127,13 +133,13 @@ function attributesIn(names: readonly string[], seen: Seen): Pick<MessageToRecei
 }
 
 function attributesOf(
-  { headers }: LeasedMessage,
+  headers: MessageHeaders,
   isWanted: ((name: string) => boolean) | undefined,
   isBase64: boolean,
 ): ShownAttributes | undefined {
   if (isBase64) {
-    const marked = { ...withoutDeathNote(headers), [BODY_ENCODING]: "base64" };
+    const marked = { ...headers, [BODY_ENCODING]: "base64" };
     return showAttributes(marked, (name) => name === BODY_ENCODING || isWanted?.(name) === true);
   }
-  return isWanted && showAttributes(withoutDeathNote(headers), isWanted);
+  return isWanted && showAttributes(headers, isWanted);
 }

@@ -11,7 +11,14 @@ import type { AccessKey } from "../../../queue/mod.ts";
 import { type Client, ErrorCode, FlowMQError } from "../../../client/mod.ts";
 import type { HttpHost, HttpRequest, Sender } from "../../common/host.ts";
 import { SqsError } from "./errors.ts";
-import { isSignedWith, type Signature, signatureOf, timeProblem } from "./signature.ts";
+import { type ActionName, serviceOf } from "./shapes.ts";
+import {
+  isSignedWith,
+  LIFE_MS_MAX,
+  type Signature,
+  signatureOf,
+  timeProblem,
+} from "./signature.ts";
 
 /** Who has sent a request. */
 export interface Caller {
@@ -24,6 +31,9 @@ export interface Caller {
 }
 
 const REGION = "us-east-1";
+
+/** Version 0.3.0 accepts presigned URLs of any lifetime, so a long one only causes a warning, once per port. */
+const warnedHosts = new WeakSet<HttpHost>();
 
 /** Who says to have signed a request. */
 export interface Signer {
@@ -67,6 +77,7 @@ export async function signerOf(
  */
 export async function callerOf(
   { signature, key }: Signer,
+  action: ActionName,
   request: HttpRequest,
   body: Uint8Array,
   host: HttpHost,
@@ -76,13 +87,29 @@ export async function callerOf(
   if (signature === undefined || key === undefined) {
     return { client: await host.clientFor(request), region };
   }
+  const service = serviceOf(action);
+  if (signature.service !== service) {
+    throw mismatch(
+      `The request is signed for the service "${signature.service}". Sign ${action} for "${service}".`,
+    );
+  }
+  if (request.headers.get("x-amz-content-sha256")?.includes("UNSIGNED-PAYLOAD")) {
+    throw mismatch("SQS does not support UNSIGNED-PAYLOAD. Enable payload signing in the client.");
+  }
   const late = timeProblem(signature, Date.now());
   if (late !== undefined) throw mismatch(late);
   if (!isSignedWith(key.secret, signature, request, body)) {
     await host.node.logins.refuseSignature(from.remoteAddress);
     throw mismatch(
       "The request signature we calculated does not match the signature you provided. Check your secret access key. " +
-        "A proxy has to leave the header Host as it is, or to tell it by X-Forwarded-Host.",
+        "A proxy must pass Host unchanged, with its port, or send X-Forwarded-Host.",
+    );
+  }
+  if (signature.lifeMs > LIFE_MS_MAX && !warnedHosts.has(host)) {
+    warnedHosts.add(host);
+    host.log.warn(
+      "A presigned SQS URL is valid for more than the 7 days that AWS allows. Lower X-Amz-Expires",
+      { accessKeyId: signature.accessKeyId, expires: signature.lifeMs / 1_000 },
     );
   }
   return { client: await host.clientOf(key.secret, request), token: key.secret, region };

@@ -5,9 +5,12 @@
  */
 
 import { badValue, SqsError } from "./errors.ts";
-import { type ActionName, type Members, type Shape, shapeOf } from "./shapes.ts";
+import { type ActionName, type Members, serviceOf, type Shape, shapeOf } from "./shapes.ts";
 
-const NAMESPACE = "http://queue.amazonaws.com/doc/2012-11-05/";
+const NAMESPACES = {
+  sqs: "http://queue.amazonaws.com/doc/2012-11-05/",
+  sts: "https://sts.amazonaws.com/doc/2011-06-15/",
+};
 
 /** No valid request has more items in a list. */
 const ITEMS_MAX = 1_000;
@@ -126,9 +129,10 @@ export function xmlAnswer(action: ActionName, output: object, requestId: string)
   const result = members === undefined
     ? ""
     : `<${action}Result>${writeMembers(members, output)}</${action}Result>`;
+  const namespace = NAMESPACES[serviceOf(action)];
   const metadata = `<ResponseMetadata><RequestId>${requestId}</RequestId></ResponseMetadata>`;
   return xml(
-    `<${action}Response xmlns="${NAMESPACE}">${result}${metadata}</${action}Response>`,
+    `<${action}Response xmlns="${namespace}">${result}${metadata}</${action}Response>`,
     200,
     requestId,
   );
@@ -138,7 +142,7 @@ export function xmlAnswer(action: ActionName, output: object, requestId: string)
 export function xmlError(error: SqsError, requestId: string): Response {
   const type = error.isOfSender ? "Sender" : "Receiver";
   return xml(
-    `<ErrorResponse xmlns="${NAMESPACE}"><Error><Type>${type}</Type><Code>${
+    `<ErrorResponse xmlns="${NAMESPACES.sqs}"><Error><Type>${type}</Type><Code>${
       escape(error.code)
     }</Code>` +
       `<Message>${

@@ -115,6 +115,8 @@ const moveTask = {
 
 /** An action of the API. */
 export interface ActionShape {
+  /** The AWS service that has the action, if it is not SQS. */
+  readonly service?: "sts";
   readonly input: Members;
   /** What a request must have. */
   readonly needs?: readonly string[];
@@ -228,6 +230,12 @@ export const ACTIONS = {
     needs: ["SourceArn"],
     output: { Results: { list: { members: moveTask }, as: "ListMessageMoveTasksResultEntry" } },
   },
+
+  GetCallerIdentity: {
+    service: "sts",
+    input: {},
+    output: { Arn: "text", UserId: "text", Account: "text" },
+  },
 } as const satisfies { readonly [action: string]: ActionShape };
 
 /** The name of an action. */
@@ -236,6 +244,11 @@ export type ActionName = keyof typeof ACTIONS;
 /** Looks an action up. */
 export function shapeOf(action: ActionName): ActionShape {
   return ACTIONS[action];
+}
+
+/** The AWS service that a request for an action is signed for. */
+export function serviceOf(action: ActionName): "sqs" | "sts" {
+  return shapeOf(action).service ?? "sqs";
 }
 
 /** What a request says. */

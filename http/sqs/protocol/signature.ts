@@ -8,7 +8,7 @@
 import type { HttpRequest } from "../../common/host.ts";
 import { Buffer } from "node:buffer";
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { pathPrefixOf } from "../../common/public_url.ts";
+import { forwarded, pathPrefixOf } from "../../common/public_url.ts";
 
 /** A signature that a request has, and what it was made of. */
 export interface Signature {
@@ -16,6 +16,8 @@ export interface Signature {
   /** Date, region and service, as in `20261224/us-east-1/sqs/aws4_request`. */
   readonly scope: string;
   readonly region: string;
+  /** The AWS service that it is scoped to, such as `sqs`. */
+  readonly service: string;
   /** When it was made, as in `20261224T203000Z`. */
   readonly time: string;
   /** How long it counts. */
@@ -27,8 +29,11 @@ export interface Signature {
 
 const ALGORITHM = "AWS4-HMAC-SHA256";
 
-/** How much clocks may differ. In the header, a signature counts as long. */
+/** The tolerated clock skew, and the lifetime of a signature without `X-Amz-Expires`. */
 const CLOCKS_MS = 15 * 60_000;
+
+/** The longest `X-Amz-Expires` that Signature Version 4 allows. */
+export const LIFE_MS_MAX = 7 * 24 * 60 * 60_000;
 
 /** The parts of the header `Authorization`. */
 const PARTS = {
@@ -37,7 +42,10 @@ const PARTS = {
   signature: /[ ,]Signature=([^ ,]+)/,
 };
 
-const CREDENTIAL = /^([^/]+)\/(\d{8}\/([^/]+)\/sqs\/aws4_request)$/;
+const CREDENTIAL = /^([^/]+)\/(\d{8}\/([^/]+)\/([\w-]+)\/aws4_request)$/;
+
+/** Header names (tokens of RFC 9110), separated by semicolons. */
+const HEADER_NAMES = /^[\w!#$%&'*+.^`|~-]+(;[\w!#$%&'*+.^`|~-]+)*$/;
 
 /** Reads the signature of a request, from `Authorization` or from the query; `undefined` where none can be read. */
 export function signatureOf({ headers, url }: HttpRequest): Signature | undefined {
@@ -51,7 +59,9 @@ export function signatureOf({ headers, url }: HttpRequest): Signature | undefine
   if (!url.includes("X-Amz-Signature=")) return undefined;
   const { searchParams } = new URL(url);
   const part = (name: string) => searchParams.get(`X-Amz-${name}`) ?? undefined;
-  const lifeMs = Number(part("Expires")) * 1_000;
+  const expires = part("Expires");
+  if (expires !== undefined && !/^\d+$/.test(expires)) return undefined;
+  const lifeMs = expires === undefined ? CLOCKS_MS : Number(expires) * 1_000;
   return made(part("Credential"), part("Date"), part("SignedHeaders"), part("Signature"), lifeMs);
 }
 
@@ -62,10 +72,19 @@ function made(
   hex = "",
   lifeMs: number,
 ): Signature | undefined {
-  const [, accessKeyId, scope, region] = CREDENTIAL.exec(credential) ?? [];
+  const [, accessKeyId, scope, region, service] = CREDENTIAL.exec(credential) ?? [];
   if (!scope?.startsWith(time.slice(0, 8)) || !/^\d{8}T\d{6}Z$/.test(time)) return undefined;
-  if (!/^[\w.-]+(;[\w.-]+)*$/.test(headers)) return undefined;
-  return { accessKeyId: accessKeyId!, scope, region: region!, time, lifeMs, headers, hex };
+  if (!HEADER_NAMES.test(headers)) return undefined;
+  return {
+    accessKeyId: accessKeyId!,
+    scope,
+    region: region!,
+    service: service!,
+    time,
+    lifeMs,
+    headers,
+    hex,
+  };
 }
 
 /** Writes the time of a `Date` header as signatures have it. */
@@ -127,7 +146,11 @@ function* formsOf(request: HttpRequest, names: readonly string[]): Generator<str
       const value = name === "host" ? host : headers.get(name) ?? "";
       lines += `${name}:${value.trim().replace(/ {2,}/g, " ")}\n`;
     }
-    for (const one of paths) yield `${method}\n${one}\n${order}\n${lines}`;
+    // Most SDKs treat a tab as a space, and some sign it unchanged.
+    const texts = lines.includes("\t") ? [lines.replace(/[ \t]+/g, " "), lines] : [lines];
+    for (const text of texts) {
+      for (const one of paths) yield `${method}\n${one}\n${order}\n${text}`;
+    }
   }
 }
 
@@ -135,13 +158,12 @@ function* formsOf(request: HttpRequest, names: readonly string[]): Generator<str
 function* hostsOf({ headers, url }: HttpRequest): Generator<string> {
   // HTTP/2 has no such header.
   const host = headers.get("host") ?? url.split("/", 3)[2]!;
-  const [forwarded] = (headers.get("x-forwarded-host") ?? host).split(",");
-  const port = headers.get("x-forwarded-port");
-  for (const name of new Set([host, forwarded!.trim()])) {
+  const port = forwarded(headers, "port");
+  for (const name of new Set([host, forwarded(headers, "host") ?? host])) {
     const bare = name.replace(/:\d+$/, "");
     yield name;
     yield bare;
-    if (port !== null) yield `${bare}:${port}`;
+    if (port !== undefined) yield `${bare}:${port}`;
   }
 }
 

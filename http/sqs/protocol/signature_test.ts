@@ -164,6 +164,7 @@ Deno.test("a client may leave out the port, and a proxy may put its own name in 
   assert(named({ host: "mq.example:7401" }));
   assert(named({ host: "10.0.0.5:7401", "x-forwarded-host": "mq.example" }));
   assert(named({ host: "10.0.0.5:7401", "x-forwarded-host": "mq.example:443, inner" }));
+  assert(named({ host: "10.0.0.5:7401", forwarded: 'for=10.0.0.9;Host="mq.example:443", host=b' }));
   assert(!named({ host: "10.0.0.5:7401" }));
   const json = examples["botocore, JSON"]!;
   const withPort = { host: "127.0.0.1", "x-forwarded-port": "7401" };
@@ -187,20 +188,34 @@ Deno.test("a signature counts while clocks can be right", () => {
   assertMatch(problemAt(query, 61)!, /^Signature expired/);
 });
 
-Deno.test("what is no signature of version 4 for SQS is none", () => {
+Deno.test("what is no signature of version 4 is none", () => {
   const { url, headers } = examples["botocore, JSON"]!;
   const { authorization } = headers as { authorization: string };
   const read = (authorization: string) =>
     signatureOf(new Request(url, { headers: { ...headers, authorization } }));
   assertEquals(read(authorization)?.accessKeyId, "FMQ0A1B2C3D4E5F67890");
   assertEquals(read(authorization.replaceAll(", ", ","))?.region, "eu-central-1");
+  assertEquals(read(authorization.replace("/sqs/", "/sts/"))?.service, "sts");
+  assertEquals(read(authorization.replace("x-odd", "x-a+b"))?.headers.endsWith(";x-a+b"), true);
   for (
     const other of [
       "Basic YTpi",
       "AWS4-HMAC-SHA256",
-      authorization.replace("/sqs/", "/s3/"),
       authorization.replace("/20261224/", "/20261223/"),
       authorization.replace("host;", "host;;"),
     ]
   ) assertEquals(read(other), undefined, other);
+});
+
+Deno.test("a presigned URL without X-Amz-Expires is valid for 15 minutes", () => {
+  const { url } = examples["botocore, signed in the query"]!;
+  const signature = signatureOf(new Request(url.replace("&X-Amz-Expires=3600", "")))!;
+  assertEquals(timeProblem(signature, signedAtMs + 15 * 60_000), undefined);
+  assertMatch(timeProblem(signature, signedAtMs + 16 * 60_000)!, /^Signature expired/);
+  assertEquals(signatureOf(new Request(url.replace("=3600", "=Infinity"))), undefined);
+});
+
+Deno.test("tabs in a signed header are collapsed like spaces", () => {
+  const json = examples["botocore, JSON"]!;
+  assert(fits({ ...json, headers: { ...json.headers, "x-odd": "a \t\tb" } }));
 });

@@ -34,7 +34,7 @@ export const attributeActions = {
     const queue = { ...await queueOf(call), arnOf };
     // What was shown can be written back, even if SQS would not take it.
     const others = differences(queue, Attributes);
-    const attributes = differences(queue, checkAttributes(others, isFifo(queue), arnOf));
+    const attributes = differences(queue, checkAttributes(others, isFifo(queue)));
     if (Object.keys(attributes).length === 0) return;
     await checkDeadLetterQueue(call, attributes, isFifo(queue));
     await changeQueue(call, changeOf(attributes, Date.now()));

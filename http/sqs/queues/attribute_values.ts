@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { SqsError } from "../protocol/errors.ts";
 
 /** The error for a value that an attribute cannot have. */
@@ -27,6 +28,16 @@ export function checkWord(...words: readonly string[]) {
     if (words.includes(text)) return text;
     throw badAttribute(name);
   };
+}
+
+/** A boolean in any case: Python and .NET write `True`. */
+export function checkBoolean(text: string, name: string): string {
+  return checkWord("false", "true")(text.toLowerCase(), name);
+}
+
+/** Whether two JSON objects differ only in white space and the order of their members. */
+export function isSameObject(one: string, other: string): boolean {
+  return isDeepStrictEqual(readObject(one), readObject(other));
 }
 
 /** An object in JSON, or nothing. It stays as it was written. */

@@ -6,9 +6,21 @@
 
 import type { QueueInfo, QueueReport, QueueSettings } from "../../../client/mod.ts";
 import { SqsError } from "../protocol/errors.ts";
-import { badAttribute, checkNumber, checkObject, checkWord } from "./attribute_values.ts";
+import {
+  badAttribute,
+  checkBoolean,
+  checkNumber,
+  checkObject,
+  checkWord,
+  isSameObject,
+} from "./attribute_values.ts";
 import { isFifo } from "./fifo.ts";
-import { readRedrivePolicy, redriveSettingsOf, writeRedrivePolicy } from "./redrive_policy.ts";
+import {
+  checkRedrivePolicy,
+  isSameRedrivePolicy,
+  readRedrivePolicy,
+  showRedrivePolicy,
+} from "./redrive_policy.ts";
 
 /** Some attributes, by their names. */
 export type Attributes = Readonly<Record<string, string>>;
@@ -29,7 +41,9 @@ interface Attribute {
   /** Its value; `undefined` where the queue has none. */
   show(queue: SeenQueue, name: string): string | undefined;
   /** Checks a value, and writes it as `show()` does. Missing where nobody can set it. */
-  check?(text: string, name: string, arnOf: SeenQueue["arnOf"]): string;
+  check?(text: string, name: string): string;
+  /** Whether two checked values mean the same, although their text differs. */
+  isEquivalent?(one: string, other: string): boolean;
   /** The settings that go with a checked value. Missing where only a tag keeps the value. */
   settings?(value: string): Partial<QueueSettings>;
   /** Whether a tag keeps the value besides the settings. */
@@ -91,11 +105,13 @@ export function messageBytesMaxOf({ messageBytesMax, tags }: QueueSettings): num
   return messageBytesMax === told + UNCOUNTED_BYTES ? told : messageBytesMax;
 }
 
+const POLICY: Attribute = { ...keeping(checkObject), isEquivalent: isSameObject };
+
 const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
   ApproximateNumberOfMessages: counting("ready"),
   ApproximateNumberOfMessagesDelayed: counting("delayed"),
   ApproximateNumberOfMessagesNotVisible: counting("leased"),
-  ContentBasedDeduplication: keepingOfFifo("false", "true"),
+  ContentBasedDeduplication: { isOfFifo: true, ...keeping(checkBoolean, "false") },
   CreatedTimestamp: { show: ({ settings }, name) => settings.tags[tagOf(name)] },
   DeduplicationScope: keepingOfFifo("queue", "messageGroup"),
   DelaySeconds: inSeconds("delayMs", 0, 900),
@@ -103,13 +119,17 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
     isOfFifo: true,
     show: () => "true",
     check(text, name) {
-      if (text === "true") return text;
+      if (text.toLowerCase() === "true") return "true";
       throw badAttribute(name, "Modifying queue type is not supported.");
     },
     settings: () => ({}),
   },
   FifoThroughputLimit: keepingOfFifo("perQueue", "perMessageGroupId"),
-  KmsDataKeyReusePeriodSeconds: keeping(checkNumber(60, 86_400)),
+  KmsDataKeyReusePeriodSeconds: {
+    check: checkNumber(60, 86_400),
+    show: ({ settings: { tags } }, name) =>
+      tags[tagOf(name)] ?? (tags[tagOf("KmsMasterKeyId")] === undefined ? undefined : "300"),
+  },
   KmsMasterKeyId: keeping((text) => text),
   LastModifiedTimestamp: { show: ({ settings }, name) => settings.tags[tagOf(name)] },
   MaximumMessageSize: {
@@ -122,24 +142,24 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
     },
   },
   MessageRetentionPeriod: inSeconds("ttlMs", 60, 1_209_600),
-  Policy: keeping(checkObject),
+  Policy: POLICY,
   QueueArn: { show: ({ name, arnOf }) => arnOf(name) },
   ReceiveMessageWaitTimeSeconds: inSeconds("receiveWaitMs", 0, 20),
-  RedriveAllowPolicy: keeping(checkObject),
+  RedriveAllowPolicy: POLICY,
   RedrivePolicy: {
-    show(queue) {
-      const settings = redriveSettingsOf(queue);
-      return settings === undefined ? undefined : writeRedrivePolicy(settings, queue.arnOf);
+    isKept: true,
+    show: (queue, name) =>
+      showRedrivePolicy(queue, queue.settings.tags[tagOf(name)] ?? "", queue.arnOf),
+    check: checkRedrivePolicy,
+    isEquivalent: isSameRedrivePolicy,
+    settings(value) {
+      if (value === "") return { deadLetterQueue: "", maxDeliveries: 0 };
+      const { deadLetterQueue, maxDeliveries } = readRedrivePolicy(value);
+      return { deadLetterQueue, maxDeliveries, forDeadLetters: false };
     },
-    check: (text, _, arnOf) =>
-      text === "" ? "" : writeRedrivePolicy(readRedrivePolicy(text), arnOf),
-    settings: (value) =>
-      value === ""
-        ? { deadLetterQueue: "", maxDeliveries: 0 }
-        : { ...readRedrivePolicy(value), forDeadLetters: false },
   },
   SqsManagedSseEnabled: {
-    ...keeping(checkWord("false", "true")),
+    check: checkBoolean,
     // There is one kind of encryption at a time.
     show: ({ settings: { tags } }, name) =>
       tags[tagOf("KmsMasterKeyId")] === undefined ? tags[tagOf(name)] ?? "true" : "false",
@@ -176,12 +196,11 @@ function show(queue: SeenQueue, name: string): string | undefined {
 export function checkAttributes(
   attributes: Attributes,
   isFifo: boolean,
-  arnOf: SeenQueue["arnOf"],
 ): Attributes {
   const checked = Object.entries(attributes).map(([name, text]) => {
     const { isOfFifo, check } = find(name);
     if (check === undefined) throw unknown(name);
-    if (!isOfFifo || isFifo) return [name, check(text, name, arnOf)];
+    if (!isOfFifo || isFifo) return [name, check(text, name)];
     throw TOLD_AS_FIFO.includes(name)
       ? unknown(name, `You can specify the ${name} only when FifoQueue is set to true.`)
       : unknown(name);
@@ -194,6 +213,17 @@ export function differences(queue: SeenQueue, attributes: Attributes): Attribute
   return Object.fromEntries(
     Object.entries(attributes).filter(([name, value]) => (show(queue, name) ?? "") !== value),
   );
+}
+
+/** Finds a checked attribute that contradicts what a queue has. */
+export function conflictOf(queue: SeenQueue, attributes: Attributes): string | undefined {
+  return Object.entries(differences(queue, attributes))
+    .find(([name, value]) => !find(name).isEquivalent?.(show(queue, name) ?? "", value))?.[0];
+}
+
+/** Whether a queue was created by `CreateQueue`. */
+export function isCreatedBySqs({ settings }: Pick<QueueInfo, "settings">): boolean {
+  return settings.tags[tagOf("CreatedTimestamp")] !== undefined;
 }
 
 /** What changes in a queue that gets attributes. */

@@ -30,7 +30,8 @@ export async function changeQueue(
 }
 
 /** Invalidates the caches of the shared client, which sends and receives the caller's messages. */
-export function noteChanged({ caller: { client }, queueName }: Call): void {
+export function noteChanged(call: Call, queueName: string = call.queueName): void {
+  const { client } = call.caller;
   forgetQueue(client, queueName);
   invalidateQueue(client, queueName);
 }

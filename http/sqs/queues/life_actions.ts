@@ -5,9 +5,10 @@
  */
 
 import { ErrorCode, FlowMQError, type QueueInfo } from "../../../client/mod.ts";
-import type { Operations } from "../protocol/call.ts";
+import { unusualSettings } from "../../../queue/format/settings.ts";
+import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, noSuchQueue, SqsError } from "../protocol/errors.ts";
-import { checkAttributes, differences, settingsOfNew } from "./attributes.ts";
+import { checkAttributes, conflictOf, isCreatedBySqs, settingsOfNew } from "./attributes.ts";
 import { checkDeadLetterQueue, noteChanged, queueOf } from "./change_queue.ts";
 import { isFifoName } from "./fifo.ts";
 import { findQueue, listQueues } from "./find_queues.ts";
@@ -18,25 +19,32 @@ export const lifeActions = {
   async CreateQueue(call) {
     const { QueueName: name, Attributes = {}, tags = {} } = call.input;
     checkTags(tags);
-    const isForFifo = Attributes["FifoQueue"] === "true";
+    const isForFifo = Attributes["FifoQueue"]?.toLowerCase() === "true";
+    // serverless-offline-sqs sends all CloudFormation properties of the queue as attributes.
+    const { QueueName: repeatedName, ...others } = Attributes;
+    const attributes = checkAttributes(repeatedName === name ? others : Attributes, isForFifo);
     const arnOf = (queue: string) => call.arnOf(queue);
-    const attributes = checkAttributes(Attributes, isForFifo, arnOf);
     for (;;) {
       const existing = await findQueue(call, name);
-      if (existing !== undefined) {
-        const [different] = Object.keys(differences({ ...existing, arnOf }, attributes));
-        if (different === undefined) return { QueueUrl: call.urlOf(name) };
+      if (
+        existing !== undefined && !(isValidName(name, isForFifo) && await isStandIn(call, existing))
+      ) {
+        const conflict = conflictOf({ ...existing, arnOf }, attributes);
+        if (conflict === undefined) return { QueueUrl: call.urlOf(name) };
         throw new SqsError(
           "QueueAlreadyExists",
           "A queue already exists with the same name and a different value for attribute " +
-            different,
+            conflict,
         );
       }
       checkName(name, isForFifo);
       await checkDeadLetterQueue(call, attributes, isForFifo);
       try {
         const settings = settingsOfNew(isForFifo, attributes, tags, Date.now());
-        await call.client.createQueue(name, { ...settings, ...call.wait });
+        if (existing === undefined) {
+          await call.client.createQueue(name, { ...settings, ...call.wait });
+        } else await call.client.editQueue(name, { ...settings, ...call.wait });
+        noteChanged(call, name);
         return { QueueUrl: call.urlOf(name) };
       } catch (error) {
         // Somebody else has made it meanwhile.
@@ -74,14 +82,30 @@ export const lifeActions = {
   },
 } satisfies Partial<Operations>;
 
+/**
+ * Whether the cluster created this queue because a message was dead-lettered after the dead-letter queue of an SQS queue
+ * had been deleted. `CreateQueue` then takes it over with its messages.
+ */
+async function isStandIn(call: Call, { name, settings }: QueueInfo): Promise<boolean> {
+  if (Object.keys(unusualSettings(settings)).join() !== "forDeadLetters") return false;
+  const isSource = (queue: QueueInfo): boolean =>
+    isCreatedBySqs(queue) && queue.settings.deadLetterQueue === name;
+  const { names } = await listQueues(call, { MaxResults: 1 }, "", isSource);
+  return names.length > 0;
+}
+
 /** Checks the name of a new queue. Those that exist may have others, as they can be made in other ways. */
 function checkName(name: string, isForFifo: boolean): void {
-  const letters = isForFifo ? name.replace(/\.fifo$/, "_fifo") : name;
-  if (/^[\w-]{1,80}$/.test(letters) && isForFifo === isFifoName(name)) return;
+  if (isValidName(name, isForFifo)) return;
   throw badValue(
     isForFifo
       ? "The name of a FIFO queue can only include alphanumeric characters, hyphens, or underscores, " +
         "must end with .fifo suffix and be 1 to 80 in length."
       : "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length",
   );
+}
+
+function isValidName(name: string, isForFifo: boolean): boolean {
+  const letters = isForFifo ? name.replace(/\.fifo$/, "_fifo") : name;
+  return /^[\w-]{1,80}$/.test(letters) && isForFifo === isFifoName(name);
 }

@@ -13,6 +13,10 @@ import { badAttribute, readObject } from "./attribute_values.ts";
 /** The settings that a policy stands for. */
 export type RedriveSettings = Pick<QueueSettings, "deadLetterQueue" | "maxDeliveries">;
 
+interface RedrivePolicy extends RedriveSettings {
+  readonly arn: string;
+}
+
 const RECEIVES_MAX = 1_000;
 
 /**
@@ -20,7 +24,7 @@ const RECEIVES_MAX = 1_000;
  *
  * @throws {SqsError} If it is none.
  */
-export function readRedrivePolicy(text: string): RedriveSettings {
+export function readRedrivePolicy(text: string): RedrivePolicy {
   const policy = readObject(text);
   if (policy === undefined) {
     throw badAttribute("RedrivePolicy", "Redrive policy is not a valid JSON map.");
@@ -39,18 +43,45 @@ export function readRedrivePolicy(text: string): RedriveSettings {
     throw badPolicy(text, "Invalid value for deadLetterTargetArn.");
   }
   const deadLetterQueue = queueNameOfArn(deadLetterTargetArn);
-  return { deadLetterQueue, maxDeliveries };
+  return { deadLetterQueue, maxDeliveries, arn: deadLetterTargetArn };
 }
 
-/** Writes a policy, always in the same way. */
-export function writeRedrivePolicy(
-  { deadLetterQueue, maxDeliveries }: RedriveSettings,
+/** Checks a policy, and writes it in the form that {@linkcode showRedrivePolicy} returns. */
+export function checkRedrivePolicy(text: string): string {
+  return text === "" ? "" : writeRedrivePolicy(readRedrivePolicy(text));
+}
+
+/**
+ * Writes the policy of a queue. The ARN keeps the account and region that it was given with, as long as it names the
+ * dead-letter queue: Terraform waits until it reads back what it wrote.
+ *
+ * @param given The policy that was last set through SQS.
+ */
+export function showRedrivePolicy(
+  queue: Pick<QueueInfo, "name" | "settings">,
+  given: string,
   arnOf: (queue: string) => string,
-): string {
-  return JSON.stringify({
-    deadLetterTargetArn: arnOf(deadLetterQueue),
-    maxReceiveCount: maxDeliveries,
+): string | undefined {
+  const settings = redriveSettingsOf(queue);
+  if (settings === undefined) return undefined;
+  // The tag can also be edited without SQS.
+  const arn = readObject(given)?.["deadLetterTargetArn"];
+  const isCurrent = typeof arn === "string" && arn.endsWith(`:${settings.deadLetterQueue}`);
+  return writeRedrivePolicy({
+    ...settings,
+    arn: isCurrent ? arn : arnOf(settings.deadLetterQueue),
   });
+}
+
+/** Whether two checked policies differ only in the account or region of their ARNs. */
+export function isSameRedrivePolicy(one: string, other: string): boolean {
+  if (one === "" || other === "") return one === other;
+  const withoutAccount = (policy: string): string => policy.replace(/"arn:([^:]*:){4}/, "");
+  return withoutAccount(one) === withoutAccount(other);
+}
+
+function writeRedrivePolicy({ arn, maxDeliveries }: RedrivePolicy): string {
+  return JSON.stringify({ deadLetterTargetArn: arn, maxReceiveCount: maxDeliveries });
 }
 
 /** What a queue does with messages that fail; `undefined` where none dies of it. */
