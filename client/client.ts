@@ -160,12 +160,17 @@ export class Client implements AsyncDisposable {
   /**
    * Names a queue to publish to or to consume from. This asks nothing of the cluster yet.
    *
+   * `client.queue<Mail>("mails")` types the bodies and values for the compiler only: without a schema, nothing is validated.
+   * Strings are still sent as they are, so use `text()` rather than `value` to read one that may look like JSON.
+   *
    * @param name The queue's name.
    * @returns The queue.
    * @throws {TypeError} when the name is not text.
    */
   // With as many type parameters as the others, the three are one to TypeScript where a function stands in for them.
-  queue<_Value, _Body>(name: string): Queue<unknown, MessageBody>;
+  queue<Value = unknown, _Body = Value>(
+    name: string,
+  ): Queue<Value, unknown extends Value ? MessageBody : Value>;
   queue(name: string, options?: QueueOptions<unknown>): Queue<unknown, MessageBody> {
     if (typeof name !== "string") {
       throw new TypeError(
@@ -192,7 +197,8 @@ export class Client implements AsyncDisposable {
 
   /**
    * Creates a queue, or changes the settings of one that exists: the first publish may have created it with
-   * the default settings. Settings that you do not name stay as they are.
+   * the default settings. Settings that you do not name stay as they are. `partitions` is a minimum: a queue that
+   * already has more keeps them.
    *
    * @param name Up to 255 bytes of UTF-8 without control characters.
    * @param options Settings of the queue, and how long to wait.
@@ -214,12 +220,21 @@ export class Client implements AsyncDisposable {
         if (!hasCode(error, ErrorCode.queueExists)) throw error;
       }
       try {
-        return await this.editQueue(name, options);
+        return await this.editQueue(name, await this.#withoutShrinking(name, options));
       } catch (error) {
         // Removed in between.
         if (!(error instanceof QueueNotFoundError)) throw error;
       }
     }
+  }
+
+  /** Omits a valid number of partitions that the queue already exceeds, since it cannot lose any. */
+  async #withoutShrinking(name: string, options: CreateQueueOptions): Promise<CreateQueueOptions> {
+    if (options.partitions === undefined) return options;
+    const { settings } = await this.#core.queues.refresh(name, waitOf(options));
+    return options.partitions < settings.partitions
+      ? { ...options, partitions: undefined }
+      : options;
   }
 
   /**
@@ -440,8 +455,7 @@ export class Client implements AsyncDisposable {
    * Removes a message that waits in its queue, ready or delayed. So you can call off what you published with
    * a delay. Nobody gets the message any more. Removing it twice does no harm.
    *
-   * @param message The id, `QUEUE/PARTITION/OFFSET`, or the queue's name together with the receipt of the
-   *   publish.
+   * @param message The id, `QUEUE/PARTITION/OFFSET`, or its parts.
    * @param options How long to wait.
    * @returns Whether the message was removed, or was gone before.
    * @throws {TypeError} when the text is no id of a message.
@@ -453,7 +467,7 @@ export class Client implements AsyncDisposable {
    * @example Usage
    * ```ts ignore
    * const receipt = await client.queue("mails").publish("Your coffee is cold", { delayMs: 600_000 });
-   * const removal = await client.removeMessage({ queue: "mails", ...receipt });
+   * const removal = await client.removeMessage(receipt.id);
    * if (removal === "gone") console.log("Too late: somebody has read it");
    * ```
    */

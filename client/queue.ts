@@ -194,8 +194,10 @@ export class Queue<
    * consumer says by `delivery.ack({ answer })`. When the time of a request is over, no worker gets it any more.
    *
    * @param body As for {@linkcode publish}.
-   * @param options How long the answer may take; key, headers and priority of the request.
-   * @returns The answer. Its `value` is what the handler has returned, as far as JSON can hold that.
+   * @param options How long the answer may take; key, headers and priority of the request. Aborting `signal` also
+   *   removes a request that no worker has leased, if the client has the `manage` permission.
+   * @returns The answer. Its `value` is what the handler returned: a string, bytes or `undefined` unchanged, anything
+   *   else through JSON.
    * @throws {RequestTimeoutError} when there is no answer in time. `maybeApplied` says whether a worker may have got it.
    * @throws {RequestFailedError} when a worker has rejected the request, or it has failed too often.
    * @throws {FlowMQError} with code `unknownRequest` when not all nodes have FlowMQ 0.3.0 yet.

@@ -6,6 +6,7 @@
  */
 
 import type { ClientCore } from "./cluster/core.ts";
+import { removeMessage } from "./manage/message_by_id.ts";
 import { Publisher } from "./publish/publisher.ts";
 import type { QueueLeases } from "./receive/fitting_messages.ts";
 import { LeaseSettler } from "./receive/lease_settler.ts";
@@ -47,7 +48,11 @@ export class QueueHost {
 
   /** Makes requests, and gets the answers. */
   requester(): Requester {
-    return this.#requester ??= new Requester(this.core, (queue) => this.publisher(queue));
+    return this.#requester ??= new Requester(
+      this.core,
+      (queue) => this.publisher(queue),
+      (message) => removeMessage(this.core, message, {}),
+    );
   }
 
   /** The queue was deleted: from now on messages go to the next one of this name. */

@@ -24,6 +24,19 @@ export function isAbortSignal(value: unknown): value is AbortSignal {
   return isNamed(value, "AbortSignal");
 }
 
+/** The built-in type of a value, such as `Map` or `Undefined`. */
+export function typeNameOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
+}
+
+/** Formats a rejected value for an error message, so that `"5"` is not mistaken for the number 5. */
+export function showValue(value: unknown): string {
+  if (typeof value === "string") return `the string ${JSON.stringify(value)}`;
+  if (typeof value === "bigint") return `${value}n`;
+  const isObject = typeof value === "object" && value !== null || typeof value === "function";
+  return isObject ? `of type ${typeNameOf(value)}` : String(value);
+}
+
 function isNamed(value: unknown, name: string): boolean {
   return Object.prototype.toString.call(value) === `[object ${name}]`;
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Client, formatMessageId, MessageTooLargeError, type Receipt } from "../../mod.ts";
+import { type Client, MessageTooLargeError, type Receipt } from "../../mod.ts";
 import { frameBytesMax } from "../../wire/format/limits.ts";
 import { jsonLine } from "../terminal/answer.ts";
 import { DeliveryPrinter } from "./delivery_printer.ts";
@@ -131,10 +131,8 @@ export class Publishing {
   #confirmed(number: number, receipt: Numbered): void {
     this.#watch.heard();
     const { queue, printsReceipts, isUnique } = this.#settings;
-    const { partition, offset } = receipt;
-    const isPlaced = partition !== undefined && offset !== undefined;
-    if (!isPlaced || receipt.duplicate && isUnique) this.known++;
-    const id = isPlaced ? formatMessageId({ queue, partition, offset }) : undefined;
+    const { id } = receipt;
+    if (id === undefined || receipt.duplicate && isUnique) this.known++;
     this.#lastId = id;
     if (printsReceipts) this.#receipts.print({ message: number, id, queue, ...receipt });
     this.#progress.update(() => {

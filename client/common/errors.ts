@@ -77,14 +77,19 @@ export class RequestTimeoutError extends FlowMQError {
    *
    * @param what What the client asked for, as in "publish to queue orders".
    * @param timeoutMs How long it waited.
-   * @param options Whether the request may have been carried out, and the error behind this one.
+   * @param options Whether the request may have been carried out, the error behind this one, and text to append.
    */
   constructor(
     what: string,
     timeoutMs: number,
-    options: { readonly maybeApplied: boolean; readonly cause?: unknown },
+    { detail, ...options }: {
+      readonly maybeApplied: boolean;
+      readonly cause?: unknown;
+      readonly detail?: string | undefined;
+    },
   ) {
-    super(`Cannot ${what} within ${timeoutMs} ms`, { code: ErrorCode.requestTimeout, ...options });
+    const message = `Cannot ${what} within ${timeoutMs} ms${detail ? `: ${detail}` : ""}`;
+    super(message, { code: ErrorCode.requestTimeout, ...options });
     this.name = "RequestTimeoutError";
     this.timeoutMs = timeoutMs;
   }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { showValue } from "../../runtime/realms.ts";
 import type { ClientRuntime, TlsSettings } from "../../runtime/runtime.ts";
 import { COMMAND_BOUNDS } from "../../wire/format/limits.ts";
 import { checkOptionNames, type OptionNames } from "./option_names.ts";
@@ -171,7 +172,9 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
 export function positive(name: string, value: number): number {
   if (!Number.isSafeInteger(value) || value < 1) {
     throw new RangeError(
-      `Cannot use ${name} as it must be a whole number of 1 or more: current value is ${value}`,
+      `Cannot use ${name} as it must be a whole number of 1 or more: current value is ${
+        showValue(value)
+      }`,
     );
   }
   return value;
@@ -190,7 +193,9 @@ export function wholeMs<T extends number | undefined>(ms: T): T {
 function inRange(name: string, value: number, min: number, max: number): number {
   if (!Number.isSafeInteger(value) || value < min || value > max) {
     throw new RangeError(
-      `Cannot use ${name} as it must be a whole number from ${min} to ${max}: current value is ${value}`,
+      `Cannot use ${name} as it must be a whole number from ${min} to ${max}: current value is ${
+        showValue(value)
+      }`,
     );
   }
   return value;

@@ -18,3 +18,20 @@ export function warnOnce(kind: string, text: string): void {
   told.add(kind);
   console.warn(`FlowMQ ${text}`);
 }
+
+/** Characters of JSON that are inspected per sweep, so that the search costs a busy publisher almost nothing. */
+const INSPECTED_LENGTH_MAX = 256 * 1024;
+
+let inspectedLength = 0;
+
+/** Whether a body with this much JSON is searched for something to warn about. */
+export function mayInspect(length: number): boolean {
+  if (inspectedLength >= INSPECTED_LENGTH_MAX) return false;
+  inspectedLength += length;
+  return true;
+}
+
+/** Allows more bodies to be inspected. Called at each sweep of a client. */
+export function resumeInspection(): void {
+  inspectedLength = 0;
+}

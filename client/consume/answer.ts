@@ -4,8 +4,12 @@
  * @module
  */
 
-import { type MessageHeaders, RequestHeader, requestNoteOf } from "../../wire/mod.ts";
+import { type MessageHeaders, ReplyHeader, RequestHeader, requestNoteOf } from "../../wire/mod.ts";
 import { encodeBody } from "../typed/message_body.ts";
+import { type ReceivedMessage, textOrBytesOf, valueOf } from "./received_message.ts";
+
+const BYTES_TYPE = "application/octet-stream";
+const JSON_TYPE = /^application\/([^;]+\+)?json\s*(;|$)/i;
 
 /** An answer on its way to a reply queue. */
 export interface Answer {
@@ -35,13 +39,20 @@ export function answerTo(
       cause: error,
     });
   }
-  const isJson = result !== undefined && body !== result;
-  return {
-    queue: request.replyTo,
-    body,
-    headers: {
-      [RequestHeader.id]: request.id,
-      ...(isJson ? { "content-type": "application/json" } : {}),
-    },
+  const headers: Record<string, string> = {
+    [RequestHeader.id]: request.id,
+    [ReplyHeader.messageId]: message.id,
   };
+  if (result === undefined) headers[ReplyHeader.noValue] = "true";
+  else if (body !== result) headers[ReplyHeader.contentType] = "application/json";
+  else if (typeof body !== "string") headers[ReplyHeader.contentType] = BYTES_TYPE;
+  return { queue: request.replyTo, body, headers };
+}
+
+/** The value that {@linkcode answerTo} was given, with its type. */
+export function replyValueOf(reply: ReceivedMessage): unknown {
+  const { [ReplyHeader.contentType]: type = "", [ReplyHeader.noValue]: noValue } = reply.headers;
+  if (noValue !== undefined) return undefined;
+  if (type === BYTES_TYPE) return reply.body;
+  return JSON_TYPE.test(type) ? valueOf(reply) : textOrBytesOf(reply);
 }

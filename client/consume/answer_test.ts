@@ -41,8 +41,8 @@ Deno.test("a request is answered in one step with its ack, and its reply queue i
   const json = { "content-type": "application/json" };
   const results: [unknown, string, MessageHeaders][] = [
     ["text", "text", {}],
-    [new TextEncoder().encode("bytes"), "bytes", {}],
-    [undefined, "", {}],
+    [new TextEncoder().encode("bytes"), "bytes", { "content-type": "application/octet-stream" }],
+    [undefined, "", { "flowmq-reply-empty": "true" }],
     [null, "null", json],
     [7, "7", json],
     [{ total: 7 }, '{"total":7}', json],
@@ -52,7 +52,7 @@ Deno.test("a request is answered in one step with its ack, and its reply queue i
     assertEquals((await delivery.ack({ answer: result })).offset, 1);
     assertEquals(answers(), [{
       targets: [{ queue: replyTo, partition: 0 }],
-      headers: { "flowmq-request-id": "7", ...headers },
+      headers: { "flowmq-request-id": "7", "flowmq-reply-for": "orders/0/1", ...headers },
       body,
     }]);
     assertEquals(server.settles.length, 0);

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { showValue } from "../../runtime/realms.ts";
 import { prefetchMax, QUEUE_SETTINGS } from "../../wire/mod.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
@@ -70,19 +71,21 @@ export function checkConsumeOptions(options: ConsumeOptions) {
   const signal = signalOf(options.signal);
   if (!Number.isSafeInteger(prefetch) || prefetch < 1 || prefetch > prefetchMax) {
     throw new RangeError(
-      `Cannot consume with a prefetch outside 1 to ${prefetchMax}: current value is ${prefetch}`,
+      `Cannot consume with a prefetch outside 1 to ${prefetchMax}: current value is ${
+        showValue(prefetch)
+      }`,
     );
   }
   for (const [name, value] of Object.entries({ drain, create })) {
     if (typeof value === "boolean") continue;
     throw new TypeError(
-      `Cannot consume with ${name} neither true nor false: current value is ${value}`,
+      `Cannot consume with ${name} neither true nor false: current value is ${showValue(value)}`,
     );
   }
   if (!Number.isSafeInteger(extendForMs) || extendForMs < 0) {
     throw new RangeError(
       `Cannot consume with an extendForMs that is not a whole number of 0 or more: ` +
-        `current value is ${extendForMs}`,
+        `current value is ${showValue(extendForMs)}`,
     );
   }
   const { min, max } = QUEUE_SETTINGS.leaseMs;
@@ -92,7 +95,7 @@ export function checkConsumeOptions(options: ConsumeOptions) {
   ) {
     throw new RangeError(
       `Cannot consume with a leaseMs that is not a whole number from ${min} to ${max}: ` +
-        `current value is ${options.leaseMs}`,
+        `current value is ${showValue(options.leaseMs)}`,
     );
   }
   if (partitions !== undefined && !areNumbersOfPartitions(partitions)) {

@@ -55,6 +55,8 @@ function textOfError(error: Error, depth: number): string {
   const text = message || parts || name || "an error without a message";
   if (cause === undefined || cause === null || isLast) return text;
   const behind = textOf(cause, depth + 1);
+  // An error that wraps an aborted operation has the abort reason both as its message and at the end of its causes.
+  if (behind.endsWith(`: ${text}`)) return `${text}: ${behind.slice(0, -`: ${text}`.length)}`;
   return text.includes(behind) ? text : `${text}: ${behind}`;
 }
 

@@ -15,8 +15,46 @@ import {
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 
-/** Stands for a value that nobody has asked for yet. */
-const unread = Symbol("unread");
+/** Stands for a value that has not been decoded yet. */
+class UnreadValue {
+  constructor(readonly read: (message: ReceivedMessage) => unknown) {}
+}
+
+const unread = new UnreadValue(valueOf);
+
+/** A body that can be decoded. */
+type Content = Pick<ReceivedMessage, "body" | "text">;
+
+/** The body parsed as JSON; or else as {@linkcode textOrBytesOf} returns it. */
+export function valueOf(content: Content): unknown {
+  const text = textOrBytesOf(content);
+  if (typeof text !== "string") return text;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return text;
+  }
+}
+
+/** The body as a string; or as bytes if it is not UTF-8. */
+export function textOrBytesOf(content: Content): string | Uint8Array {
+  try {
+    return content.text();
+  } catch {
+    return content.body;
+  }
+}
+
+/** Decodes the body of a message. Throws a `TypeError` if it is not UTF-8. */
+export function decodeText(message: { readonly id: string }, body: Uint8Array): string {
+  try {
+    return decodeUtf8(body);
+  } catch (error) {
+    throw new TypeError(`Cannot read message ${message.id} as text: it is not UTF-8`, {
+      cause: error,
+    });
+  }
+}
 
 /** A message that came from a broker. It is decoded when you ask for its parts. */
 export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
@@ -86,10 +124,11 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   /**
    * What the message says. If the queue was given a schema, this is what the schema has made of the message. Otherwise it is
    * the value that the body stands for as JSON, or its text if it is no JSON, or its bytes if it is no text either. So the
-   * text `42` is the number 42: {@linkcode text} gives the text in any case.
+   * text `42` is the number 42: {@linkcode text} gives the text in any case. The reply to a request keeps the type that
+   * the worker returned.
    */
   get value(): Value {
-    if (this.#value === unread) this.#value = this.#readValue();
+    if (this.#value instanceof UnreadValue) this.#value = this.#value.read(this);
     return this.#value as Value;
   }
 
@@ -102,18 +141,13 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
     this.#value = value;
   }
 
-  #readValue(): unknown {
-    let text: string;
-    try {
-      text = this.text();
-    } catch {
-      return this.body;
-    }
-    try {
-      return JSON.parse(text);
-    } catch {
-      return text;
-    }
+  /**
+   * Sets how the value is decoded when it is first read.
+   *
+   * @ignore
+   */
+  readValueWith(read: (message: ReceivedMessage) => unknown): void {
+    this.#value = new UnreadValue(read);
   }
 
   get #bodyStart(): number {
@@ -127,16 +161,10 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
    * @throws {TypeError} when the body is not UTF-8.
    */
   text(): string {
-    try {
-      // Reading text costs no copy, unless the application has the body: it may have changed it.
-      const isApart = this.#body === undefined;
-      const { records } = this.#memory;
-      return decodeUtf8(isApart ? records.subarray(this.#bodyStart, this.#end) : this.body);
-    } catch (error) {
-      throw new TypeError(`Cannot read message ${this.id} as text: it is not UTF-8`, {
-        cause: error,
-      });
-    }
+    // Reading text costs no copy, unless the application has the body: it may have changed it.
+    const isApart = this.#body === undefined;
+    const { records } = this.#memory;
+    return decodeText(this, isApart ? records.subarray(this.#bodyStart, this.#end) : this.body);
   }
 
   /**
@@ -148,6 +176,17 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
    */
   json(): unknown {
     return JSON.parse(this.text());
+  }
+
+  static {
+    // Otherwise `console.log()` shows only own fields, and omits the id and the content. A computed method would become
+    // part of the type.
+    Object.defineProperty(this.prototype, Symbol.for("nodejs.util.inspect.custom"), {
+      value(this: ReceivedMessage): object {
+        const { id, key, headers, value } = this;
+        return Object.assign({ id, value, key, headers }, this);
+      },
+    });
   }
 
   get #decoded(): Message {

@@ -9,6 +9,7 @@ import { ErrorCode } from "../../wire/mod.ts";
 import { hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positive, type WaitOptions } from "../common/options.ts";
+import { decodeText, valueOf } from "../consume/received_message.ts";
 import { type DeadLetterPlace, deadLetterPlace } from "./dead_letter_place.ts";
 import { asPublished, type IncomingMessage } from "./incoming.ts";
 import { removeMessage } from "./message_by_id.ts";
@@ -17,8 +18,42 @@ import { purgeQueue } from "./purge_queue.ts";
 
 /** A message in a dead-letter queue. `death` is `undefined` if it was published to that queue. */
 export interface DeadLetter extends IncomingMessage {
+  /** Its id in the dead-letter queue, as in `mail.dead/0/17`: for `Client.message()`, and for `ids` of a redrive. */
+  readonly id: string;
   /** Its offset in the dead-letter queue. */
   readonly offset: number;
+  /** The body parsed as JSON, or else as a string, or else as bytes. No schema is applied. */
+  readonly value: unknown;
+  /** The body as a string. Throws a `TypeError` if it is not UTF-8. */
+  text(): string;
+}
+
+/** Data is in own fields and methods are not, so that a dead letter can be spread, cloned and published again. */
+class ListedDeadLetter implements DeadLetter {
+  readonly id: string;
+  readonly offset: number;
+  readonly death: DeadLetter["death"];
+  readonly key: DeadLetter["key"];
+  readonly headers: DeadLetter["headers"];
+  readonly body: Uint8Array;
+
+  constructor(message: PeekedMessage) {
+    const { death, key, headers, body } = asPublished(message);
+    this.id = message.id;
+    this.offset = message.offset;
+    this.death = death;
+    this.key = key;
+    this.headers = headers;
+    this.body = body;
+  }
+
+  get value(): unknown {
+    return valueOf(this);
+  }
+
+  text(): string {
+    return decodeText(this, this.body);
+  }
 }
 
 /** Settings of `Queue.deadLetters()`. */
@@ -53,7 +88,7 @@ export async function listDeadLetters(
   positive("limit", limit);
   const letters: DeadLetter[] = [];
   for await (const message of peekDeadLetters(core, await placeOfDead(core, queue), {})) {
-    letters.push({ offset: message.offset, ...asPublished(message) });
+    letters.push(new ListedDeadLetter(message));
     if (letters.length === limit) break;
   }
   return letters;

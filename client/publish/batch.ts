@@ -13,7 +13,7 @@ import {
   type Repeat,
 } from "../../wire/mod.ts";
 import type { CheckedMessage } from "./checked_message.ts";
-import type { Completion } from "./completions.ts";
+import type { Completion, PartitionName } from "./completions.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { ErrorOfMessage } from "./refused_messages.ts";
 
@@ -118,7 +118,7 @@ export class Batch {
   }
 
   /** Tells those who wait that their messages are stored. */
-  confirm(partition: number, published: Published): void {
+  confirm(partition: PartitionName, published: Published): void {
     const repeats = published.repeats ?? noRepeats;
     let nextRepeat = 0;
     for (let i = 0; i < this.#calls.length; i++) {
@@ -133,13 +133,13 @@ export class Batch {
     }
   }
 
-  #answerRepeat(repeat: Repeat, number: number, published: Published): void {
+  #answerRepeat(repeat: Repeat, { queue, number }: PartitionName, published: Published): void {
     const { position, offset, term, index, partition = number, refusal } = repeat;
     const call = this.#calls[position]!;
     const order = this.#orders[position]!;
     if (refusal === undefined) {
       const earlier = { ...published, term, index, duplicate: true };
-      return call.confirmed(partition, offset, earlier, order);
+      return call.confirmed({ queue, number: partition }, offset, earlier, order);
     }
     const { unique } = readMessageDetails(this.messages.recordAt(position), 0);
     const code = ErrorCode[refusal];

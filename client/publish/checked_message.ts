@@ -8,8 +8,12 @@ import {
   encodeHeaders,
   keyBytesMax,
   measureMessage,
+  type MessageHeaders,
+  RequestHeader,
+  type RequestNote,
   type UniqueTime,
   utf8Length,
+  withoutRequestNote,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
@@ -33,6 +37,7 @@ export interface CheckedMessage {
 /**
  * Checks a message.
  *
+ * @param request Makes the message a request.
  * @throws {TypeError} when a value has the wrong type.
  * @throws {RangeError} when a value is out of its range.
  * @throws {MessageTooLargeError} when the message is over the broker's limit.
@@ -41,9 +46,12 @@ export function checkMessage(
   core: ClientCore,
   given: MessageBody,
   properties: MessageProperties,
+  request?: RequestNote,
 ): CheckedMessage {
   const { key, headers: plain, unique } = properties;
-  const headers = plain === undefined ? undefined : encodeHeaders(plain);
+  let headers: Uint8Array | undefined;
+  if (request !== undefined) headers = encodeHeaders(withRequestNote(plain ?? {}, request));
+  else if (plain !== undefined) headers = encodeHeaders(withoutRequestNote(plain));
   const body = encodeBody(given);
   if (key !== undefined && typeof key !== "string") {
     throw new TypeError(`Cannot publish a key that is not text: current value is ${typeof key}`);
@@ -60,6 +68,11 @@ export function checkMessage(
   const time = uniqueTimeOf(properties);
   const isUnique = unique !== undefined && time?.uniqueForMs === undefined;
   return { body, key, headers, options, place: key ?? unique, isUnique, time };
+}
+
+function withRequestNote(headers: MessageHeaders, note: RequestNote): MessageHeaders {
+  const { replyTo, id } = RequestHeader;
+  return { ...headers, [replyTo]: note.replyTo, [id]: note.id };
 }
 
 /** Throws a `TypeError` for a message that is unique for a time, where there is no such thing. */

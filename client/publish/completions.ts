@@ -6,10 +6,17 @@
 
 import type { Published } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
+import type { PartitionPlace } from "../cluster/partitions.ts";
 import { asFlowMQError, type FlowMQError, withDoubt } from "../common/errors.ts";
+import { formatMessageId } from "../common/message_id.ts";
+
+/** A partition as message ids name it. */
+export type PartitionName = Pick<PartitionPlace, "queue" | "number">;
 
 /** Where a published message is stored. */
 export interface Receipt {
+  /** The id of the message, as in `orders/0/17`: for `Client.message()` and `Client.removeMessage()`. */
+  readonly id: string;
   /** The partition, from 0. */
   readonly partition: number;
   /** The message's place in the partition, from 0. */
@@ -35,7 +42,7 @@ export interface Completion {
   /** Whether a queue that does not exist is created. */
   readonly create: boolean;
   /** A message is stored. Called once for each message; `order` is its place in all that its publisher publishes. */
-  confirmed(partition: number, offset: number, published: Published, order: number): void;
+  confirmed(partition: PartitionName, offset: number, published: Published, order: number): void;
   /** A message is not stored, or perhaps not. Without an `order`, that goes for all that are left. */
   failed(error: unknown, order?: number): void;
 }
@@ -56,7 +63,7 @@ export class SingleCompletion implements Completion {
     this.#reject = reject;
   }
 
-  confirmed(partition: number, offset: number, published: Published): void {
+  confirmed(partition: PartitionName, offset: number, published: Published): void {
     this.#resolve(makeReceipt(partition, offset, published));
   }
 
@@ -91,7 +98,7 @@ export class ReceiptCollector implements Completion {
     this.#reject = reject;
   }
 
-  confirmed(partition: number, offset: number, published: Published, order: number): void {
+  confirmed(partition: PartitionName, offset: number, published: Published, order: number): void {
     this.#receipts[order - this.order] = makeReceipt(partition, offset, published);
     this.#maybeApplied = true;
     this.#ended();
@@ -142,7 +149,7 @@ export class AbortableCompletion implements Completion {
     addAbortCallback(signal, this.#onAbort);
   }
 
-  confirmed(partition: number, offset: number, published: Published, order: number): void {
+  confirmed(partition: PartitionName, offset: number, published: Published, order: number): void {
     this.#ended(1);
     this.#inner.confirmed(partition, offset, published, order);
   }
@@ -158,7 +165,12 @@ export class AbortableCompletion implements Completion {
   }
 }
 
-function makeReceipt(partition: number, offset: number, published: Published): Receipt {
+function makeReceipt(
+  { queue, number: partition }: PartitionName,
+  offset: number,
+  published: Published,
+): Receipt {
   const { term, index, duplicate } = published;
-  return { partition, offset, term, index, duplicate };
+  const id = formatMessageId({ queue, partition, offset });
+  return { id, partition, offset, term, index, duplicate };
 }

@@ -13,7 +13,7 @@ import {
   type UniqueTime,
   utf8Length,
 } from "../../wire/mod.ts";
-import { isDate } from "../../runtime/realms.ts";
+import { isDate, showValue } from "../../runtime/realms.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { OptionNames } from "../common/option_names.ts";
 import { wholeMs } from "../common/options.ts";
@@ -160,7 +160,7 @@ export function uniqueTimeOf(
   if (!(uniqueForMs >= 1 && uniqueForMs <= uniqueForMsMax)) {
     throw new RangeError(
       `Cannot publish a message whose uniqueForMs is not from 1 to ${uniqueForMsMax}: ` +
-        `current value is ${forMs}`,
+        `current value is ${showValue(forMs)}`,
     );
   }
   if (uniqueDigest === undefined) return { uniqueForMs };

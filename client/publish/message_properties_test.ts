@@ -108,9 +108,9 @@ Deno.test("a message that was not stored gets the receipt of the one with its un
     body: "c",
   }]);
   assertEquals(receipts, [
-    { partition: 0, offset: 0, term: 3, index: 100, duplicate: false },
-    { partition: 0, offset: 77, term: 2, index: 50, duplicate: true },
-    { partition: 0, offset: 2, term: 3, index: 100, duplicate: false },
+    { id: "orders/0/0", partition: 0, offset: 0, term: 3, index: 100, duplicate: false },
+    { id: "orders/0/77", partition: 0, offset: 77, term: 2, index: 50, duplicate: true },
+    { id: "orders/0/2", partition: 0, offset: 2, term: 3, index: 100, duplicate: false },
   ]);
   await client.close();
 });

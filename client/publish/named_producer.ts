@@ -9,6 +9,7 @@
  * @module
  */
 
+import { showValue } from "../../runtime/realms.ts";
 import { ErrorCode } from "../../wire/mod.ts";
 import type { Batch } from "./batch.ts";
 import { type CheckedMessage, checkMessage, withoutTime } from "./checked_message.ts";
@@ -19,6 +20,7 @@ import {
   ClientClosedError,
   FlowMQError,
   RequestTimeoutError,
+  withDoubt,
 } from "../common/errors.ts";
 import { type MessageProperties, propertyNames } from "./message_properties.ts";
 import { withResolvers } from "../common/node_20.ts";
@@ -103,10 +105,10 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   #isOpen = false;
   /** Whether `close()` was called: from then on publishes fail, so that the wait for the others has an end. */
   #isClosing = false;
-  /** How many messages were stored when this producer was opened. */
-  #firstSequence = 0;
   #nextSequence = 0;
   #waiting: Waiting[] = [];
+  /** Repeats of messages that are not confirmed yet, by sequence number. */
+  readonly #repeats = new Map<number, ReturnType<typeof withResolvers<undefined>>>();
   #unconfirmedBytes = 0;
   #unconfirmed = 0;
   /** When a message was last confirmed, or the first one began to wait. */
@@ -157,13 +159,13 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   }
 
   /**
-   * Publishes the next message. Publishing one again that an earlier producer of this name has stored does
-   * nothing.
+   * Publishes the next message. Repeating a sequence number that was already used, by this producer or an
+   * earlier one of this name, publishes nothing.
    *
    * @param body As for `Queue.publish()`.
    * @param properties Key, headers, delay and the like, and the number of the message.
-   * @returns Where the message is, or `undefined` if an earlier producer of this name has stored it.
-   * @throws {RangeError} when `sequence` is neither the next number nor that of a message stored earlier.
+   * @returns Where the message is, or `undefined` for a repeated number, once its first message is stored.
+   * @throws {RangeError} when `sequence` would leave a gap.
    * @throws {FlowMQError} when the producer has ended; `maybeApplied` says whether the message may be stored.
    */
   publish(body: Body, properties: NumberedProperties = {}): Promise<Receipt | undefined> {
@@ -179,7 +181,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
       checkOptionNames("publish with a name", properties, knownNames, numberedNames);
       const checked = checkMessage(this.#core, body, properties);
       const message = withoutTime(checked, "as a named producer");
-      if (!this.#isNext(properties.sequence)) return resolve(undefined);
+      if (!this.#isNext(properties.sequence)) return resolve(this.#repeat(properties.sequence!));
       this.#core.keepAlive.wake();
       this.#nextSequence++;
       if (this.#unconfirmed++ === 0) this.#progressMs = this.#core.nowMs;
@@ -215,16 +217,28 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     return this.close();
   }
 
-  /** Whether the message has the next number; otherwise it is stored already. */
+  /** Whether the message has the next number; otherwise it is a repeat. */
   #isNext(sequence: number | undefined): boolean {
     if (sequence === undefined || sequence === this.#nextSequence) return true;
-    if (Number.isSafeInteger(sequence) && sequence >= 0 && sequence < this.#firstSequence) {
+    if (Number.isSafeInteger(sequence) && sequence >= 0 && sequence < this.#nextSequence) {
       return false;
     }
     throw new RangeError(
       `Cannot publish a message whose sequence is not the next one, ${this.#nextSequence}: ` +
-        `current value is ${sequence}`,
+        `current value is ${showValue(sequence)}`,
     );
+  }
+
+  /** Messages are confirmed in order, so this many are stored. */
+  get #storedCount(): number {
+    return this.#nextSequence - this.#unconfirmed;
+  }
+
+  /** A repeat succeeds only when the first message with its number is stored. */
+  #repeat(sequence: number): Promise<undefined> | undefined {
+    if (sequence < this.#storedCount) return undefined;
+    if (!this.#repeats.has(sequence)) this.#repeats.set(sequence, withResolvers<undefined>());
+    return this.#repeats.get(sequence)!.promise;
   }
 
   get #hasRoom(): boolean {
@@ -240,7 +254,6 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     if (this.#isOpen) return;
     this.#isOpen = true;
     const next = this.#session.nextSequence(this.#partition.partitionId);
-    this.#firstSequence = next;
     this.#nextSequence = next;
     this.#producer.goOnAt(next);
     this.#opened.resolve();
@@ -264,6 +277,10 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
 
   #confirmed(): void {
     this.#progressMs = this.#core.nowMs;
+    if (this.#repeats.size > 0) {
+      this.#repeats.get(this.#storedCount)?.resolve(undefined);
+      this.#repeats.delete(this.#storedCount);
+    }
     if (--this.#unconfirmed > 0) return;
     for (const resolve of this.#idleWaiters.splice(0)) resolve();
   }
@@ -320,6 +337,8 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     this.#core.parts.delete(this.#part);
     this.#producer.fail((wasSent) => wasSent ? error : this.#asUnsent(error));
     for (const { completion } of this.#waiting.splice(0)) completion.failed(this.#asUnsent(error));
+    for (const { reject } of this.#repeats.values()) reject(withDoubt(error, true));
+    this.#repeats.clear();
     this.#session.remove(this.#producer);
     this.#session.remove(this.#member);
     for (const resolve of this.#idleWaiters.splice(0)) resolve();

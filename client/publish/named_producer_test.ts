@@ -38,7 +38,7 @@ Deno.test("a named producer goes on where the last one of its name has ended", a
   ]);
   assertEquals(server!.publishes[0]!.messages[0]!.options, { priority: 3 });
   assertEquals(producer.nextSequence, 9);
-  for (const sequence of [8, 10, -1, 7.5]) {
+  for (const sequence of [10, -1, 7.5]) {
     await assertRejects(() => producer.publish("x", { sequence }), RangeError, "the next one, 9");
   }
   await producer.close();
@@ -125,4 +125,23 @@ Deno.test("producer() rejects for misuse, and when nobody answers", async () => 
   assertInstanceOf(opening.error, RequestTimeoutError);
   await client.close();
   assertEquals(network.clock.timerCount, 0);
+});
+
+Deno.test("a number that this producer has used resolves with undefined, but only once it is stored", async () => {
+  const network = networkAt(0);
+  const [server] = network.servers;
+  const client = await network.connect();
+  const producer = await client.queue("orders").producer("importer", { timeoutMs: 1_000 });
+  const publish = (sequence: number) => producer.publish(`line ${sequence}`, { sequence });
+  const [first, inFlight] = await Promise.all([publish(0), publish(0)]);
+  assertEquals([first?.id, inFlight, await publish(0)], ["orders/0/0", undefined, undefined]);
+  server!.behaviour.publish = () => "silence";
+  outcomeOf(publish(1));
+  const repeat = outcomeOf(publish(1));
+  await network.clock.advance(500);
+  assertEquals(repeat, {});
+  await network.clock.advance(800);
+  assertInstanceOf(repeat.error, RequestTimeoutError);
+  assertEquals(server!.publishes.flatMap(({ bodies }) => bodies), ["line 0", "line 1"]);
+  await client.close();
 });

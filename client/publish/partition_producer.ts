@@ -292,7 +292,7 @@ export class PartitionProducer implements SessionMember {
     }
     if (!batch.isGivenUp) {
       this.#events.released(batch.messages.bytes);
-      batch.confirm(this.partition.number, published);
+      batch.confirm(this.partition, published);
     }
     this.#sendMore();
   }

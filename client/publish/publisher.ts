@@ -16,7 +16,13 @@
  * @module
  */
 
-import { ErrorCode, partitionOfKey, PublishArena, type QueueInfo } from "../../wire/mod.ts";
+import {
+  ErrorCode,
+  partitionOfKey,
+  PublishArena,
+  type QueueInfo,
+  type RequestNote,
+} from "../../wire/mod.ts";
 import { Backoff, sleep } from "../../runtime/waiting.ts";
 import { Batch } from "./batch.ts";
 import { type CheckedMessage, checkMessage } from "./checked_message.ts";
@@ -44,6 +50,7 @@ import {
 } from "./message_properties.ts";
 import { checkFieldNames, checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs } from "../common/options.ts";
+import { resumeInspection } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { MessageBody } from "../typed/message_body.ts";
@@ -117,17 +124,31 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   /** Publishes one message; see `Queue.publish`. */
   publish(body: MessageBody, options: PublishMessageOptions): Promise<Receipt> {
-    return new Promise((resolve, reject) => {
-      this.#checkCall(options);
-      checkOptionNames("publish", options, publishNames, propertyNames);
-      const timeoutMs = this.#timeoutOf(options);
-      const message = checkMessage(this.#core, body, options);
-      const { create = true, signal } = options;
-      const single = new SingleCompletion(this.#nextOrder++, timeoutMs, create, resolve, reject);
-      const call = this.#abortable(single, 1, signal);
-      if (this.#hasRoom()) this.#put(message, call);
-      else this.#wait([message], call);
-    });
+    return new Promise((resolve, reject) => this.send(body, options, resolve, reject));
+  }
+
+  /**
+   * Publishes one message, with callbacks. Throws if the message is invalid.
+   *
+   * @param stored Also called after an abort has called `failed`, if the message is stored anyway.
+   * @param request Makes the message a request.
+   */
+  send(
+    body: MessageBody,
+    options: PublishMessageOptions,
+    stored: (receipt: Receipt) => void,
+    failed: (error: unknown) => void,
+    request?: RequestNote,
+  ): void {
+    this.#checkCall(options);
+    checkOptionNames("publish", options, publishNames, propertyNames);
+    const timeoutMs = this.#timeoutOf(options);
+    const message = checkMessage(this.#core, body, options, request);
+    const { create = true, signal } = options;
+    const single = new SingleCompletion(this.#nextOrder++, timeoutMs, create, stored, failed);
+    const call = this.#abortable(single, 1, signal);
+    if (this.#hasRoom()) this.#put(message, call);
+    else this.#wait([message], call);
   }
 
   /** Publishes several messages; see `Queue.publishBatch`. */
@@ -188,6 +209,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   sweep(nowMs: number): void {
+    resumeInspection();
     // The line is in order of arrival. Each message may have a time-out of its own, so look at all of them.
     if (this.#waiting.some((one) => one.deadlineMs <= nowMs)) {
       const late = this.#waiting.filter((one) => one.deadlineMs <= nowMs);

@@ -31,7 +31,14 @@ Deno.test("publish() makes the queue on first use and gives the message's place"
   const network = new FakeNetwork(1);
   const client = await network.connect();
   const receipt = await client.queue("orders").publish("one", { key: "k", headers: { a: "b" } });
-  assertEquals(receipt, { partition: 0, offset: 0, term: 3, index: 100, duplicate: false });
+  assertEquals(receipt, {
+    id: "orders/0/0",
+    partition: 0,
+    offset: 0,
+    term: 3,
+    index: 100,
+    duplicate: false,
+  });
   assertEquals(network.servers[0]!.requestsOf("createQueue").length, 1);
   assertEquals(network.queues.get("orders")!.settings, queueSettings());
   await client.close();

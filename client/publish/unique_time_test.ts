@@ -76,10 +76,24 @@ Deno.test("a repeat gets the first receipt, and a message that is refused fails 
       ? { ...one.value, index: one.value.duplicate ? one.value.index : 0 }
       : [one.reason.code, one.reason.maybeApplied]
   );
-  assertEquals(first, { partition: 4, offset: 77, term: 2, index: 50, duplicate: true });
+  assertEquals(first, {
+    id: "orders/4/77",
+    partition: 4,
+    offset: 77,
+    term: 2,
+    index: 50,
+    duplicate: true,
+  });
   assertEquals(conflict, [ErrorCode.uniqueConflict, false]);
   assertEquals(full, [ErrorCode.limitReached, false]);
-  assertEquals(plain, { partition: 0, offset: 3, term: 3, index: 0, duplicate: false });
+  assertEquals(plain, {
+    id: "orders/0/3",
+    partition: 0,
+    offset: 3,
+    term: 3,
+    index: 0,
+    duplicate: false,
+  });
   await client.close();
 });
 

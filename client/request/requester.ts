@@ -5,19 +5,25 @@
  * answer the requests that it has got, and no others. An answer whose request is not waiting any more is dropped: it is
  * late, or it has come before.
  *
+ * Clients before 0.4.0 copy both headers when a handler passes on the headers of its job. So a reply that names the message it
+ * is for counts only if that is the message in the request's receipt.
+ *
  * @module
  */
 
-import { deathNoteOf, RequestHeader } from "../../wire/mod.ts";
+import { deathNoteOf, ErrorCode, ReplyHeader, RequestHeader } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import type { ClientCore, ClientPart } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
-import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
+import { ClientClosedError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positiveMs } from "../common/options.ts";
+import { clientLimits, positiveMs } from "../common/options.ts";
 import { secretDigits } from "../common/secure_random.ts";
+import { replyValueOf } from "../consume/answer.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import type { ReceivedMessage } from "../consume/received_message.ts";
+import type { Receipt } from "../publish/completions.ts";
 import type { MessageProperties } from "../publish/message_properties.ts";
 import type { Publisher, PublishOptions } from "../publish/publisher.ts";
 import type { MessageBody } from "../typed/message_body.ts";
@@ -55,6 +61,10 @@ interface Waiting {
   readonly reject: (error: unknown) => void;
   /** Where the message is: on its way to the publisher, with it, or in the queue. */
   state: "new" | "publishing" | "published";
+  /** Set once it is published. */
+  place?: MessagePlace;
+  /** Replies that overtook the receipt. They are not acked yet, so the prefetch limits them. */
+  early?: Delivery[];
   /** Why it is still new. */
   obstacle?: unknown;
   /** Ends the wait for the signal. */
@@ -65,13 +75,25 @@ interface Waiting {
 export class Requester implements ClientPart {
   readonly #core: ClientCore;
   readonly #publisherOf: (queue: string) => Publisher;
+  readonly #remove: (message: MessagePlace) => Promise<unknown>;
   readonly #replies: ReplyQueue;
   readonly #waiting = new Map<string, Waiting>();
+  readonly #removals = new Set<Promise<unknown>>();
+  /** Queues in which this client may not remove messages. Each further attempt would add a line to the audit log. */
+  readonly #removalDenied = new Set<string>();
   /** No request is late before this. */
   #nextDeadlineMs = Infinity;
 
-  /** @param publisherOf Finds the publisher of a queue, or makes it. */
-  constructor(core: ClientCore, publisherOf: (queue: string) => Publisher) {
+  /**
+   * @param publisherOf Finds the publisher of a queue, or makes it.
+   * @param remove Removes a message that is not leased.
+   */
+  constructor(
+    core: ClientCore,
+    publisherOf: (queue: string) => Publisher,
+    remove: (message: MessagePlace) => Promise<unknown>,
+  ) {
+    this.#remove = remove;
     this.#core = core;
     this.#publisherOf = publisherOf;
     this.#replies = new ReplyQueue(core, (delivery) => this.#received(delivery));
@@ -95,7 +117,10 @@ export class Requester implements ClientPart {
       const id = secretDigits(runtime, ID_BYTES);
       const one: Waiting = { queue, timeoutMs, deadlineMs, resolve, reject, state: "new" };
       if (signal !== undefined) {
-        const onAbort = () => this.#end(id)?.reject(signal.reason);
+        const onAbort = () => {
+          this.#end(id)?.reject(signal.reason);
+          if (one.place !== undefined) this.#withdraw(one.place);
+        };
         addAbortCallback(signal, onAbort);
         one.unfollow = () => removeAbortCallback(signal, onAbort);
       }
@@ -105,16 +130,19 @@ export class Requester implements ClientPart {
       const publish = (replyTo: string) => {
         one.state = "publishing";
         const leftMs = this.#leftMs(one);
-        this.#publisherOf(queue).publish(body, {
-          ...options,
-          headers: {
-            ...options.headers,
-            [RequestHeader.replyTo]: replyTo,
-            [RequestHeader.id]: id,
-          },
-          timeoutMs: leftMs,
-          ttlMs: leftMs,
-        }).then(() => one.state = "published", (error) => this.#notPublished(id, error));
+        const stored = ({ partition, offset }: Receipt) => {
+          one.state = "published";
+          one.place = { queue, partition, offset };
+          if (signal?.aborted) this.#withdraw(one.place);
+          this.#receiveEarly(one);
+        };
+        const failed = (error: unknown) => this.#notPublished(id, error);
+        const timed = { ...options, timeoutMs: leftMs, ttlMs: leftMs };
+        try {
+          this.#publisherOf(queue).send(body, timed, stored, failed, { replyTo, id });
+        } catch (error) {
+          failed(error);
+        }
       };
       const { name } = this.#replies;
       // At once, so that requests of one turn travel together.
@@ -124,7 +152,7 @@ export class Requester implements ClientPart {
   }
 
   isBusy(): boolean {
-    return this.#waiting.size > 0 || this.#replies.isSettling;
+    return this.#waiting.size > 0 || this.#removals.size > 0 || this.#replies.isSettling;
   }
 
   sweep(nowMs: number): void {
@@ -142,6 +170,7 @@ export class Requester implements ClientPart {
   async finish(): Promise<void> {
     this.#failAll((maybeApplied) => new ClientClosedError({ maybeApplied }));
     await this.#replies.close(this.#core.settings.requestTimeoutMs);
+    await Promise.all(this.#removals);
     this.#core.parts.delete(this);
   }
 
@@ -190,20 +219,52 @@ export class Requester implements ClientPart {
     if (one === undefined) return;
     const what = `get an answer from queue ${JSON.stringify(one.queue)}`;
     const doubt = maybeApplied ?? one.state !== "new";
-    one.reject(new RequestTimeoutError(what, one.timeoutMs, { maybeApplied: doubt, cause }));
+    const leftMs = one.deadlineMs - this.#core.nowMs;
+    let waitedMs = one.timeoutMs;
+    let detail: string | undefined;
+    if (one.state === "published" && leftMs > clientLimits.sweepIntervalMs) {
+      waitedMs = Math.ceil(one.timeoutMs - leftMs);
+      detail = `the request expired before its timeout of ${one.timeoutMs} ms. ` +
+        "Raise the TTL of the queue, or add workers";
+    } else if (one.state === "published") {
+      detail = "the request was stored, but no worker replied. " +
+        "Check that the queue has consumers and is not paused";
+    }
+    one.reject(new RequestTimeoutError(what, waitedMs, { maybeApplied: doubt, cause, detail }));
+  }
+
+  /** Removes an aborted request from its queue, if possible. Otherwise it is processed, or expires with its timeout. */
+  #withdraw(place: MessagePlace): void {
+    if (this.#removalDenied.has(place.queue)) return;
+    const removal = this.#remove(place).catch((error) => {
+      if (hasCode(error, ErrorCode.permissionDenied)) this.#removalDenied.add(place.queue);
+    }).finally(() => this.#removals.delete(removal));
+    this.#removals.add(removal);
   }
 
   /** An answer has come. */
   #received(delivery: Delivery): void {
-    // If that fails, it comes again, and is dropped then.
-    delivery.ack().catch(() => {});
     const { headers } = delivery;
     const id = headers[RequestHeader.id] ?? "";
+    const one = this.#waiting.get(id);
     const death = deathNoteOf(headers);
+    const messageId = death === undefined ? headers[ReplyHeader.messageId] : formatMessageId(death);
+    if (one !== undefined && one.place === undefined && messageId !== undefined) {
+      return void (one.early ??= []).push(delivery);
+    }
+    // If that fails, it comes again, and is dropped then.
+    delivery.ack().catch(() => {});
+    if (one === undefined) return;
+    if (messageId !== undefined && messageId !== formatMessageId(one.place!)) return;
     if (death?.reason === "expired") return this.#late(id, undefined);
-    const one = this.#end(id);
-    if (death === undefined) one?.resolve(delivery);
-    else one?.reject(new RequestFailedError(death));
+    this.#end(id);
+    if (death !== undefined) return one.reject(new RequestFailedError(death));
+    delivery.readValueWith(replyValueOf);
+    one.resolve(delivery);
+  }
+
+  #receiveEarly(one: Waiting): void {
+    for (const delivery of one.early?.splice(0) ?? []) this.#received(delivery);
   }
 
   /** Takes a request out of those that wait, if it is one of them. */
@@ -212,6 +273,7 @@ export class Requester implements ClientPart {
     if (one === undefined) return undefined;
     this.#waiting.delete(id);
     one.unfollow?.();
+    this.#receiveEarly(one);
     return one;
   }
 

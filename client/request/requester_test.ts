@@ -5,6 +5,7 @@ import { refusal } from "../_server_testing.ts";
 import { FakeNetwork } from "../_testing.ts";
 import { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { type ConnectOptions, resolveOptions } from "../common/options.ts";
 import type { ReceivedMessage } from "../consume/received_message.ts";
 import { Publisher } from "../publish/publisher.ts";
@@ -18,13 +19,21 @@ function start(options: ConnectOptions = {}) {
   const [server] = network.servers as [FakeNetwork["servers"][number]];
   const core = new ClientCore([server.address], resolveOptions(options), network.runtime);
   const publisher = new Publisher(core, "jobs", () => {});
-  const requester = new Requester(core, () => publisher);
+  const removed: string[] = [];
+  const removal: { error?: FlowMQError } = {};
+  const requester = new Requester(core, () => publisher, (message) => {
+    removed.push(formatMessageId(message));
+    return removal.error === undefined ? Promise.resolve() : Promise.reject(removal.error);
+  });
   let offset = 0;
   return {
     network,
     server,
     core,
     requester,
+    publisher,
+    removed,
+    removal,
     ask: (body: string, options: RequestOptions = {}) =>
       outcomeOf<ReceivedMessage>(requester.request("jobs", body, options)),
     /** The requests that the queue has got. */
@@ -88,7 +97,11 @@ Deno.test("a request without an answer is over after its time, and a late answer
   assertEquals(short, {});
   await network.clock.advance(200);
   assertInstanceOf(short.error, RequestTimeoutError);
-  assertEquals(short.error?.message, 'Cannot get an answer from queue "jobs" within 1000 ms');
+  assertEquals(
+    short.error?.message,
+    'Cannot get an answer from queue "jobs" within 1000 ms: the request was stored, ' +
+      "but no worker replied. Check that the queue has consumers and is not paused",
+  );
   assertEquals(short.error?.maybeApplied, true);
   await answer(idOf(requests()[0]!), "late");
   await answer(idOf(requests()[1]!), "in time");
@@ -105,6 +118,8 @@ Deno.test("a request that dies rejects with the reason, and one that expires wit
     answer({
       ...idOf(requests()[at]!),
       "flowmq-dead-queue": "jobs",
+      "flowmq-dead-partition": "0",
+      "flowmq-dead-offset": String(at),
       "flowmq-dead-reason": reason,
       "flowmq-dead-deliveries": "3",
       ...(detail === undefined ? {} : { "flowmq-dead-detail": detail }),
@@ -126,6 +141,10 @@ Deno.test("a request that dies rejects with the reason, and one that expires wit
   );
   assertStringIncludes(failed!.message, "as the request has failed 3 times");
   assertInstanceOf(expired, RequestTimeoutError);
+  assertStringIncludes(
+    expired!.message,
+    "within 0 ms: the request expired before its timeout of 500 ms",
+  );
   await close();
 });
 
@@ -195,5 +214,87 @@ Deno.test("a reply queue that was removed meanwhile is made again for the reques
   assertEquals(server.requestsOf("createQueue").map((request) => request.name), [name, name]);
   await answer(idOf(requests()[0]!), "yes");
   assertEquals(asked.value?.text(), "yes");
+  await close();
+});
+
+Deno.test("a reply or a failure of another message with the request's headers is ignored", async () => {
+  const { ask, requests, answer, close } = start();
+  const asked = ask("a");
+  await runMicrotasks();
+  const id = idOf(requests()[0]!);
+  await answer({ ...id, "flowmq-reply-for": "audit/0/0" }, "other queue");
+  await answer({ ...id, "flowmq-reply-for": "jobs/0/1" }, "same queue");
+  await answer({
+    ...id,
+    "flowmq-dead-queue": "audit",
+    "flowmq-dead-partition": "0",
+    "flowmq-dead-offset": "0",
+    "flowmq-dead-reason": "rejected",
+  });
+  assertEquals(asked, {});
+  await answer({ ...id, "flowmq-reply-for": "jobs/0/0" }, "own");
+  assertEquals(asked.value?.value, "own");
+  await close();
+});
+
+Deno.test("replies that overtake the receipt wait for it", async () => {
+  const { network, server, ask, requests, answer, close } = start();
+  const { publish } = server.behaviour;
+  server.behaviour.publish = () => "silence";
+  const asked = ask("a");
+  await runMicrotasks();
+  const id = idOf(requests()[0]!);
+  await answer({ ...id, "flowmq-reply-for": "jobs/0/1" }, "other");
+  await answer({ ...id, "flowmq-reply-for": "jobs/0/0" }, "own");
+  assertEquals(asked, {});
+  server.behaviour.publish = publish!;
+  server.dropConnections();
+  await network.clock.advance(500);
+  assertEquals(asked.value?.text(), "own");
+  await close();
+});
+
+Deno.test("a message that is published with the headers of a request is not a request", async () => {
+  const { ask, requests, publisher, close } = start();
+  ask("a", { headers: { traceparent: "t" } });
+  await runMicrotasks();
+  const { headers } = requests()[0]!;
+  await publisher.publish("b", { headers });
+  await publisher.publishBatch([{ body: "c", headers }], {});
+  ask("d", { headers });
+  await runMicrotasks();
+  const [a, b, c, d] = requests() as [Message, Message, Message, Message];
+  assertEquals([b.headers, c.headers], [{ traceparent: "t" }, { traceparent: "t" }]);
+  assertEquals(d.headers, { ...a.headers, ...idOf(d) });
+  assert(idOf(d)["flowmq-request-id"] !== idOf(a)["flowmq-request-id"]);
+  await close();
+});
+
+Deno.test("replies of workers before 0.4.0 are parsed only if they are marked as JSON", async () => {
+  const { ask, requests, answer, close } = start();
+  const asked = [ask("a"), ask("b")];
+  await runMicrotasks();
+  await answer(idOf(requests()[0]!), "1.10");
+  await answer({ ...idOf(requests()[1]!), "content-type": "application/json" }, "1.10");
+  assertEquals(asked.map(({ value }) => value?.value), ["1.10", 1.1]);
+  await close();
+});
+
+Deno.test("an aborted request is removed from its queue, until that is denied", async () => {
+  const { ask, removed, removal, close } = start();
+  const abort = async (isStored: boolean) => {
+    const controller = new AbortController();
+    ask("a", { signal: controller.signal });
+    if (isStored) await runMicrotasks();
+    controller.abort();
+    await runMicrotasks();
+  };
+  await abort(true);
+  await abort(false);
+  assertEquals(removed, ["jobs/0/0", "jobs/0/1"]);
+  removal.error = new FlowMQError("denied", { code: ErrorCode.permissionDenied });
+  await abort(true);
+  await abort(true);
+  assertEquals(removed.length, 3);
   await close();
 });

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { isBytes } from "../../runtime/realms.ts";
+import { isBytes, isDate, typeNameOf } from "../../runtime/realms.ts";
+import { mayInspect, warnOnce } from "../common/warnings.ts";
 
 /**
  * What can be published: text and a `Uint8Array` are sent as they are, anything else as JSON. A promise is none: wait for
@@ -30,7 +31,7 @@ export function encodeBody(body: unknown): string | Uint8Array {
 }
 
 /**
- * Makes JSON of a value.
+ * Makes JSON of a value. Warns if JSON loses a value inside it.
  *
  * @throws {TypeError} when JSON cannot hold it. `JSON.stringify()` makes `{}` of a `Map` or a promise, and the message
  *   would be lost.
@@ -44,15 +45,91 @@ export function toJson(value: unknown): string {
       cause: error,
     });
   }
-  const name = Object.prototype.toString.call(value).slice("[object ".length, -1);
-  if (text === undefined || ArrayBuffer.isView(value) || text === "{}" && name !== "Object") {
-    throw new TypeError(
-      `Cannot publish a body that JSON cannot hold: current value is of type ${name}${
-        hintFor(name)
-      }`,
-    );
+  if (text === undefined || text === "{}" || ArrayBuffer.isView(value)) {
+    const name = typeNameOf(value);
+    if (text === undefined || name !== "Object") {
+      throw new TypeError(
+        `Cannot publish a body that JSON cannot hold: current value is of type ${name}${
+          hintFor(name)
+        }`,
+      );
+    }
   }
+  if (mayInspect(text.length)) warnOfLoss(value);
   return text;
+}
+
+/** A value inside a body that does not survive JSON. */
+interface Loss {
+  /** What it is, what JSON makes of it, and the fix. */
+  readonly kind: string;
+  /** From the value up to the body. */
+  readonly path: (string | number)[];
+}
+
+/** Values that are nested deeper are not inspected. */
+const DEPTH_MAX = 64;
+
+const IDENTIFIER = /^[A-Za-z_$][\w$]{0,39}$/;
+
+function warnOfLoss(body: unknown): void {
+  let loss: Loss | undefined;
+  try {
+    loss = findLoss(body, 0);
+  } catch {
+    // A getter threw when it was read again. The JSON is complete.
+  }
+  if (loss === undefined) return;
+  // Other property names are probably data, such as email addresses, which does not belong in a log.
+  const path = loss.path.reverse().map((name) =>
+    typeof name === "number" ? `[${name}]` : IDENTIFIER.test(name) ? `.${name}` : "[…]"
+  ).join("");
+  warnOnce(
+    `JSON loses ${loss.kind}`,
+    `publishes JSON that loses data: body${path} is ${loss.kind}.`,
+  );
+}
+
+/** Properties that are `undefined` or functions do not count: programs rely on JSON to omit them. */
+function findLoss(value: unknown, depth: number): Loss | undefined {
+  if (typeof value === "number" && !Number.isFinite(value)) {
+    return { kind: `${value}, which becomes null. Convert it to a string`, path: [] };
+  }
+  if (typeof value !== "object" || value === null || depth > DEPTH_MAX) return undefined;
+  const object = value as Readonly<Record<string | number, unknown>>;
+  const isArray = Array.isArray(value);
+  const kind = isArray || value.constructor === Object ? undefined : lostKindOf(value);
+  if (kind !== undefined) return { kind, path: [] };
+  if (typeof object["toJSON"] === "function") return undefined;
+  for (const name of isArray ? value.keys() : Object.keys(value)) {
+    const loss = findLoss(object[name], depth + 1);
+    if (loss === undefined) continue;
+    loss.path.push(name);
+    return loss;
+  }
+  return undefined;
+}
+
+const FIXES: Readonly<Record<string, string>> = {
+  Set: "Convert it with [...set]",
+  Map: "Convert it with Object.fromEntries()",
+  Promise: "Await it",
+  Error: "Publish its message",
+};
+
+function lostKindOf(value: object): string | undefined {
+  const name = typeNameOf(value);
+  // A Buffer has a toJSON(), but does not come back as bytes either.
+  if (ArrayBuffer.isView(value) || name === "ArrayBuffer") {
+    return `binary data (${name}), which does not arrive as bytes. Encode it as Base64`;
+  }
+  if (isDate(value) && Number.isNaN(value.getTime())) return "an invalid Date, which becomes null";
+  if (name === "Object" || typeof (value as { toJSON?: unknown }).toJSON === "function") {
+    return undefined;
+  }
+  // An Error may have own properties, but its message is not among them.
+  if (name !== "Error" && JSON.stringify(value) !== "{}") return undefined;
+  return `of type ${name}, whose content is omitted. ${FIXES[name] ?? "Convert it to plain data"}`;
 }
 
 function hintFor(name: string): string {

@@ -9,6 +9,7 @@ import type {
   Consumer,
   ConsumerBatch,
   Delivery,
+  MessageBody,
   MessageToQueue,
   NamedProducer,
   OutgoingMessage,
@@ -83,8 +84,12 @@ export function untyped(client: Client, job: Job, record: Record<string, unknown
   void queue.publish(undefined);
   // @ts-expect-error JSON has none.
   void queue.publish(5n);
-  // @ts-expect-error Nothing would check that it is a job.
-  client.queue<Job>("jobs");
+  same<typeof queue, Queue<unknown, MessageBody>>(true);
+  const declared = client.queue<Job>("jobs");
+  same<typeof declared, Queue<Job>>(true);
+  void declared.work(({ value }) => same<typeof value, Job>(true));
+  // @ts-expect-error It has no `to`.
+  void declared.publish({ pages: 5 });
   // @ts-expect-error Nobody has checked it.
   const jobs: Queue<Job> = queue;
   const read = async (delivery: Delivery) => {

@@ -1,6 +1,7 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { runMicrotasks } from "../../runtime/_testing.ts";
-import { startClient } from "../_testing.ts";
+import { startClient, warningsOf } from "../_testing.ts";
+import { reasonOf } from "../consume/failure_reason.ts";
 
 Deno.test("without a schema, the value is the JSON, or else the text, or else the bytes", async () => {
   const { server, queue, client } = await startClient();
@@ -52,4 +53,70 @@ Deno.test("what is neither text nor bytes is sent as JSON, unless that would los
     await assertRejects(() => queue.publishBatch([{ body: body as string }]), TypeError, hint);
   }
   await client.close();
+});
+
+Deno.test("a value that JSON loses inside a body is published with one warning", async () => {
+  const { network, server, queue, client } = await startClient();
+  const publish = (body: object) => warningsOf(async () => void await queue.publish(body as never));
+  class Coffee {
+    size = "small";
+  }
+  const custom = { ids: new Set([1]), toJSON: () => [1] };
+  const fine = [
+    {},
+    null,
+    undefined,
+    new Date(0),
+    new Coffee(),
+    new URL("http://a.example"),
+    custom,
+  ];
+  assertEquals(await publish({ fine, bare: Object.create(null), skipped: () => {} }), []);
+  const lost: [object, string][] = [
+    [{ user: { ids: new Set([1]) } }, "body.user.ids is of type Set"],
+    [{ rows: [1, new Map([[1, 2]])] }, "body.rows[1] is of type Map"],
+    [{ "ada@example.com": Promise.resolve(1) }, "body[…] is of type Promise"],
+    [{ error: Object.assign(new Error("no"), { code: 1 }) }, "body.error is of type Error"],
+    [{ file: Uint8Array.of(1) }, "body.file is binary data"],
+    [{ price: NaN }, "body.price is NaN"],
+    [{ at: new Date(NaN) }, "body.at is an invalid Date"],
+  ];
+  for (const [body, warning] of lost) {
+    assertStringIncludes((await publish(body)).join(), warning);
+    assertEquals(server.publishes.at(-1)!.bodies, [JSON.stringify(body)]);
+    assertEquals(await publish(body), []);
+  }
+  // After a burst, bodies are inspected again from the next sweep on.
+  await publish({ text: "x".repeat(300_000) });
+  assertEquals(await publish({ pattern: /a/ }), []);
+  await network.clock.advance(200);
+  assertEquals((await publish({ pattern: /a/ })).length, 1);
+  await client.close();
+});
+
+Deno.test("console.log() shows the id and the value of a message", async () => {
+  const { server, queue, client } = await startClient();
+  const consumer = queue.consume();
+  await runMicrotasks();
+  const { consumerId, partitionId } = server.requestsOf("attachConsumer")[0]!;
+  server.deliver(consumerId, partitionId, [{ offset: 7, body: '{"to":"ada"}' }]);
+  const shown = Deno.inspect((await consumer.next()).value);
+  for (const part of ["orders/0/7", "ada", "deliveryCount: 1"]) assertStringIncludes(shown, part);
+  await client.close();
+});
+
+Deno.test("a header that is undefined is omitted, and a rejected string is shown as one", async () => {
+  const { server, queue, client } = await startClient();
+  await queue.publish("a", { headers: { tenant: "7", traceparent: undefined as never } });
+  assertEquals(server.publishes[0]!.messages[0]!.headers, { tenant: "7" });
+  for (const name of ["priority", "delayMs", "timeoutMs"]) {
+    await assertRejects(() => queue.publish("a", { [name]: "3" }), RangeError, 'is the string "3"');
+  }
+  await client.close();
+});
+
+Deno.test("a failure reason does not repeat its message at the end of its causes", () => {
+  const aborted = new Error("The operation was aborted", { cause: new Error("Too slow") });
+  const reason = reasonOf(new Error("Too slow", { cause: aborted }));
+  assertEquals(reason, "Too slow: The operation was aborted");
 });

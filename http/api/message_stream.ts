@@ -19,7 +19,6 @@ import {
   RequestError,
 } from "../common/problem.ts";
 import { publishedMessage, withProperties } from "../common/published_message.ts";
-import { receiptJson } from "../common/json_forms.ts";
 import { readLines } from "../common/body.ts";
 import { LineResults } from "./line_results.ts";
 import { streamedResponse } from "./operation.ts";
@@ -175,7 +174,7 @@ class MessageStream {
   async #store(line: Line, body: Uint8Array, options: PublishMessageOptions): Promise<void> {
     try {
       const client = await this.host.clientFor(this.request);
-      line.receipt = receiptJson(this.queue, await client.queue(this.queue).publish(body, options));
+      line.receipt = await client.queue(this.queue).publish(body, options);
       this.#settled(line);
     } catch (error) {
       this.#reject(line, error);

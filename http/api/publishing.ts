@@ -8,7 +8,6 @@ import type { PublishMessageOptions, Receipt } from "../../client/mod.ts";
 import { messageTimeMsMax, priorityMax, uniqueForMsMax } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
-import { receiptJson } from "../common/json_forms.ts";
 import { otherRequests } from "../common/other_requests.ts";
 import { readBytes } from "../common/body.ts";
 import { publishOnce } from "./idempotency.ts";
@@ -120,8 +119,8 @@ export const publishMessage = operation({
     const receipt = key === null
       ? await publish(options)
       : await publishOnce(host, key, body, options, publish);
-    if (key === null || !receipt.duplicate) return json(receiptJson(path.queue, receipt), 201);
-    const first = json(receiptJson(path.queue, { ...receipt, duplicate: false }), 201);
+    if (key === null || !receipt.duplicate) return json(receipt, 201);
+    const first = json({ ...receipt, duplicate: false }, 201);
     first.headers.set("idempotent-replayed", "true");
     return first;
   },

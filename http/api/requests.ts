@@ -5,6 +5,7 @@
  */
 
 import { RequestTimeoutError } from "../../client/common/errors.ts";
+import { ReplyHeader, RequestHeader } from "../../wire/commands/request_note.ts";
 import { priorityMax } from "../../wire/format/limits.ts";
 import { refusal } from "../common/problem.ts";
 import { readBytes } from "../common/body.ts";
@@ -49,7 +50,12 @@ export const makeRequest = operation({
     await otherRequests();
     try {
       const answer = await client.queue(path.queue).request(body, options);
-      const { "flowmq-request-id": _, ...rest } = answer.headers;
+      const {
+        [RequestHeader.id]: _id,
+        [ReplyHeader.messageId]: _messageId,
+        [ReplyHeader.noValue]: _noValue,
+        ...rest
+      } = answer.headers;
       return new Response(answer.body as Uint8Array<ArrayBuffer>, {
         headers: headersTo(rest, warn),
       });

@@ -14,7 +14,6 @@ import {
   type MessageHappening,
   type MessageOptions,
   type PeekedMessage,
-  type Receipt,
   type ScheduleInfo,
   type TokenRecord,
   type UserRecord,
@@ -92,11 +91,6 @@ export function bodyOf(
   } catch {
     return { bodyBase64: body.toBase64() };
   }
-}
-
-/** A message that is stored. */
-export function receiptJson(queue: string, receipt: Receipt): Record<string, unknown> {
-  return { id: formatMessageId({ queue, ...receipt }), ...receipt };
 }
 
 /** What is told of a message in its queue. */

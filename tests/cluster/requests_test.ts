@@ -42,6 +42,45 @@ Deno.test("many requests at a time get their own answers", async () => {
   assertEquals((await client.queues()).map(({ name }) => name), ["jobs"]);
 });
 
+Deno.test("a reply keeps its type, and comes from the request's own job", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("jobs");
+  await client.createQueue("audit");
+  const replies = ["12345678901234567890", "1.10", "", Uint8Array.of(49, 50), undefined, null, 7, [
+    "7",
+  ]];
+  let audited = 0;
+  void (async () => {
+    for await (const delivery of client.queue("audit").consume()) {
+      await delivery.ack({ answer: "audited" });
+      audited++;
+    }
+  })();
+  work(client, "jobs", async ({ value, headers }) => {
+    await client.queue("audit").publish("priced", { headers });
+    await until("the audit job is done", () => audited > (value as number));
+    return replies[value as number];
+  });
+  for (const [at, reply] of replies.entries()) {
+    assertEquals((await client.queue("jobs").request(at)).value, reply);
+  }
+});
+
+Deno.test("an aborted request does not reach a worker", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("jobs");
+  const queue = client.queue("jobs");
+  const count = async () => (await Array.fromAsync(queue.peek())).length;
+  const controller = new AbortController();
+  const request = queue.request("never mind", { signal: controller.signal });
+  await until("the request is stored", async () => await count() === 1);
+  controller.abort();
+  await assertRejects(() => request, DOMException);
+  await until("the request is removed", async () => await count() === 0);
+});
+
 Deno.test("a request that dies answers with its error, and its letter can go back later", async () => {
   await using cluster = await TestCluster.start(3);
   await using worker = await cluster.connect(1);
@@ -74,6 +113,11 @@ Deno.test("a request that dies answers with its error, and its letter can go bac
   ]);
   const letters = await queue.deadLetters();
   assertEquals(letters.map((letter) => new TextDecoder().decode(letter.body)), ["bad", "hard"]);
+  assertEquals(letters.map((letter) => [letter.id, letter.text(), letter.value]), [
+    ["jobs.dead/0/0", "bad", "bad"],
+    ["jobs.dead/0/1", "hard", "hard"],
+  ]);
+  assertEquals(structuredClone(letters[0]!).id, (await client.message(letters[0]!.id)).id);
   // Nobody waits for these any more.
   isMended = true;
   assertEquals((await queue.redriveDeadLetters()).moved, 2);
@@ -96,6 +140,7 @@ Deno.test("a request over HTTP is answered with what the worker answers", async 
   assertEquals(await answer.json(), { key: "k", headers: "b", price: 7 });
   const bytes = await node.ask(ask);
   assertEquals(bytes.headers.get("content-type"), "application/octet-stream");
+  assertEquals(bytes.headers.get("flowmq-headers"), null);
   assertEquals(await bytes.bytes(), new Uint8Array(3));
 
   const nobody = await node.ask("POST /v1/queues/others/requests?timeout=300ms", { body: "x" });

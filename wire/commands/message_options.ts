@@ -13,6 +13,7 @@
  * @module
  */
 
+import { showValue } from "../../runtime/realms.ts";
 import {
   decodeUtf8,
   encodeUtf8,
@@ -98,7 +99,7 @@ function checkOption(name: string, value: number, min: number, max: number): voi
   if (Number.isSafeInteger(value) && value >= min && value <= max) return;
   throw new RangeError(
     `Cannot publish a message whose ${name} is not a whole number from ${min} to ${max}: ` +
-      `current value is ${value}`,
+      `current value is ${showValue(value)}`,
   );
 }
 

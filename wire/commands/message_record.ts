@@ -47,18 +47,29 @@ const noOptions: MessageOptions = Object.freeze({});
 /**
  * Encodes headers for `PublishBatch.add`.
  *
- * @throws {TypeError} when it is something else, a value is not text, or a name is `__proto__`.
+ * @throws {TypeError} as {@linkcode checkHeaders} does.
  */
 export function encodeHeaders(headers: MessageHeaders): Uint8Array {
+  return encodeCbor(checkHeaders(headers));
+}
+
+/**
+ * Validates headers, and returns them as they are stored: well-formed, and without those that are `undefined`.
+ *
+ * @throws {TypeError} when it is something else, a value is not text, or a name is `__proto__`.
+ */
+export function checkHeaders(headers: MessageHeaders): MessageHeaders {
   if (typeof headers !== "object" || headers === null || Symbol.iterator in headers) {
     const found = Object.prototype.toString.call(headers);
     throw new TypeError(
       `Cannot publish headers that are no object of names and values: current value is ${found}`,
     );
   }
-  let isWellFormed = true;
+  let isNormalized = true;
   for (const [name, value] of Object.entries(headers)) {
     if (typeof value !== "string") {
+      isNormalized = false;
+      if (value === undefined) continue;
       throw new TypeError(`Cannot publish headers that are not text: ${name} is ${typeof value}`);
     }
     if (name === "__proto__") {
@@ -66,14 +77,12 @@ export function encodeHeaders(headers: MessageHeaders): Uint8Array {
         "Cannot publish a header as its name is reserved: current value is __proto__",
       );
     }
-    isWellFormed &&= name.isWellFormed() && value.isWellFormed();
+    isNormalized &&= name.isWellFormed() && value.isWellFormed();
   }
-  return encodeCbor(isWellFormed ? headers : wellFormed(headers));
-}
-
-function wellFormed(headers: MessageHeaders): MessageHeaders {
-  return Object.fromEntries(
-    Object.entries(headers).map(([name, value]) => [name.toWellFormed(), value.toWellFormed()]),
+  return isNormalized ? headers : Object.fromEntries(
+    Object.entries(headers)
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]) => [name.toWellFormed(), value.toWellFormed()]),
   );
 }
 

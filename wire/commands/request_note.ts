@@ -16,6 +16,16 @@ export const RequestHeader = {
   id: "flowmq-request-id",
 } as const;
 
+/** The headers of a reply besides the request id. Workers before 0.4.0 set only `content-type`, and only for JSON. */
+export const ReplyHeader = {
+  /** The id of the message that the worker processed, as in `prices/0/17`. */
+  messageId: "flowmq-reply-for",
+  /** `application/json` or `application/octet-stream`; absent for a string. */
+  contentType: "content-type",
+  /** Present if the reply is `undefined`. */
+  noValue: "flowmq-reply-empty",
+} as const;
+
 /** Where the answer to a request goes. */
 export interface RequestNote {
   readonly replyTo: string;
@@ -38,12 +48,14 @@ export function requestNoteOf(headers: MessageHeaders): RequestNote | undefined 
 }
 
 /**
- * Makes an ordinary message of a request.
+ * Makes an ordinary message of a request. A handler that passes on the headers of its job must not create a second request
+ * with the same id.
  *
  * @returns The same headers where there is nothing to leave out.
  */
 export function withoutRequestNote(headers: MessageHeaders): MessageHeaders {
-  if (!(RequestHeader.replyTo in headers)) return headers;
+  // Programs without type checks can pass anything. Encoding rejects it.
+  if (headers?.[RequestHeader.replyTo] === undefined) return headers;
   const { [RequestHeader.replyTo]: _replyTo, [RequestHeader.id]: _id, ...others } = headers;
   return others;
 }

@@ -1,12 +1,12 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import type { DeadLetter } from "../../../mod.ts";
+import type { IncomingMessage } from "../../../mod.ts";
 import { DeadLetterHeader } from "../../../wire/mod.ts";
 import { withNode } from "../../_testing.ts";
 import { notArrived } from "./queue_dlq.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
 /** A letter of a queue, as both lists show it. */
-function letter(offset: number, atMs = 5): Omit<DeadLetter, "offset"> {
+function letter(offset: number, atMs = 5): IncomingMessage {
   const death = {
     reason: "rejected",
     queue: "jobs",
@@ -27,7 +27,7 @@ Deno.test("a dead letter that has just arrived is listed once", () => {
     // Redriven as message 2 of a queue that was made again: another death.
     { offset: 2, ...letter(2, 4) },
     { offset: 3, ...published },
-  ];
+  ].map((one) => ({ ...one, id: `jobs.dead/0/${one.offset}`, value: "", text: () => "" }));
   const coming = { count: 9, obstacle: "full", messages };
   assertEquals(notArrived(coming, arrived, 2), {
     count: 7,
