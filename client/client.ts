@@ -75,7 +75,10 @@ export interface EditQueueOptions extends SomeQueueSettings, WaitOptions {}
 
 /** Settings of `close()`. */
 export interface CloseOptions {
-  /** How long to wait for answers. @default {the client's requestTimeoutMs} */
+  /**
+   * The time limit for the whole call. Jobs that still run shortly before it are aborted and released.
+   * @default {the time that the workers need to shut down, plus the client's requestTimeoutMs}
+   */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -526,15 +529,15 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Closes the client. It waits until all publishes and acks have been answered, gives back the messages that
-   * its consumers hold, and closes its connections. What is not answered in time fails. Publishes that begin
-   * after this call fail, too.
+   * Closes the client. Its workers shut down first, as if their signals were aborted, and the client stays usable
+   * until their running jobs have ended. Then it rejects new publishes, waits until pending publishes and acks are
+   * confirmed, releases the messages of its consumers, and closes its connections. Calls still pending at the timeout fail.
    *
    * @param options How long to wait.
    */
   close(options: CloseOptions = {}): Promise<void> {
     checkOptionNames<CloseOptions>("close a client", options, ["timeoutMs"]);
-    const { timeoutMs = this.#core.settings.requestTimeoutMs } = options;
+    const { timeoutMs } = options;
     return this.#closing ??= this.#core.keepAlive.during(() => this.#close(timeoutMs));
   }
 
@@ -543,10 +546,16 @@ export class Client implements AsyncDisposable {
     return this.close();
   }
 
-  async #close(timeoutMs: number): Promise<void> {
+  async #close(timeoutMs: number | undefined): Promise<void> {
+    const { parts, runtime: { clock }, settings: { requestTimeoutMs } } = this.#core;
+    let timeUp = timeoutMs === undefined ? undefined : new Deadline(clock, timeoutMs, undefined);
+    this.#core.isShuttingDown = true;
+    const workers = [...parts].flatMap((part) => part.shutDown?.(timeoutMs ?? Infinity) ?? []);
+    if (workers.length > 0) {
+      await untilAborted(Promise.all(workers), timeUp?.signal).catch(() => {});
+    }
     this.#core.isClosing = true;
-    const timeUp = new Deadline(this.#core.runtime.clock, timeoutMs, undefined);
-    const { parts } = this.#core;
+    timeUp ??= new Deadline(clock, requestTimeoutMs, undefined);
     try {
       const work = Promise.all([...parts].map((part) => part.finish()));
       await untilAborted(work, timeUp.signal).catch(() => {});

@@ -144,15 +144,23 @@ async function overdue(interrupted: AbortSignal): Promise<never> {
   );
 }
 
+/** Settings of {@linkcode withClient}. */
+export interface WithClientOptions {
+  /** Set if the work limits its own shutdown time. Otherwise it is abandoned a few seconds after Ctrl-C. */
+  readonly ownsShutdown?: boolean;
+}
+
 /** Connects a client, does the work, and closes the client whether or not the work has failed. */
 export async function withClient<T>(
   values: ClientFlagValues,
   terminal: Terminal,
   name: string,
   work: (client: Client) => Promise<T>,
+  { ownsShutdown = false }: WithClientOptions = {},
 ): Promise<T> {
   const client = await connectTo(values, terminal.interrupted, name);
   try {
+    if (ownsShutdown) return await work(client);
     return await Promise.race([work(client), overdue(terminal.interrupted)]);
   } catch (error) {
     throw await withNearName(error, client);

@@ -11,10 +11,13 @@ import { type Command, defineCommand, type Ending } from "../flags/command.ts";
 import { clusterFlags } from "../flags/common_arguments.ts";
 import type { Flags, FlagValues } from "../flags/flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
-import { withClient } from "./cluster_client.ts";
+import { withClient, type WithClientOptions } from "./cluster_client.ts";
 
 /** Connects to the cluster that the flags name, asks, and closes the connection. */
-export type Ask = <T>(question: (client: Client) => Promise<T>) => Promise<T>;
+export type Ask = <T>(
+  question: (client: Client) => Promise<T>,
+  options?: WithClientOptions,
+) => Promise<T>;
 
 /** The values of the flags of such a command: its own, and those that all of them have. */
 export type ClusterValues<F extends Flags> = FlagValues<F & typeof clusterFlags>;
@@ -41,7 +44,8 @@ export function clusterCommand<const F extends Flags = Readonly<Record<never, ne
     run: (args, terminal) =>
       answer(
         args,
-        (question) => withClient(args.flags, terminal, `flowmq ${table.name}`, question),
+        (question, options) =>
+          withClient(args.flags, terminal, `flowmq ${table.name}`, question, options),
         terminal,
       ),
   });

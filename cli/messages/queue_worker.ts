@@ -1,70 +1,131 @@
 /**
- * `flowmq sub --exec`: the shell runs a command for each message.
+ * `flowmq sub --exec`: a worker whose handler runs a shell command.
  *
  * @module
  */
 
-import type { Client } from "../../mod.ts";
+import { type Client, type Delivery, UnrecoverableError, type WorkOptions } from "../../mod.ts";
+import { coreOf } from "../../client/client.ts";
+import { bodyOf } from "../../http/common/json_forms.ts";
+import { writeDuration } from "../../text/times.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
-import { formatMs } from "../terminal/format.ts";
+import { formatCount, formatMany, formatMs } from "../terminal/format.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted } from "../terminal/waiting.ts";
 import { OutageWatch } from "./outage_watch.ts";
 import { runShellJob } from "./shell_job.ts";
 
-/** How to work on a queue by a command. */
-export interface QueueWorkerOptions {
-  readonly concurrency: number;
-  readonly leaseMs?: number;
-  /** Whether to end when the queue has nothing ready. */
-  readonly drain: boolean;
+/** The flags of `sub --exec`. */
+export interface QueueWorkerOptions
+  extends Pick<WorkOptions, "concurrency" | "leaseMs" | "drain" | "maxJobs" | "create"> {
+  readonly command: string;
+  readonly graceMs: number;
+  /** Whether the stdout of a command is the reply to a request. */
+  readonly reply: boolean;
+  readonly failEmpty: boolean;
 }
 
-/** Runs a command for each message of a queue, until Ctrl-C or `countMax` messages. @returns How many there were. */
+/** Runs a command for each message of a queue, until the worker stops. */
 export async function workByCommand(
   client: Client,
   queue: string,
-  command: string,
-  { countMax, ...options }: QueueWorkerOptions & { readonly countMax: number },
+  { command, reply, failEmpty, ...options }: QueueWorkerOptions,
   patienceMs: number,
   terminal: Terminal,
-): Promise<number> {
+): Promise<ExitCode> {
   const { stderr, interrupted } = terminal;
   const stop = new AbortController();
+  const grace = writeDuration(options.graceMs);
   using watch = new OutageWatch(client, stderr, patienceMs);
   let begun = 0;
   let running = 0;
+  let isReplyHintDue = !reply;
   void aborted(interrupted).then(() => {
     if (running > 0) {
-      stderr.line("flowmq: waits for the commands that run; a second Ctrl-C ends them");
+      stderr.line(
+        `flowmq: waiting up to ${grace} for running commands; a second Ctrl-C stops them`,
+      );
     }
     stop.abort(interrupted.reason);
   });
   void watch.givenUp.then(() => stop.abort());
-  await client.queue(queue).work(async (job, signal) => {
+  const { returned, lost } = await client.queue(queue).work(async (job, signal) => {
+    begun++;
     running++;
-    if (++begun === countMax) stop.abort();
     watch.heard();
     try {
-      await runShellJob(command, job, signal, terminal);
+      if (reply && job.isRequest) return await runForReply(client, command, job, signal, terminal);
+      if (isReplyHintDue && job.isRequest) {
+        isReplyHintDue = false;
+        stderr.line(
+          "flowmq: requests get an empty reply; add --reply to send the command's stdout",
+        );
+      }
+      return await runShellJob(command, job, signal, terminal);
     } finally {
       running--;
     }
   }, {
     ...options,
-    concurrency: Math.min(options.concurrency, countMax),
-    create: false,
     signal: stop.signal,
     onFailure: (error, { id }) => stderr.line(`flowmq: ${id} has failed: ${firstLine(error)}`),
   });
-  if (!watch.hasGivenUp) return begun;
-  // Nobody answers, so do not wait for an orderly close.
-  await client.close({ timeoutMs: 1 });
-  throw new CommandError(
-    `${watch.problem} for ${formatMs(patienceMs)}: without --timeout this waits on`,
-    ExitCode.unreachable,
-  );
+  if (watch.hasGivenUp) {
+    // Nobody answers, so do not wait for an orderly close.
+    await client.close({ timeoutMs: 1 });
+    throw new CommandError(
+      `${watch.problem} for ${formatMs(patienceMs)}: without --timeout this waits on`,
+      ExitCode.unreachable,
+    );
+  }
+  if (lost > 0) {
+    stderr.line(
+      `flowmq: ${formatMany(lost, "message")} could not be settled and may be redelivered`,
+    );
+  }
+  if (returned > 0) {
+    throw new CommandError(
+      `released ${formatMany(returned, "message")} whose command did not finish within ${grace}: ` +
+        "--grace allows more time",
+      ExitCode.interrupted,
+    );
+  }
+  if (lost > 0 && interrupted.aborted) return ExitCode.interrupted;
+  return failEmpty && begun === 0 ? ExitCode.nothingCame : ExitCode.ok;
+}
+
+/** Runs a command and returns its stdout: as a string if it is UTF-8. */
+async function runForReply(
+  client: Client,
+  command: string,
+  job: Delivery,
+  signal: AbortSignal,
+  terminal: Terminal,
+): Promise<string | Uint8Array> {
+  const bytesMax = coreOf(client).cluster.messageBytesMax;
+  const chunks: Uint8Array<ArrayBuffer>[] = [];
+  let size = 0;
+  const write = (bytes: Uint8Array): Promise<void> => {
+    size += bytes.length;
+    if (size <= bytesMax) chunks.push(bytes.slice());
+    return Promise.resolve();
+  };
+  await runShellJob(command, job, signal, {
+    stdout: { write },
+    stderr: terminal.stderr,
+    variableNames: () => terminal.variableNames(),
+  });
+  if (size > bytesMax) {
+    throw new UnrecoverableError(
+      `the reply has ${formatCount(size)} bytes, and the limit for a message is ${
+        formatCount(bytesMax)
+      }`,
+    );
+  }
+  const bytes = await new Blob(chunks).bytes();
+  const json = bodyOf(bytes);
+  return "body" in json ? json.body : bytes;
 }
 
 /** The command has written the others itself. */

@@ -7,7 +7,7 @@
 
 import type { Delivery } from "../../mod.ts";
 import { reasonBytesMax } from "../../wire/format/limits.ts";
-import type { Terminal } from "../terminal/terminal.ts";
+import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
 /** How long a command has from SIGTERM to SIGKILL. */
@@ -40,14 +40,14 @@ function endAll(): void {
 /**
  * Runs a command for a message.
  *
- * @param signal Ends the command: by SIGTERM, and a little later by SIGKILL.
+ * @param signal Stops the command and its child processes: with SIGTERM, and a little later with SIGKILL.
  * @throws When its exit code is not 0, with the end of its stderr.
  */
 export async function runShellJob(
   command: string,
   job: ShellMessage,
   signal: AbortSignal,
-  terminal: Pick<Terminal, "stdout" | "stderr" | "variableNames">,
+  terminal: Pick<Terminal, "stderr" | "variableNames"> & { readonly stdout: Pick<Output, "write"> },
 ): Promise<void> {
   const child = new Deno.Command(isWindows ? "cmd.exe" : "/bin/sh", {
     args: isWindows ? ["/d", "/s", "/c", `"${command}"`] : ["-c", command],
@@ -62,12 +62,14 @@ export async function runShellJob(
   if (running.size === 0) globalThis.addEventListener("unload", endAll);
   running.add(child);
   const ended = new AbortController();
-  const end = async () => {
+  let killed: Promise<void> | undefined;
+  const end = () => {
     send(child, "SIGTERM");
-    await sleep(killAfterMs, ended.signal);
-    if (!ended.signal.aborted) send(child, "SIGKILL");
+    killed = sleep(killAfterMs, ended.signal).then(() => {
+      if (!ended.signal.aborted) send(child, "SIGKILL");
+    });
   };
-  if (signal.aborted) void end();
+  if (signal.aborted) end();
   else signal.addEventListener("abort", end, { once: true });
   try {
     const tail = new Tail(reasonTailBytes);
@@ -81,6 +83,8 @@ export async function runShellJob(
     // A command need not read its stdin.
     const input = ReadableStream.from([job.body]).pipeTo(child.stdin).catch(() => {});
     const status = await child.status;
+    // The shell may exit before its children, which must not go on working when the message is redelivered.
+    if (killed !== undefined) await Promise.race([output, killed]);
     ended.abort();
     await Promise.race([Promise.all([input, output]), sleep(outputPatienceMs)]);
     if (status.success) return;

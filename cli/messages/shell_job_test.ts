@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
+import { sleep } from "../terminal/waiting.ts";
 import { until } from "../../tests/waiting.ts";
 import { runShellJob, type ShellMessage } from "./shell_job.ts";
 
@@ -52,17 +53,23 @@ Deno.test("a command whose signal fires ends, with all that it has started", asy
   await failure;
 });
 
-Deno.test("a command that ignores SIGTERM is killed", async () => {
+Deno.test("a command that ignores SIGTERM is killed, even if its shell has exited", async () => {
   const terminal = new MemoryTerminal();
   const end = new AbortController();
-  const running = runShellJob(
-    "trap '' TERM; echo begun; while :; do sleep 0.05; done",
-    message,
-    end.signal,
-    terminal,
+  const loop = "trap '' TERM; echo begun; while :; do echo alive; sleep 0.05; done";
+  const failures = Promise.all(
+    [[loop, "SIGKILL"], [`(${loop}) & wait`, "SIGTERM"]].map(([command, name]) =>
+      assertRejects(
+        () => runShellJob(command!, message, end.signal, terminal),
+        Error,
+        `ended by ${name}`,
+      )
+    ),
   );
-  const failure = assertRejects(() => running, Error, "ended by SIGKILL");
-  await until("the command runs", () => terminal.stdout.all.includes("begun"));
+  await until("the commands run", () => terminal.stdout.all.split("begun").length === 3);
   end.abort();
-  await failure;
+  await failures;
+  const output = terminal.stdout.all;
+  await sleep(300);
+  assertEquals(terminal.stdout.all, output);
 });

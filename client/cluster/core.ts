@@ -43,6 +43,12 @@ export interface ClientPart {
   isBusy(): boolean;
   /** Fails what is late; runs ten times a second. */
   sweep(nowMs: number): void;
+  /**
+   * Workers only: shuts down gracefully. This is the first step of closing the client, which still serves their jobs.
+   *
+   * @param timeoutMs When the client abandons the worker; may be `Infinity`.
+   */
+  shutDown?(timeoutMs: number): Promise<void>;
   /** The client is being closed: waits for the answers that are still to come. */
   finish(): Promise<void>;
   /** Fails what is not answered by now. */
@@ -57,7 +63,9 @@ export class ClientCore {
   readonly queues: KnownQueues;
   readonly sessions: SessionPool;
   readonly parts: Set<ClientPart> = new Set();
-  /** Whether `close()` was called: from then on publishes fail, so that the wait for the others has an end. */
+  /** Set when `close()` is called: no worker starts after that. */
+  isShuttingDown = false;
+  /** Set when `close()` has shut the workers down. New publishes then fail, so that the wait for the others ends. */
   isClosing = false;
   /** The number of the last wait for messages: see `receiver.ts`. */
   lastWaitId = 0;

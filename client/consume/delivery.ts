@@ -106,6 +106,12 @@ export interface DeliverySource {
   ): Promise<AckResult>;
 }
 
+/** Observes the application's attempts to settle a delivery. */
+export interface SettleObserver {
+  /** @param hasReply Whether the call was an ack with an `answer`. */
+  settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void;
+}
+
 const LEFT: SettleOptions = {
   reason: "its loop was left before it was settled, probably by an error",
 };
@@ -129,6 +135,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   #said: SettleOperation | undefined;
   /** Whether that was an ack that publishes and has failed, for instance as a message to publish was too large. */
   #hasFailed = false;
+  #observer: SettleObserver | undefined;
 
   /**
    * Deliveries are made by consumers.
@@ -192,6 +199,12 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * ```
    */
   ack(options: AckOptions = {}): Promise<AckResult> {
+    const result = this.#ack(options);
+    this.#observer?.settling(SettleOperation.ack, result, "answer" in options);
+    return result;
+  }
+
+  #ack(options: AckOptions): Promise<AckResult> {
     let { publish = [] } = options;
     if (!Array.isArray(publish)) {
       return Promise.reject(
@@ -246,8 +259,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * }
    * ```
    */
-  async nack(options: NackOptions = {}): Promise<NackResult> {
-    return await this.#giveBack(SettleOperation.nack, readSettleOptions("nack", options));
+  nack(options: NackOptions = {}): Promise<NackResult> {
+    return this.#observed(SettleOperation.nack, this.#giveBack("nack", options));
   }
 
   /**
@@ -270,11 +283,18 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * else await delivery.ack();
    * ```
    */
-  async release(options: ReleaseOptions = {}): Promise<NackResult> {
-    return await this.#giveBack(SettleOperation.return, readSettleOptions("release", options));
+  release(options: ReleaseOptions = {}): Promise<NackResult> {
+    return this.#observed(SettleOperation.return, this.#giveBack("release", options));
   }
 
-  async #giveBack(operation: SettleOperation, options: SettleOptions): Promise<NackResult> {
+  #observed<T extends AckResult>(operation: SettleOperation, result: Promise<T>): Promise<T> {
+    this.#observer?.settling(operation, result, false);
+    return result;
+  }
+
+  async #giveBack(verb: "nack" | "release", given: NackOptions): Promise<NackResult> {
+    const operation = verb === "nack" ? SettleOperation.nack : SettleOperation.return;
+    const options = readSettleOptions(verb, given);
     this.#say(operation);
     try {
       return await this.#source.settle(operation, this, this.#life, options);
@@ -292,7 +312,11 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    * @throws {LeaseExpiredError} when the lease was over already.
    * @throws {RequestTimeoutError} when no answer comes in time.
    */
-  async reject(reason?: unknown): Promise<AckResult> {
+  reject(reason?: unknown): Promise<AckResult> {
+    return this.#observed(SettleOperation.reject, this.#reject(reason));
+  }
+
+  async #reject(reason: unknown): Promise<AckResult> {
     this.#say(SettleOperation.reject);
     return await this.#source.settle(SettleOperation.reject, this, this.#life, withReason(reason));
   }
@@ -335,6 +359,24 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    */
   get said(): SettleOperation | undefined {
     return this.#hasFailed ? undefined : this.#said;
+  }
+
+  /**
+   * Whether the message is a request, whose sender waits for a reply.
+   *
+   * @ignore
+   */
+  get isRequest(): boolean {
+    return answerTo(this, undefined) !== undefined;
+  }
+
+  /**
+   * Reports each later `ack()`, `nack()`, `release()` and `reject()`, so that a worker learns their results.
+   *
+   * @ignore
+   */
+  observe(observer: SettleObserver): void {
+    this.#observer = observer;
   }
 
   /**

@@ -104,6 +104,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   readonly #options: PartitionConsumerOptions;
   readonly #events: PartitionConsumerEvents;
   readonly #held = new HeldMessages();
+  /** While it lingers: delivery counts by offset of the leased messages that the application will never get. */
+  #surplus: Map<number, number> | undefined;
   #share: ConsumerShare;
   #consumerId: number;
   #life = 1;
@@ -165,6 +167,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   /** The application will not get this delivery: it goes back when the consumer detaches. */
   letGo({ offset, deliveryCount }: Delivery): void {
     this.#held.letGo(offset, deliveryCount);
+    if (this.#state === "lingering" && this.#held.size === 0) void this.close();
   }
 
   /** Acks a delivery, nacks it, and so on; see `Delivery`. */
@@ -314,7 +317,9 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     // Without a connection an extension would come too late.
     if (this.#session.connection === undefined) return;
     const life = this.#life;
-    for (const offset of this.#options.keeper.due(nowMs, this.#held)) {
+    const due = this.#options.keeper.due(nowMs, this.#held);
+    if (due.length > 0) this.#releaseSurplus();
+    for (const offset of due) {
       const deliveryCount = this.#held.get(offset)!;
       const held = { offset, deliveryCount };
       this.#addToBatch(SettleOperation.extend, held, plainSettle).catch((error) => {
@@ -322,6 +327,15 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
         if (isLost) this.#held.letGo(offset, deliveryCount);
       });
     }
+  }
+
+  /** The detach would requeue these messages, but a long job delays it until their leases expire, which is a failure. */
+  #releaseSurplus(): void {
+    for (const [offset, deliveryCount] of this.#surplus ?? []) {
+      this.#addToBatch(SettleOperation.return, { offset, deliveryCount }, plainSettle)
+        .catch(() => {});
+    }
+    this.#surplus = undefined;
   }
 
   attaching(): void {
@@ -385,6 +399,12 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     // now, which gives the message back. Messages sent before the prefetch changed do not prove that. They go
     // back later.
     if (this.#state === "lingering" && this.#quietOn === connection) void this.close();
+    if (this.#state === "lingering") {
+      visitDeliveries(payload, (offset, deliveryCount) => {
+        if (this.#held.get(offset) === deliveryCount) return;
+        (this.#surplus ??= new Map()).set(offset, deliveryCount);
+      });
+    }
     if (this.#state !== "open") return;
     const memory = new MessageMemory(payload);
     visitDeliveries(payload, (offset, deliveryCount, term, index, publishedAtMs, start, end) => {

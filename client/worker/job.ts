@@ -5,8 +5,9 @@
  */
 
 import { SettleOperation } from "../../wire/mod.ts";
-import type { Delivery } from "../consume/delivery.ts";
-import { LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
+import type { Delivery, NackResult, SettleObserver } from "../consume/delivery.ts";
+import { LeaseExpiredError, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
+import { warnOnce } from "../common/warnings.ts";
 import { isUnrecoverable } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkReport } from "./work_options.ts";
 
@@ -21,10 +22,20 @@ type Outcome =
   | { readonly has: "returned"; readonly value: unknown }
   | { readonly has: "failed"; readonly error: unknown };
 
-/** What has become of a message, and why if it has failed. */
+/** The outcome of a job's message. */
 export interface JobResult {
   readonly count: keyof WorkReport;
+  /** Present if the job has failed, even if the handler threw `undefined`. */
   readonly error?: unknown;
+  /** Set if the message stays leased until the worker detaches. */
+  readonly awaitsDetach?: true;
+}
+
+/** The result of an `ack()`, `nack()`, `release()` or `reject()` that the handler called. */
+interface SettleAttempt {
+  readonly operation: SettleOperation;
+  readonly hasReply: boolean;
+  readonly failure: unknown;
 }
 
 const ACKED: JobResult = { count: "acked" };
@@ -39,8 +50,7 @@ export interface JobHost {
   ended(job: Job, result: JobResult): void;
 }
 
-/** See the module comment. */
-export class Job {
+export class Job implements SettleObserver {
   readonly delivery: Delivery;
   /** The id of the partition that it came from. */
   readonly partition: number;
@@ -50,6 +60,8 @@ export class Job {
   #end: JobEnd | undefined;
   #endedMs = Infinity;
   #isSettling = false;
+  /** The handler may not await these, so the job does. They never reject. */
+  #attempts: Promise<SettleAttempt>[] | undefined;
 
   constructor(
     host: JobHost,
@@ -73,6 +85,7 @@ export class Job {
   /** Runs the handler, and settles the message, unless the handler has done so. It never throws. */
   run(handler: JobHandler): void {
     const failed = (error: unknown) => this.#finish({ has: "failed", error });
+    this.delivery.observe(this);
     try {
       const value = handler(this.delivery, this.aborter.signal);
       if (isThenable(value)) value.then((value) => this.#returned(value), failed);
@@ -80,6 +93,12 @@ export class Job {
     } catch (error) {
       failed(error);
     }
+  }
+
+  settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void {
+    if (this.#isSettling) return;
+    const attempt = (failure: unknown) => ({ operation, hasReply, failure });
+    (this.#attempts ??= []).push(result.then(({ failure }) => attempt(failure), attempt));
   }
 
   /** Aborts the signal if it is time for that; gives up a handler that goes on all the same. */
@@ -115,7 +134,7 @@ export class Job {
   }
 
   #returned(value: unknown): void {
-    if (this.#isSettling || this.delivery.said !== undefined) {
+    if (this.#isSettling || this.#attempts !== undefined || this.#end !== undefined) {
       return this.#finish({ has: "returned", value });
     }
     // Nearly all jobs end here: the fewer promises the better.
@@ -142,24 +161,54 @@ export class Job {
   }
 
   async #settle(outcome: Outcome): Promise<JobResult> {
+    if (this.#attempts !== undefined) {
+      return await this.#settledByHandler(await Promise.all(this.#attempts), outcome);
+    }
+    // A handler that returns after the abort may have skipped its work.
+    return await this.#fail(outcome.has === "failed" ? outcome.error : this.aborter.signal.reason);
+  }
+
+  /** The first attempt that succeeded decides. If none did, the message is not acked without what the ack was to publish. */
+  async #settledByHandler(
+    attempts: readonly SettleAttempt[],
+    outcome: Outcome,
+  ): Promise<JobResult> {
     const { delivery } = this;
-    const { said } = delivery;
-    // During an outage the time of an `ack()` in the handler runs out. What it wanted is clear.
-    const isAckLate = said === SettleOperation.ack && outcome.has === "failed" &&
-      outcome.error instanceof RequestTimeoutError;
-    if (isAckLate) return await this.#try(() => delivery.ack(), "acked");
-    if (said !== undefined) return settledBefore(said);
-    // Without a word of the handler, one that has returned is at `#returned()`.
-    return await this.#fail(outcome.has === "failed" ? outcome.error : undefined);
+    const thrown = outcome.has === "failed" ? { error: outcome.error } : {};
+    const { operation, hasReply, failure } =
+      attempts.find(({ failure }) => failure === undefined) ?? attempts.at(-1)!;
+    if (failure === undefined) {
+      const hasValue = outcome.has === "returned" && outcome.value !== undefined;
+      if (operation === SettleOperation.ack && hasValue && !hasReply && delivery.isRequest) {
+        warnOnce(
+          "reply after ack",
+          "cannot reply with the return value of a handler that has acked the request itself. " +
+            "Pass the reply to the ack: job.ack({ answer }).",
+        );
+      }
+      return { count: countOf(operation), ...thrown };
+    }
+    if (operation !== SettleOperation.ack) {
+      delivery.letGo();
+      return { count: "lost", error: failure, ...thrown };
+    }
+    // A plain ack that timed out in an outage is safe to repeat.
+    if (delivery.said === SettleOperation.ack && failure instanceof RequestTimeoutError) {
+      const result = await this.#try(() => delivery.ack(), "acked");
+      return thrown.error === failure ? result : { ...result, ...thrown };
+    }
+    return await this.#fail(outcome.has === "failed" ? outcome.error : failure);
+  }
+
+  async #reject(error: unknown): Promise<JobResult> {
+    return { ...await this.#try(() => this.delivery.reject(error), "rejected"), error };
   }
 
   async #fail(thrown: unknown): Promise<JobResult> {
     const { delivery } = this;
-    if (isUnrecoverable(thrown)) {
-      return { ...await this.#try(() => delivery.reject(thrown), "rejected"), error: thrown };
-    }
-    if (this.#end === "workerEnds") return { count: "returned" };
-    if (!delivery.isHeld) return { count: "lost" };
+    if (isUnrecoverable(thrown)) return await this.#reject(thrown);
+    if (this.#end === "workerEnds") return { count: "returned", awaitsDetach: true };
+    if (!delivery.isHeld) return { count: "lost", error: thrown };
     const { reason } = this.aborter.signal;
     // "The operation was aborted" alone says nothing.
     const error = this.#end === "timeUp" && thrown !== reason
@@ -185,26 +234,27 @@ export class Job {
     }
   }
 
-  /**
-   * What has become of a message that was not settled; `undefined` to try again. If it cannot be acked, as when the answer
-   * to a request is too large, the job has failed.
-   */
+  /** The outcome of a message that could not be settled; `undefined` to retry. */
   async #afterError(error: unknown, count: keyof WorkReport): Promise<JobResult | undefined> {
-    if (!this.delivery.isHeld) return { count: "lost" };
+    if (!this.delivery.isHeld) return { count: "lost", error };
     if (error instanceof RequestTimeoutError) {
-      return this.#host.isOver ? { count: "lost" } : undefined;
+      return this.#host.isOver ? { count: "lost", error } : undefined;
     }
-    if (count === "acked") return await this.#fail(error);
+    if (count === "acked") {
+      // A retry would repeat the job's side effects, and produce the same invalid reply.
+      const isReplyInvalid = error instanceof TypeError || error instanceof MessageTooLargeError;
+      return await (isReplyInvalid ? this.#reject(error) : this.#fail(error));
+    }
     // Its lease has to end, or nobody would get it again.
     this.delivery.letGo();
-    return { count: "lost" };
+    return { count: "lost", error };
   }
 }
 
-function settledBefore(said: SettleOperation): JobResult {
-  if (said === SettleOperation.ack) return { count: "acked" };
-  if (said === SettleOperation.reject) return { count: "rejected" };
-  return { count: said === SettleOperation.nack ? "nacked" : "returned" };
+function countOf(operation: SettleOperation): keyof WorkReport {
+  if (operation === SettleOperation.ack) return "acked";
+  if (operation === SettleOperation.reject) return "rejected";
+  return operation === SettleOperation.nack ? "nacked" : "returned";
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

@@ -5,12 +5,14 @@
  * session, and outlive connections and leaders. `slots.ts` decides how many slots each partition has. For partitions
  * that need some, the source waits for messages that no consumer takes; that leases nothing.
  *
- * If the queue is deleted, the source goes on with the next one of that name.
+ * If the queue is deleted, the source waits for the next one of that name. It does not create that one, which would
+ * undo the deletion and lose settings such as the order and the rate limit.
  *
  * @module
  */
 
 import { ErrorCode, type PartitionInfo, type QueueInfo } from "../../wire/mod.ts";
+import type { TimerId } from "../../runtime/runtime.ts";
 import { ENOUGH, sleep } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
@@ -20,7 +22,9 @@ import {
   isForbidden,
   QueueNotFoundError,
 } from "../common/errors.ts";
+import { groupBy } from "../common/node_20.ts";
 import { clientLimits } from "../common/options.ts";
+import { warnOnce } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { LeaseKeeper } from "../consume/lease_keeper.ts";
 import {
@@ -41,6 +45,12 @@ const ROUND_MS = 250;
 /** The pause after a question that has failed, or has changed nothing. */
 const PAUSE_MS = 500;
 
+/**
+ * A partition sends its next message together with the confirmation of an ack. If none follows within this time, it has
+ * nothing to deliver now, for example because of a rate limit, and the slot may move.
+ */
+const REFILL_MS = 1;
+
 /** What a source tells its worker. */
 export interface JobSourceEvents {
   /** A message has come. Call `ended()` when the worker does not hold it any more. */
@@ -49,7 +59,6 @@ export interface JobSourceEvents {
   failed(error: unknown): void;
 }
 
-/** See the module comment. */
 export class JobSource {
   readonly #core: ClientCore;
   readonly #queue: string;
@@ -68,6 +77,11 @@ export class JobSource {
   /** The question that is open about partitions that need slots. */
   #watch: { readonly partitions: ReadonlySet<number>; readonly over: AbortController } | undefined;
   #watchAgainMs = 0;
+  /** Partitions that have sent no message since a job of theirs ended. */
+  readonly #unfilled = new Set<number>();
+  #refillTimer: TimerId | undefined;
+  /** How many consumers have been told to take no more messages. */
+  #retiredCount = 0;
 
   constructor(
     core: ClientCore,
@@ -107,31 +121,59 @@ export class JobSource {
     }
   }
 
-  /** Whether no partition has a message that is ready. One may be on its way to the worker. */
+  /**
+   * Whether the queue is paused, or has no ready message: the rule of `consume({ drain })`. Messages that wait for a rate
+   * limit or for their key are ready. A message may still be on its way to the worker.
+   */
   async isEmpty(): Promise<boolean> {
-    if (this.#info === undefined) return false;
-    const { settings: { requestTimeoutMs: timeoutMs } } = this.#core;
-    const wait = { signal: this.#ending.signal, timeoutMs };
-    const { partitions } = this.#info;
+    // A consumer that is detaching may requeue a message that the worker has not seen.
+    if (this.#info === undefined || this.#all.size > this.#consumers.size) return false;
+    const retiredCount = this.#retiredCount;
+    const { queues, shards } = this.#core;
+    const wait = { signal: this.#ending.signal };
+    let info: QueueInfo;
     try {
-      return (await awaitMessages(this.#core, this.#queue, partitions, 0, wait)).length === 0;
+      info = await queues.refresh(this.#queue, wait);
     } catch (error) {
-      // A partition has moved, or the queue was deleted.
-      if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-      void this.look();
-      return false;
+      if (error instanceof QueueNotFoundError && this.#options.create) return true;
+      throw error;
     }
+    if (info.paused) return true;
+    const what = `get counts of queue ${JSON.stringify(this.#queue)}`;
+    const replies = await Promise.all(
+      [...groupBy(info.partitions, ({ shard }) => shard)].map(([shard, own]) =>
+        shards.ask(what, { kind: "queueStats", partitionIds: own.map(({ id }) => id) }, wait, shard)
+      ),
+    );
+    // A partition that is moving is in no reply.
+    const empty = replies.flatMap(({ partitions }) => partitions).filter(({ ready }) =>
+      ready === 0
+    );
+    return empty.length === info.partitions.length && this.#retiredCount === retiredCount;
   }
 
   /** The worker does not hold a message any more. */
   ended(partition: number): void {
-    if (this.#slots.ended(partition)) this.#deal();
+    if (this.#slots.ended(partition)) return this.#deal();
+    if (this.#partitions.size < 2 || this.#ending.signal.aborted) return;
+    this.#unfilled.add(partition);
+    this.#refillTimer ??= this.#core.runtime.clock.setTimeout(() => {
+      this.#refillTimer = undefined;
+      if (this.#unfilled.size === 0) return;
+      for (const id of this.#unfilled) if (this.#isConnected(id)) this.#slots.drained(id);
+      this.#unfilled.clear();
+      this.#deal();
+    }, REFILL_MS);
+  }
+
+  #isConnected(partition: number): boolean {
+    return this.#consumers.get(partition)?.isConnected === true;
   }
 
   /** Extends leases, and moves slots to where they are needed; runs ten times a second. */
   sweep(nowMs: number): void {
     for (const consumer of this.#all) consumer.sweep(nowMs);
-    this.#slots.tick((id) => this.#consumers.get(id)?.isConnected === true);
+    this.#slots.tick((id) => this.#isConnected(id));
     this.#deal();
   }
 
@@ -140,8 +182,17 @@ export class JobSource {
     if (this.#ending.signal.aborted) return;
     this.#ending.abort(ENOUGH);
     this.#watch?.over.abort(ENOUGH);
-    for (const consumer of this.#consumers.values()) void consumer.linger();
-    this.#consumers.clear();
+    if (this.#refillTimer !== undefined) this.#core.runtime.clock.clearTimeout(this.#refillTimer);
+    for (const id of this.#consumers.keys()) this.#retire(id);
+  }
+
+  /** Has the consumer of a partition take no more messages, and close when its jobs have ended. */
+  #retire(partition: number): void {
+    const consumer = this.#consumers.get(partition);
+    if (consumer === undefined) return;
+    this.#consumers.delete(partition);
+    this.#retiredCount++;
+    void consumer.linger().then(() => this.#all.delete(consumer));
   }
 
   /** Gives back all messages that are not settled. Resolves when the cluster has done it. */
@@ -170,7 +221,12 @@ export class JobSource {
         if (!(error instanceof QueueNotFoundError)) throw error;
         if (this.#core.nowMs >= untilMs) {
           if (!this.#options.create) throw error;
-          return await queues.findOrCreate(this.#queue, wait);
+          if (this.#info === undefined) return await queues.findOrCreate(this.#queue, wait);
+          const queue = JSON.stringify(this.#queue);
+          warnOnce(
+            `deleted ${queue}`,
+            `found that queue ${queue} was deleted. Its worker waits until it is created again.`,
+          );
         }
       }
       await sleep(clock, clientLimits.backoff.msMax / 2, signal);
@@ -180,8 +236,7 @@ export class JobSource {
   /** Consumes from all partitions that have slots, also from new ones. */
   #consume(info: QueueInfo): void {
     if (info.id !== this.#info?.id) {
-      for (const consumer of this.#consumers.values()) void consumer.linger();
-      this.#consumers.clear();
+      for (const id of this.#consumers.keys()) this.#retire(id);
       this.#slots = new Slots(this.#options.concurrency);
     }
     const known = info.id === this.#info?.id ? this.#info.partitions.length : 0;
@@ -203,11 +258,7 @@ export class JobSource {
     const consumer = this.#consumers.get(id);
     const partitionCount = this.#info!.partitions.length;
     const share = { prefetch, partitionCount };
-    if (prefetch === 0) {
-      this.#consumers.delete(id);
-      void consumer?.linger().then(() => this.#all.delete(consumer));
-      return;
-    }
+    if (prefetch === 0) return this.#retire(id);
     if (consumer !== undefined) return consumer.shareAnew(share);
     const { leaseMs = this.#info!.settings.leaseMs } = this.#options;
     // As long as a job runs, its lease is extended.
@@ -227,6 +278,7 @@ export class JobSource {
     return {
       received: (delivery) => {
         this.#slots.began(id);
+        this.#unfilled.delete(id);
         this.#events.received(delivery, id);
       },
       drained: (consumer) => {
@@ -289,7 +341,11 @@ export class JobSource {
     this.#watch = undefined;
     const nowMs = this.#core.nowMs;
     const changed = this.#slots.give(full, nowMs);
-    if (changed.length === 0 && full.length > 0) pauseMs = PAUSE_MS;
+    if (changed.length === 0 && full.length > 0) {
+      // The same question would get the same answer. But usually a job has taken the slot in the meantime.
+      const still = new Set(this.#slots.seekers(nowMs));
+      if (seekers.every((id) => still.has(id))) pauseMs = PAUSE_MS;
+    }
     this.#watchAgainMs = nowMs + pauseMs;
     for (const id of changed) this.#follow(this.#partitions.get(id)!);
     this.#deal();

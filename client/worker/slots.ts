@@ -30,7 +30,7 @@ interface Place {
   freeSinceTick: number;
   /** How many slots nobody has needed for a whole round. */
   idle: number;
-  /** The cluster has said since the last tick that no message is ready, and none has come since. */
+  /** The partition had nothing to deliver, and no message has come since. */
   isDrained: boolean;
 }
 
@@ -79,7 +79,7 @@ export class Slots {
     return place.busy >= place.slots || place.isDrained;
   }
 
-  /** A partition has nothing ready. */
+  /** A partition has nothing to deliver now. */
   drained(partition: number): void {
     const place = this.#places.get(partition);
     if (place !== undefined) place.isDrained = true;
@@ -94,7 +94,8 @@ export class Slots {
       const isKnown = isConnected(place.id);
       place.idle = isKnown ? Math.max(0, place.freeSinceTick) : 0;
       place.freeSinceTick = isKnown ? place.slots - place.busy : 0;
-      place.isDrained = false;
+      // Only a free slot proves that the partition still has nothing.
+      place.isDrained &&= isKnown && place.busy < place.slots;
     }
   }
 

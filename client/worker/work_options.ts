@@ -5,52 +5,70 @@
  */
 
 import { prefetchMax, QUEUE_SETTINGS } from "../../wire/mod.ts";
+import { showValue } from "../../runtime/realms.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { positiveMs, wholeMs } from "../common/options.ts";
 
 /**
- * Does the job that a message asks for.
+ * Runs one job.
  *
  * @param job The message.
- * @param signal Aborted when the job should end: its lease is lost, its time is over, or the worker has to end.
- * @returns If the message is a request, the answer; otherwise the result is not looked at.
+ * @param signal Aborted when the lease is lost, the job times out, or the grace period of a shutdown ends. After that,
+ *   returning does not ack the message.
+ * @returns The reply if the message is a request; ignored otherwise.
  */
 export type JobHandler<Value = unknown> = (job: Delivery<Value>, signal: AbortSignal) => unknown;
 
 /** Settings of `work()`. */
-export interface WorkOptions {
+export interface WorkOptions<Value = unknown> {
   /**
    * How many jobs run at a time. The worker holds no other messages, however many partitions the queue has.
    * @default {1}
    */
   readonly concurrency?: number | undefined;
-  /** Ends the worker: it takes no more jobs, and finishes those at hand. */
+  /** Shuts the worker down gracefully: it starts no more jobs, and running jobs have `graceMs` to finish. */
   readonly signal?: AbortSignal | undefined;
-  /** How long a job may take. After that, its signal is aborted, and it has failed unless it still returns. @default {no limit} */
+  /** How long a job may take. After that, its signal is aborted and the attempt has failed. @default {Infinity} */
   readonly timeoutMs?: number | undefined;
-  /** How long jobs may still take when the worker ends. After that, their signals are aborted. @default {20_000} */
+  /**
+   * How long running jobs may take after a shutdown begins. After that, their signals are aborted and their messages
+   * are released. May be `Infinity`.
+   * @default {20_000}
+   */
   readonly graceMs?: number | undefined;
+  /** Stops the worker after this many jobs. The last ones run to completion: `graceMs` does not apply. @default {Infinity} */
+  readonly maxJobs?: number | undefined;
   /**
    * How soon others get the messages of this worker if its process dies or stands still: 100 ms to a day. As long as it
    * lives, it keeps them.
    * @default {the queue's leaseMs}
    */
   readonly leaseMs?: number | undefined;
-  /** Whether the worker ends when no message is ready and no job runs. @default {false} */
+  /**
+   * Stops the worker when no job runs and the queue is paused or has no ready messages. Messages that wait for a rate
+   * limit or for their key are ready; delayed ones are not.
+   * @default {false}
+   */
   readonly drain?: boolean | undefined;
-  /** Whether a queue that does not exist is created, with the default settings. @default {true} */
+  /** Whether a queue that does not exist at the start is created, with the default settings. @default {true} */
   readonly create?: boolean | undefined;
-  /** Called when a job has failed: for logs. `error` is what the handler has thrown. */
-  readonly onFailure?: ((error: unknown, job: Delivery) => void) | undefined;
+  /**
+   * Called for each job that throws, times out, loses its lease or fails the queue's schema, for logging. It may be
+   * async. If `error` comes from the schema, `job.value` is the unvalidated value.
+   */
+  readonly onFailure?: ((error: unknown, job: Delivery<Value>) => unknown) | undefined;
 }
+
+export const graceMsDefault = 20_000;
 
 const workOptionNames: OptionNames<WorkOptions> = [
   "concurrency",
   "signal",
   "timeoutMs",
   "graceMs",
+  "maxJobs",
   "leaseMs",
   "drain",
   "create",
@@ -82,11 +100,27 @@ export type CheckedWorkOptions = ReturnType<typeof checkWorkOptions>;
  */
 export function checkWorkOptions(options: WorkOptions) {
   checkOptionNames("work", options, workOptionNames, workOptionNames);
-  const { concurrency = 1, timeoutMs, graceMs = 20_000, drain = false, create = true, onFailure } =
-    options;
+  const {
+    concurrency = 1,
+    timeoutMs = Infinity,
+    graceMs = graceMsDefault,
+    drain = false,
+    create = true,
+    onFailure,
+  } = options;
   if (!Number.isSafeInteger(concurrency) || concurrency < 1 || concurrency > prefetchMax) {
     throw new RangeError(
-      `Cannot work with a concurrency outside 1 to ${prefetchMax}: current value is ${concurrency}`,
+      `Cannot work with a concurrency outside 1 to ${prefetchMax}: current value is ${
+        showValue(concurrency)
+      }`,
+    );
+  }
+  const { maxJobs = Infinity } = options;
+  if (maxJobs !== Infinity && !(Number.isSafeInteger(maxJobs) && maxJobs >= 1)) {
+    throw new RangeError(
+      `Cannot work with a maxJobs that is not a positive integer: current value is ${
+        showValue(maxJobs)
+      }`,
     );
   }
   const leaseMs = wholeMs(options.leaseMs);
@@ -96,13 +130,13 @@ export function checkWorkOptions(options: WorkOptions) {
   ) {
     throw new RangeError(
       `Cannot work with a leaseMs that is not a whole number from ${min} to ${max}: ` +
-        `current value is ${options.leaseMs}`,
+        `current value is ${showValue(options.leaseMs)}`,
     );
   }
   for (const [name, value] of Object.entries({ drain, create })) {
     if (typeof value === "boolean") continue;
     throw new TypeError(
-      `Cannot work with ${name} neither true nor false: current value is ${value}`,
+      `Cannot work with ${name} neither true nor false: current value is ${showValue(value)}`,
     );
   }
   if (onFailure !== undefined && typeof onFailure !== "function") {
@@ -111,10 +145,11 @@ export function checkWorkOptions(options: WorkOptions) {
     );
   }
   return {
-    concurrency,
+    concurrency: Math.min(concurrency, maxJobs),
+    maxJobs,
     signal: signalOf(options.signal),
-    timeoutMs: timeoutMs === undefined ? Infinity : positiveMs("timeoutMs", timeoutMs),
-    graceMs: graceMs === 0 ? 0 : positiveMs("graceMs", graceMs),
+    timeoutMs: timeoutMs === Infinity ? timeoutMs : positiveMs("timeoutMs", timeoutMs),
+    graceMs: graceMs === 0 || graceMs === Infinity ? graceMs : positiveMs("graceMs", graceMs),
     leaseMs,
     drain,
     create,

@@ -1,24 +1,32 @@
 /**
- * A worker: takes messages from a queue, and has a handler do the jobs that they ask for.
+ * A worker: takes messages from a queue, and runs a handler for each.
  *
  * ```text
  *  slots.ts ─ how many messages of which partition
  *     │
- *  job_source.ts ── message ──▶ worker.ts ── as many at a time as `concurrency` says ──▶ job.ts: handler, then ack
+ *  job_source.ts ── message ──▶ worker.ts ── up to `concurrency` at a time ──▶ job.ts: handler, then ack
  * ```
+ *
+ * `work()`, `client.close()` and `flowmq sub --exec` share one lifecycle. A step ends early when no job is left.
+ *
+ * 1. Running.
+ * 2. Stopping: no job starts. Entered by `maxJobs` or `drain`, which set no time limit, or by a shutdown (the signal,
+ *    `close()`, a permanent error), which limits this step to `graceMs`.
+ * 3. Aborting: the signals of the running jobs are aborted, and their handlers have `unwindMs` to end.
+ * 4. Detaching, which releases the messages of aborted jobs without counting a failure.
  *
  * @module
  */
 
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import { soon } from "../../runtime/soon.ts";
-import { inTime, sleep } from "../../runtime/waiting.ts";
+import { ENOUGH, inTime, sleep } from "../../runtime/waiting.ts";
 import type { ClientCore, ClientPart } from "../cluster/core.ts";
 import { ClientClosedError } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
-import { fits } from "../consume/fitting.ts";
+import { refusalOf } from "../consume/fitting.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { Job, type JobHost, type JobResult, unwindMs } from "./job.ts";
 import { JobSource, mayPass } from "./job_source.ts";
@@ -35,7 +43,7 @@ export async function work<Value>(
   core: ClientCore,
   queue: string,
   handler: JobHandler<Value>,
-  options: WorkOptions = {},
+  options: WorkOptions<Value> = {},
   schema?: MessageSchema<Value>,
 ): Promise<WorkReport> {
   if (typeof handler !== "function") {
@@ -43,17 +51,58 @@ export async function work<Value>(
       `Cannot work with a handler that is no function: current value is ${typeof handler}`,
     );
   }
-  const checked = checkWorkOptions(options);
-  if (core.isClosed || core.isClosing) throw new ClientClosedError();
-  const any = handler as JobHandler;
-  // What does not fit is settled before its handler would be called.
-  const fitting: JobHandler = schema === undefined
-    ? any
-    : async (job, signal) => await fits(core, job, schema) ? await any(job, signal) : undefined;
-  const worker = new Worker(core, queue, fitting, checked);
+  const checked = checkWorkOptions(options as WorkOptions);
+  if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
+  const validated = schema === undefined ? handler : validating(core, schema, handler);
+  const worker = new Worker(core, queue, validated as JobHandler, checked);
   worker.sharesSignals = handler.length === 1;
   return await core.keepAlive.during(() => worker.run());
 }
+
+/** Settles a message that fails the schema instead of calling the handler, and throws the reason for `onFailure`. */
+function validating<Value>(
+  core: ClientCore,
+  schema: MessageSchema<Value>,
+  handler: JobHandler<Value>,
+): JobHandler<Value> {
+  return async (job, signal) => {
+    const refusal = await refusalOf(core, job, schema);
+    if (refusal === undefined) return await handler(job, signal);
+    const { operation, reason } = refusal;
+    // The job awaits the result.
+    void (operation === "nack" ? job.nack({ reason }) : job.reject(reason));
+    throw reason;
+  };
+}
+
+/**
+ * Runs tasks in the async context (`AsyncLocalStorage`) in which it was created. Every runtime restores the context in
+ * which a promise callback was registered, so this needs no `node:async_hooks`. Each task has a callback of its own,
+ * which keeps an `enterWith()` from leaking into the next.
+ */
+class CapturedContext {
+  #tasks: (() => void)[] = [];
+  #wake!: () => void;
+
+  constructor() {
+    this.#listen();
+  }
+
+  /** `task` runs a few microtasks later, and must not throw. */
+  run(task: () => void): void {
+    if (this.#tasks.push(task) === 1) this.#wake();
+  }
+
+  #listen(): void {
+    void new Promise<void>((resolve) => this.#wake = resolve).then(() => {
+      this.#listen();
+      for (const task of this.#tasks.splice(0)) soon(task);
+    });
+  }
+}
+
+/** The most time that a `close()` with a timeout reserves for aborting jobs and releasing their messages. */
+const RELEASE_MS_MAX = 2_000;
 
 /** How long a message may be on its way when the cluster says that no other is ready. */
 const DRAIN_MS = 100;
@@ -65,22 +114,32 @@ interface WaitingMessage {
   readonly sinceMs: number;
 }
 
-/** See the module comment. */
 class Worker implements ClientPart, JobHost {
   readonly #core: ClientCore;
   readonly #handler: JobHandler;
   readonly #options: CheckedWorkOptions;
   readonly #source: JobSource;
+  readonly #context = new CapturedContext();
   /** Messages that wait for a job to end, the oldest first. Nearly always, there are none. */
   #waiting: WaitingMessage[] = [];
   readonly #jobs = new Set<Job>();
   readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0 };
-  /** Resolved when the worker has to end, with the error if there is one. */
-  readonly #end = withResolvers<{ readonly error?: unknown }>();
-  /** Resolved when no job is left after that. */
+  /** Aborted jobs whose messages are released by the detach. */
+  #unreleased = 0;
+  /** Calls of `onFailure` that have not finished. */
+  #reporting = 0;
+  #onReported: (() => void) | undefined;
+  readonly #stopping = withResolvers<void>();
+  /** Resolved when the worker is stopping and has no job left. */
   readonly #idle = withResolvers<void>();
+  readonly #graceOver = withResolvers<void>();
+  readonly #unwindOver = withResolvers<void>();
   readonly #done = withResolvers<void>();
-  #isEnding = false;
+  readonly #timers = new AbortController();
+  /** The permanent error that has stopped the worker. */
+  #error: unknown;
+  #isStopping = false;
+  #isAbandoned = false;
   isOver = false;
   /** When the last sweep was. Asking the clock for each message would cost more. */
   #sweptMs: number;
@@ -98,12 +157,9 @@ class Worker implements ClientPart, JobHost {
     this.#isStarting = false;
     const { nowMs } = this.#core;
     const room = this.#options.concurrency - this.#running;
-    for (const { delivery, partition } of this.#waiting.splice(0, room)) {
-      // The handler of the one before may have ended the worker.
-      if (this.#isEnding) delivery.letGo();
-      // It may have waited so long that its lease is lost.
-      if (delivery.isHeld) this.#work(delivery, partition, nowMs);
-      else this.#source.ended(partition);
+    for (const message of this.#waiting.splice(0, room)) {
+      this.#running++;
+      soon(() => this.#start(message, nowMs));
     }
   };
 
@@ -114,28 +170,30 @@ class Worker implements ClientPart, JobHost {
     this.#options = options;
     this.#source = new JobSource(core, queue, options, {
       received: (delivery, partition) => {
-        if (this.#isEnding) return delivery.letGo();
+        if (this.#isStopping) return delivery.letGo();
         this.#waiting.push({ delivery, partition, sinceMs: this.#sweptMs });
         this.#startSoon();
       },
-      failed: (error) => this.#stop(error),
+      failed: (error) => this.#fail(error),
     });
   }
 
   async run(): Promise<WorkReport> {
     const { signal } = this.#options;
     if (signal?.aborted) return this.#counts;
-    const onAbort = () => this.#stop();
+    const onAbort = () => this.#beginShutdown();
     addAbortCallback(signal, onAbort);
     this.#core.parts.add(this);
     try {
       void this.#source.look();
-      const { error } = await this.#end.promise;
-      await this.#finish();
-      if (error !== undefined) throw error;
+      await this.#stopping.promise;
+      await this.#endJobs();
+      await this.#detach();
+      if (this.#error !== undefined) throw this.#error;
       return { ...this.#counts };
     } finally {
       removeAbortCallback(signal, onAbort);
+      this.#timers.abort(ENOUGH);
       this.#done.resolve();
     }
   }
@@ -154,19 +212,26 @@ class Worker implements ClientPart, JobHost {
       void delivery.release({ reason: "its worker has other jobs" });
       this.#source.ended(partition);
     }
-    if (this.#options.drain && !this.#isDraining && this.#isIdle) void this.#drain();
+    const mayDrain = this.#options.drain && !this.#isDraining && !this.#isStopping;
+    if (mayDrain && this.#isIdle) void this.#drain();
   }
 
-  /** The client is being closed: that ends the worker as its signal does. */
-  async finish(): Promise<void> {
-    this.#stop();
-    await this.#done.promise;
+  shutDown(timeoutMs: number): Promise<void> {
+    this.#beginShutdown();
+    const releaseMs = Math.min(timeoutMs / 4, RELEASE_MS_MAX);
+    this.#after(timeoutMs - releaseMs, this.#graceOver.resolve);
+    this.#after(timeoutMs - releaseMs / 2, this.#unwindOver.resolve);
+    return this.#done.promise;
+  }
+
+  finish(): Promise<void> {
+    return this.#done.promise;
   }
 
   abandon(): void {
-    this.isOver = true;
+    this.isOver = this.#isAbandoned = true;
     this.#stop();
-    this.#endJobs(new ClientClosedError());
+    this.#abortJobs(new ClientClosedError());
     this.#source.abandon();
     this.#idle.resolve();
   }
@@ -174,15 +239,21 @@ class Worker implements ClientPart, JobHost {
   #startSoon(): void {
     if (this.#isStarting) return;
     this.#isStarting = true;
-    soon(this.#startJobs);
+    this.#context.run(this.#startJobs);
   }
 
-  #work(delivery: Delivery, partition: number, nowMs: number): void {
+  #start({ delivery, partition }: WaitingMessage, nowMs: number): void {
+    // The previous handler may have stopped the worker.
+    if (this.#isStopping) delivery.letGo();
+    // The lease may have been lost while the message waited.
+    if (!delivery.isHeld) {
+      this.#source.ended(partition);
+      return this.handled();
+    }
     const aborter = this.#unusedAborters.pop() ?? new AbortController();
     const job = new Job(this, delivery, partition, aborter, nowMs);
     this.#jobs.add(job);
-    this.#begun++;
-    this.#running++;
+    if (++this.#begun === this.#options.maxJobs) this.#stop();
     job.run(this.#handler);
   }
 
@@ -195,22 +266,26 @@ class Worker implements ClientPart, JobHost {
     const { aborter, delivery, partition } = job;
     this.#jobs.delete(job);
     if (this.sharesSignals && !job.isAborted) this.#unusedAborters.push(aborter);
-    this.#counts[result.count]++;
+    if (result.awaitsDetach) this.#unreleased++;
+    else this.#counts[result.count]++;
     this.#source.ended(partition);
-    if (this.#isEnding && this.#jobs.size === 0) this.#idle.resolve();
-    if (!("error" in result)) return;
+    if (this.#isStopping && this.#jobs.size === 0) this.#idle.resolve();
+    if (!("error" in result) || this.#options.onFailure === undefined) return;
+    this.#reporting++;
+    this.#context.run(() => void this.#report(result.error, delivery));
+  }
+
+  async #report(error: unknown, delivery: Delivery): Promise<void> {
     try {
-      this.#options.onFailure?.(result.error, delivery);
+      await this.#options.onFailure!(error, delivery);
     } catch {
-      warnOnce(
-        "onFailure",
-        "goes on with the next job: the onFailure of a worker has thrown an error",
-      );
+      warnOnce("onFailure", "ignores an error thrown by the onFailure callback of a worker");
     }
+    if (--this.#reporting === 0) this.#onReported?.();
   }
 
   get #isIdle(): boolean {
-    return this.#jobs.size === 0 && this.#waiting.length === 0;
+    return this.#jobs.size === 0 && this.#running === 0 && this.#waiting.length === 0;
   }
 
   /** Ends the worker if nothing is ready, and nothing was on its way. */
@@ -223,40 +298,68 @@ class Worker implements ClientPart, JobHost {
       if (isEmpty && this.#isIdle && this.#begun === begun) this.#stop();
     } catch (error) {
       // The queue may be moving, or the cluster away.
-      if (!mayPass(error)) this.#stop(error);
+      if (!mayPass(error)) this.#fail(error);
     }
     this.#isDraining = false;
   }
 
-  #stop(error?: unknown): void {
-    if (this.#isEnding) return;
-    this.#isEnding = true;
+  /** Starts no more jobs. The running ones have no time limit yet. */
+  #stop(): void {
+    if (this.#isStopping) return;
+    this.#isStopping = true;
     for (const { delivery } of this.#waiting.splice(0)) delivery.letGo();
     this.#source.end();
     if (this.#jobs.size === 0) this.#idle.resolve();
-    this.#end.resolve(error === undefined ? {} : { error });
+    this.#stopping.resolve();
   }
 
-  /** Lets the jobs at hand finish, and gives back those that do not in time. */
-  async #finish(): Promise<void> {
-    const { runtime: { clock } } = this.#core;
-    const { graceMs, signal } = this.#options;
-    const idle = this.#idle.promise.then(() => true);
-    const isIdle = await inTime(idle, clock, graceMs, false);
-    if (!isIdle) {
-      this.#endJobs(signal?.reason ?? new DOMException("The worker has to end", "AbortError"));
-      await inTime(idle, clock, unwindMs, false);
+  #beginShutdown(): void {
+    this.#stop();
+    this.#after(this.#options.graceMs, this.#graceOver.resolve);
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isStopping) return;
+    this.#error = error;
+    this.#beginShutdown();
+  }
+
+  #after(ms: number, callback: () => void): void {
+    if (ms === Infinity) return;
+    sleep(this.#core.runtime.clock, ms, this.#timers.signal).then(callback, () => {});
+  }
+
+  /** Waits for the running jobs, and aborts those that outlast the grace period. */
+  async #endJobs(): Promise<void> {
+    await Promise.race([this.#idle.promise, this.#graceOver.promise]);
+    if (this.#jobs.size > 0) {
+      const { signal } = this.#options;
+      this.#abortJobs(
+        signal?.reason ?? new DOMException("The worker is shutting down", "AbortError"),
+      );
+      this.#after(unwindMs, this.#unwindOver.resolve);
+      await Promise.race([this.#idle.promise, this.#unwindOver.promise]);
     }
     this.isOver = true;
     for (const job of this.#jobs) job.giveUp();
-    const closing = this.#source.close({ detail: "its worker has ended" })
-      .then(() => this.#core.parts.delete(this));
-    // If the cluster is away, the client gives the messages back when it returns.
-    await inTime(Promise.all([closing, idle]), clock, unwindMs, undefined);
-    this.#counts.lost += this.#jobs.size;
   }
 
-  #endJobs(reason: unknown): void {
+  #abortJobs(reason: unknown): void {
     for (const job of this.#jobs) job.end("workerEnds", reason, this.#core.nowMs);
+  }
+
+  async #detach(): Promise<void> {
+    let isDetached = false;
+    const detaching = this.#source.close({ detail: "its worker has ended" }).then(() => {
+      isDetached = !this.#isAbandoned;
+      this.#core.parts.delete(this);
+    });
+    const reported = Promise.all([detaching, this.#idle.promise]).then(() =>
+      this.#reporting > 0 ? new Promise<void>((resolve) => this.#onReported = resolve) : undefined
+    );
+    // In an outage, the client detaches when the cluster is back.
+    await inTime(reported, this.#core.runtime.clock, unwindMs, undefined);
+    this.#counts[isDetached ? "returned" : "lost"] += this.#unreleased;
+    this.#counts.lost += this.#jobs.size;
   }
 }

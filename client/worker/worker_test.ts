@@ -1,14 +1,31 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { AsyncLocalStorage } from "node:async_hooks";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
 import { refusal } from "../_server_testing.ts";
-import { FakeNetwork, startClient } from "../_testing.ts";
+import { FakeNetwork, startClient, warningsOf } from "../_testing.ts";
 import { FlowMQError, QueueNotFoundError } from "../common/errors.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { UnrecoverableError } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkOptions, WorkReport } from "./work_options.ts";
 
 const nothing: WorkReport = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0 };
+
+const noStats = {
+  published: 0,
+  acked: 0,
+  purged: 0,
+  leased: 0,
+  bytesPublished: 0,
+  redelivered: 0,
+  consumers: 0,
+  nextOffset: 0,
+  delayed: 0,
+  dead: 0,
+  expired: 0,
+  dropped: 0,
+  repeated: 0,
+};
 
 /** A worker of queue "orders" at a fake broker, which delivers when the test says so. */
 async function startWorker(handler: JobHandler, options: WorkOptions = {}, partitions = 1) {
@@ -65,6 +82,7 @@ Deno.test("a handler that returns has its message acked, one that throws has fai
     [SettleOperation.nack, [4]],
     [SettleOperation.reject, [2], "this is no address"],
   ]);
+  failures.sort(([, a], [, b]) => a - b);
   assertEquals(failures, [["no such user", 1], ["this is no address", 2], [undefined, 4]]);
   assertEquals(await end(), { ...nothing, acked: 2, nacked: 2, rejected: 1 });
   await client.close();
@@ -237,13 +255,16 @@ Deno.test("a worker ends when nothing is ready if it is to, and a handler can en
   const { clock, server, client, queue, deliver, outcome } = await startWorker(() => {}, {
     drain: true,
   });
-  let full = [100];
+  // Ready, but not delivered: as under a rate limit.
+  let ready = 6;
   server.behaviour.other = ({ request }) =>
-    request.kind === "awaitMessages" ? { kind: "messagesAwaited", partitions: full } : undefined;
+    request.kind === "queueStats" && request.partitionIds.length > 0
+      ? { kind: "queueStatsReply", partitions: [{ ...noStats, partitionId: 100, ready }] }
+      : undefined;
   await deliver(0);
   await clock.advance(3_000);
   assertEquals(outcome.value, undefined);
-  full = [];
+  ready = 0;
   await clock.advance(1_000);
   assertEquals(outcome.value, { ...nothing, acked: 1 });
   const stop = new AbortController();
@@ -263,8 +284,10 @@ Deno.test("options of a worker that cannot be are refused", async () => {
   const cannot = (options: object, text: string) =>
     assertRejects(() => queue.work(() => {}, options), Error, text);
   await cannot({ concurrency: 0 }, "concurrency outside 1 to 65536: current value is 0");
+  await cannot({ concurrency: "5" }, 'current value is the string "5"');
   await cannot({ concurency: 5 }, "it is called concurrency");
   await cannot({ timeoutMs: -1 }, "timeoutMs");
+  await cannot({ maxJobs: 0 }, "maxJobs that is not a positive integer: current value is 0");
   await cannot({ leaseMs: 5 }, "leaseMs");
   await cannot({ signal: 1 }, "no AbortSignal");
   await cannot({ onFailure: "log" }, "onFailure that is no function");
@@ -312,6 +335,197 @@ Deno.test("where older nodes cannot tell which partitions have messages, each ha
   assertEquals(new Set(attached.slice(-3)).size, 3);
   // The pause keeps a worker without work from filling the log.
   assert(attached.length >= 6 && attached.length <= 21, `${attached}`);
+  await end();
+  await client.close();
+});
+
+/** A handler that returns normally when its signal is aborted. */
+const returnsOnAbort: JobHandler = (_job, signal) =>
+  new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve()));
+
+Deno.test("a job that returns after its timeout has failed", async () => {
+  const { clock, client, deliver, settled, end } = await startWorker(returnsOnAbort, {
+    timeoutMs: 1_000,
+  });
+  await deliver(0);
+  await clock.advance(1_200);
+  assertEquals(settled(), [[SettleOperation.nack, [0], "The job took longer than its 1000 ms"]]);
+  assertEquals(await end(), { ...nothing, nacked: 1 });
+  await client.close();
+});
+
+Deno.test("a job that returns after the grace period is released, unless it acks explicitly", async () => {
+  const { clock, client, deliver, settled, stop, outcome } = await startWorker(
+    async (job, signal) => {
+      await returnsOnAbort(job, signal);
+      if (job.offset === 1) await job.ack();
+    },
+    { graceMs: 1_000, concurrency: 2 },
+  );
+  await deliver(0, 1);
+  stop.abort();
+  await clock.advance(1_200);
+  assertEquals(settled(), [[SettleOperation.ack, [1]]]);
+  assertEquals(outcome.value, { ...nothing, acked: 1, returned: 1 });
+  await client.close();
+});
+
+Deno.test("an aborted job is reported as lost if no node confirms its release", async () => {
+  const { clock, server, client, deliver, stop, outcome } = await startWorker(returnsOnAbort, {
+    graceMs: 0,
+  });
+  await deliver(0);
+  server.stop();
+  stop.abort();
+  await clock.advance(6_000);
+  assertEquals(outcome.value, { ...nothing, lost: 1 });
+  await Promise.all([client.close({ timeoutMs: 1 }), clock.advance(100)]);
+});
+
+Deno.test("maxJobs limits how many jobs start, and only a shutdown limits their time", async () => {
+  const { jobs, handler } = heldJobs();
+  const { clock, server, client, deliver, stop, outcome } = await startWorker(handler, {
+    maxJobs: 2,
+    concurrency: 5,
+  });
+  assertEquals(server.requestsOf("attachConsumer")[0]!.prefetch, 2);
+  await deliver(0, 1, 2);
+  await clock.advance(120_000);
+  assertEquals(jobs.map(({ signal }) => signal.aborted), [false, false]);
+  jobs[0]!.done();
+  stop.abort();
+  await clock.advance(19_900);
+  assertEquals(jobs[1]!.signal.aborted, false);
+  await clock.advance(5_200);
+  assertEquals([jobs.length, outcome.value], [2, { ...nothing, acked: 1, returned: 1 }]);
+  await client.close();
+});
+
+Deno.test("a message that arrives after the stop is released before a long job lets its lease expire", async () => {
+  const { jobs, handler } = heldJobs();
+  const { clock, client, deliver, settled, stop, outcome } = await startWorker(handler, {
+    concurrency: 2,
+    leaseMs: 3_000,
+    graceMs: Infinity,
+  });
+  await deliver(0);
+  stop.abort();
+  await deliver(0, 1);
+  await clock.advance(2_900);
+  const others = settled().filter(([operation]) => operation !== SettleOperation.extend);
+  assertEquals(others, [[SettleOperation.return, [1]]]);
+  jobs[0]!.done();
+  await clock.advance(0);
+  assertEquals([jobs.length, outcome.value], [1, { ...nothing, acked: 1 }]);
+  await client.close();
+});
+
+Deno.test("close() waits for the whole grace period, and running jobs can publish", async () => {
+  const { jobs, handler } = heldJobs();
+  const { clock, client, queue, deliver, outcome } = await startWorker(async (job, signal) => {
+    await handler(job, signal);
+    await queue.publish("next");
+  }, { graceMs: 120_000 });
+  await deliver(0);
+  const closing = client.close();
+  await assertRejects(() => queue.work(() => {}), FlowMQError, "closed");
+  await clock.advance(100_000);
+  assertEquals(jobs[0]!.signal.aborted, false);
+  jobs[0]!.done();
+  await clock.advance(100);
+  await closing;
+  assertEquals(outcome.value, { ...nothing, acked: 1 });
+  await assertRejects(() => queue.publish("late"), FlowMQError, "closed");
+});
+
+Deno.test("close() with a timeout releases unfinished jobs within it", async () => {
+  const { jobs, handler } = heldJobs();
+  const { clock, server, client, deliver, outcome } = await startWorker(handler);
+  await deliver(0);
+  const closing = outcomeOf(client.close({ timeoutMs: 4_000 }).then(() => "closed"));
+  await clock.advance(2_900);
+  assertEquals(jobs[0]!.signal.aborted, false);
+  await clock.advance(1_000);
+  assertEquals([closing.value, outcome.value], ["closed", { ...nothing, returned: 1 }]);
+  assertEquals(server.requestsOf("detachConsumer").length, 1);
+});
+
+Deno.test("an async onFailure may fail, and the worker waits for it", async () => {
+  const logged = Promise.withResolvers<void>();
+  const { client, deliver, end, outcome } = await startWorker(() => Promise.reject("failed"), {
+    onFailure: () => logged.promise,
+  });
+  await deliver(0);
+  assertEquals(await end(), undefined);
+  const warnings = await warningsOf(async () => {
+    logged.reject(new Error("the log is down"));
+    await runMicrotasks();
+  });
+  assertMatch(warnings.join(), /onFailure/);
+  assertEquals(outcome.value, { ...nothing, nacked: 1 });
+  await client.close();
+});
+
+Deno.test("onFailure gets an error thrown after the handler has settled the message", async () => {
+  const errors: unknown[] = [];
+  const { client, deliver, end } = await startWorker(async (job) => {
+    await (job.offset === 0 ? job.ack() : job.nack());
+    throw `after ${job.offset}`;
+  }, { concurrency: 2, onFailure: (error) => errors.push(error) });
+  await deliver(0, 1);
+  assertEquals(await end(), { ...nothing, acked: 1, nacked: 1 });
+  assertEquals(errors.toSorted(), ["after 0", "after 1"]);
+  await client.close();
+});
+
+Deno.test("a job fails if its ack cannot publish, whether or not the handler awaits the ack", async () => {
+  const errors: unknown[] = [];
+  const { clock, client, deliver, settled, end } = await startWorker(async (job) => {
+    const ack = job.ack({ publish: [{ queue: "missing", body: "next", create: false }] });
+    if (job.offset === 1) await ack.catch(() => {});
+  }, { onFailure: (error) => errors.push(error) });
+  for (const offset of [0, 1]) {
+    await deliver(offset);
+    await clock.advance(0);
+  }
+  assertEquals(settled().map(([operation]) => operation), Array(2).fill(SettleOperation.nack));
+  assertEquals(await end(), { ...nothing, nacked: 2 });
+  assertEquals(errors.map((error) => error instanceof QueueNotFoundError), [true, true]);
+  await client.close();
+});
+
+Deno.test("handlers and onFailure run in the async context of work(), and jobs do not share one", async () => {
+  const storage = new AsyncLocalStorage<string>();
+  const { server, client, queue } = await storage.run("connect", () => startClient());
+  const seen: (string | undefined)[] = [];
+  const working = storage.run("work", () =>
+    queue.work(() => {
+      seen.push(storage.getStore());
+      storage.enterWith("job");
+      throw new Error("failed");
+    }, { concurrency: 2, onFailure: () => seen.push(storage.getStore()) }));
+  await runMicrotasks();
+  const { consumerId } = server.requestsOf("attachConsumer")[0]!;
+  server.deliver(consumerId, 100, [0, 1, 2].map((offset) => ({ offset, body: "x" })));
+  await runMicrotasks();
+  await Promise.all([client.close(), working]);
+  assertEquals(seen, Array(6).fill("work"));
+});
+
+Deno.test("a slot moves on at once when its partition has nothing more to deliver", async () => {
+  const { clock, server, client, end } = await startWorker(() => {}, {}, 2);
+  const { consumerId, partitionId: first } = server.requestsOf("attachConsumer")[0]!;
+  const other = first === 100 ? 101 : 100;
+  server.behaviour.other = ({ request }) => {
+    if (request.kind !== "awaitMessages") return undefined;
+    return request.partitions.includes(other)
+      ? { kind: "messagesAwaited", partitions: [other] }
+      : "silence";
+  };
+  server.deliver(consumerId, first, [{ offset: 0, body: "x" }]);
+  await runMicrotasks();
+  await clock.advance(2);
+  assertEquals(server.requestsOf("attachConsumer").at(-1)!.partitionId, other);
   await end();
   await client.close();
 });

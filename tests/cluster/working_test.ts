@@ -4,8 +4,10 @@
  * @module
  */
 
-import { assert, assertEquals } from "@std/assert";
-import { connect, type Delivery } from "../../mod.ts";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import * as z from "npm:zod@4.6.7";
+import { connect, type Delivery, MessageInvalidError, RequestFailedError } from "../../mod.ts";
+import { warningsOf } from "../../client/_testing.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -139,4 +141,79 @@ Deno.test("a worker goes on when its queue gets more partitions, moves, or is ma
   await publish("to the new queue");
   stop.abort();
   assertEquals((await report).acked, 160);
+});
+
+Deno.test("drain waits for messages that a rate limit or a key holds back, but not for delayed or paused ones", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  const settings = {
+    rate: { ratePerSecond: 4, partitions: 2 },
+    keyRate: { keyRatePerSecond: 2 },
+    backoff: { order: "key", backoffFirstMs: 600 },
+  } as const;
+  await Promise.all(
+    Object.entries(settings).map(async ([name, own]) => {
+      await client.createQueue(name, own);
+      const queue = client.queue(name);
+      await queue.publishBatch(Array.from({ length: 4 }, () => ({ body: "job", key: "one" })));
+      await queue.publish("later", { delayMs: 3_600_000 });
+      const { acked } = await queue.work((job) => {
+        if (name === "backoff" && job.offset === 0 && job.deliveryCount === 1) {
+          throw new Error("once");
+        }
+      }, { drain: true });
+      assertEquals([name, acked, (await queue.info()).ready], [name, 4, 0]);
+      await queue.pause();
+      await queue.publish("paused");
+      assertEquals((await queue.work(() => {}, { drain: true })).acked, 0);
+    }),
+  );
+});
+
+Deno.test("a worker does not create a deleted queue again, and resumes when it exists", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("ordered", { order: "key" });
+  const queue = client.queue("ordered");
+  const report = queue.work(() => {}, { maxJobs: 1 });
+  await until("the worker is attached", async () => (await queue.info()).consumers === 1);
+  const warnings = await warningsOf(async () => {
+    await client.deleteQueue("ordered");
+    await sleep(4_000);
+  });
+  assertEquals(await client.queues(), []);
+  assertMatch(warnings.join(), /"ordered" was deleted/);
+  await client.createQueue("ordered", { order: "key" });
+  await queue.publish("job");
+  assertEquals((await report).acked, 1);
+});
+
+Deno.test("onFailure gets messages that fail the schema, and has the queue's type", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.queue("jobs").publishBatch([{ body: '"text"' }, { body: "7" }]);
+  const failures: [boolean, unknown][] = [];
+  const report = await client.queue("jobs", { schema: z.number() }).work((job) => job.reject(), {
+    maxJobs: 2,
+    onFailure: (error, job) => failures.push([error instanceof MessageInvalidError, job.value]),
+  });
+  assertEquals<unknown>([report.rejected, failures], [2, [[true, "text"]]]);
+});
+
+Deno.test("an oversized reply dead-letters its job at once, and a reply after the ack causes a warning", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const queue = client.queue("jobs");
+  const report = queue.work(async (job) => {
+    if (job.text() === "large") return new Uint8Array(2 << 20);
+    await job.ack();
+    return "too late";
+  }, { maxJobs: 2 });
+  const failure = await assertRejects(() => queue.request("large"), RequestFailedError);
+  assertEquals([failure.reason, failure.deliveryCount], ["rejected", 1]);
+  const warnings = await warningsOf(() => {
+    queue.request("acked").catch(() => {});
+    return report;
+  });
+  assertMatch(warnings.join(), /job\.ack\(\{ answer \}\)/);
 });

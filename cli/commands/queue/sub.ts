@@ -7,7 +7,9 @@
 import { deliveryJson } from "../../../http/common/json_forms.ts";
 import type { Client, Delivery, Queue } from "../../../mod.ts";
 import { LeaseExpiredError } from "../../../client/common/errors.ts";
+import { graceMsDefault } from "../../../client/worker/work_options.ts";
 import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
+import { writeDuration } from "../../../text/times.ts";
 import { utf8Length } from "../../../wire/format/bytes.ts";
 import { messageTimeMsMax, prefetchMax, reasonBytesMax } from "../../../wire/format/limits.ts";
 import { jsonLine } from "../../terminal/answer.ts";
@@ -15,7 +17,7 @@ import { clusterCommand, type ClusterValues } from "../../messages/cluster_comma
 import { flagName, type Given } from "../../flags/arguments.ts";
 import { clientFlags, onlyOneOf, queueArgument } from "../../flags/common_arguments.ts";
 import { DeliveryPrinter } from "../../messages/delivery_printer.ts";
-import { workByCommand } from "../../messages/queue_worker.ts";
+import { type QueueWorkerOptions, workByCommand } from "../../messages/queue_worker.ts";
 import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
@@ -46,6 +48,15 @@ const flags = {
     defaultText: "1",
     minimum: 1,
     maximum: prefetchMax,
+  }),
+  grace: durationFlag({
+    help: "With --exec, how long running commands may take after Ctrl-C or SIGTERM.",
+    defaultText: writeDuration(graceMsDefault),
+    maximumMs: QUEUE_SETTINGS.leaseMs.max,
+  }),
+  reply: switchFlag({ help: "With --exec, send the command's stdout as the reply to a request." }),
+  noCreate: switchFlag({
+    help: "With --exec, fail if the queue does not exist instead of creating it.",
   }),
   count: integerFlag({ help: "Stop after this many messages.", minimum: 1 }),
   noWait: switchFlag({ help: "Stop when the queue has nothing ready." }),
@@ -162,10 +173,12 @@ function partitionsOf({ partitions = [] }: Values): { partitions?: readonly numb
   return partitions.length === 0 ? {} : { partitions };
 }
 
-/** The flags that say something of commands for messages, and those that all commands have. */
+const flagsOfExec: readonly string[] = ["concurrency", "grace", "reply", "noCreate"];
+
+/** The flags that can be combined with `--exec`. */
 const flagsWithExec: ReadonlySet<string> = new Set([
   "exec",
-  "concurrency",
+  ...flagsOfExec,
   "count",
   "noWait",
   "failEmpty",
@@ -174,12 +187,11 @@ const flagsWithExec: ReadonlySet<string> = new Set([
 ]);
 
 /** What to do with `--exec`; checks that no flag is there which is about printing. */
-function execOf(values: Values, given: ReadonlyMap<string, Given>) {
-  const { exec, concurrency = 1, count: countMax = Infinity, noWait: drain, lease } = values;
+function execOf(values: Values, given: ReadonlyMap<string, Given>): QueueWorkerOptions | undefined {
+  const { exec, concurrency, count, noWait, noCreate, lease, grace, reply, failEmpty } = values;
   if (exec === undefined) {
-    if (given.get("concurrency")?.from === "flag") {
-      throw new UsageError("--concurrency needs --exec");
-    }
+    const key = flagsOfExec.find((key) => given.get(key)?.from === "flag");
+    if (key !== undefined) throw new UsageError(`${flagName(key)} needs --exec`);
     return undefined;
   }
   if (exec.trim() === "") {
@@ -191,7 +203,14 @@ function execOf(values: Values, given: ReadonlyMap<string, Given>) {
   }
   return {
     command: exec,
-    options: { concurrency, countMax, drain, ...onlyGiven({ leaseMs: lease }) },
+    concurrency,
+    maxJobs: count,
+    drain: noWait,
+    create: !noCreate,
+    leaseMs: lease,
+    graceMs: grace ?? graceMsDefault,
+    reply,
+    failEmpty,
   };
 }
 
@@ -370,12 +389,14 @@ export const sub = clusterCommand({
     "If messages wait but none comes, the command says why on stderr: the queue is paused, or other consumers " +
     "hold them all. If no node answers any more, or the cluster has no leader, it says so and goes on when that " +
     "is over; with --timeout or FLOWMQ_TIMEOUT, it ends after that time, with exit code 3.",
-    "With --exec, the shell runs a command for each message, with the body as its stdin. Exit code 0 acks the " +
-    "message. With any other the message has failed, for the reason that stands at the end of stderr: it comes " +
-    "again, and goes to the dead letters when it has failed too often. The command finds more about the message in " +
+    "With --exec, the shell runs a command for each message, with the body as its stdin. The queue is created if it " +
+    "does not exist. Exit code 0 acks the message. Any other exit code is a failed attempt, with the end of stderr " +
+    "as its reason: the message is retried, and dead-lettered after too many attempts. The command's environment has " +
     "MESSAGE_ID, MESSAGE_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS " +
-    "(JSON); MESSAGE_HEADER_CONTENT_TYPE is the header content-type. Ctrl-C or SIGTERM lets commands finish for 20 " +
-    "seconds, then ends them, and gives their messages back.",
+    "(JSON); MESSAGE_HEADER_CONTENT_TYPE is the header content-type.",
+    "After Ctrl-C or SIGTERM, running commands have the time of --grace to finish. Then they get SIGTERM, their " +
+    "messages are released whatever their exit code, and sub exits with 130. --count only limits how many commands " +
+    "start: they run to completion.",
     "With --json each line is an object with queue, partition, offset, key, headers, options, body, " +
     "deliveryCount and publishedAt; a body that is not UTF-8 is there as bodyBase64 instead. flowmq pub " +
     "--from-json takes such lines. On a terminal, control characters in bodies are shown as text.",
@@ -386,6 +407,7 @@ export const sub = clusterCommand({
     "flowmq sub logs": "Every message, as it comes.",
     "flowmq sub mails --exec ./send_mail.sh --concurrency 5":
       "A worker: what fails is tried again.",
+    "flowmq sub prices --exec ./price.sh --reply": "A worker that replies to flowmq request.",
     "flowmq sub logs --json | jq .headers": "With all that is known about it.",
     "flowmq sub jobs --count 1 --no-wait": "One message, if there is one.",
     "while job=$(flowmq sub jobs --count 1 --no-wait --fail-empty); do …; done":
@@ -404,10 +426,8 @@ export const sub = clusterCommand({
     // A consumer waits for its cluster for ever, unless it is told otherwise itself: the variable is for all commands.
     const patienceMs = given.has("timeout") ? values.timeout : Infinity;
     if (exec !== undefined) {
-      const { command, options } = exec;
-      return ask(async (client) => {
-        const begun = await workByCommand(client, name!, command, options, patienceMs, terminal);
-        return values.failEmpty && begun === 0 ? ExitCode.nothingCame : ExitCode.ok;
+      return ask((client) => workByCommand(client, name!, exec, patienceMs, terminal), {
+        ownsShutdown: true,
       });
     }
     return ask((client) => print(client, name!, values, settle, patienceMs, terminal));

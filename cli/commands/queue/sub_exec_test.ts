@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
+import { sleep } from "../../terminal/waiting.ts";
 import { until } from "../../../tests/waiting.ts";
 
 Deno.test("flowmq sub --exec runs a command for each message, and its exit code decides", async () => {
@@ -67,18 +68,20 @@ Deno.test("after Ctrl-C, flowmq sub --exec lets the commands at hand finish", as
       const said = (text: string) => terminal.stdout.all.split(text).length - 1;
       await until("three commands run", () => said("begun") === 3);
       terminal.interrupt();
+      // Other commands are abandoned 2.5 seconds after Ctrl-C.
+      await sleep(3_000);
       await Deno.writeTextFile(`${directory}/go`, "");
       assertEquals((await worker).code, ExitCode.ok);
       assertEquals([said("begun"), said("done")], [3, 3]);
       assert(terminal.stderr.lines.includes(
-        "flowmq: waits for the commands that run; a second Ctrl-C ends them",
+        "flowmq: waiting up to 20s for running commands; a second Ctrl-C stops them",
       ));
       assertEquals((await call("sub jobs --no-wait")).stdout, "4\n5\n");
     });
   });
 });
 
-Deno.test("flowmq sub --exec refuses flags that are about printing, and a queue that is not there", async () => {
+Deno.test("flowmq sub --exec refuses flags that are about printing, and creates its queue unless --no-create is given", async () => {
   const refused = async (...words: string[]) => (await flowmq(["sub", "jobs", ...words])).stderr[0];
   assertEquals(
     await refused("--exec", "cat", "--raw"),
@@ -87,7 +90,9 @@ Deno.test("flowmq sub --exec refuses flags that are about printing, and a queue 
   assertEquals(await refused("--concurrency", "3"), "flowmq: --concurrency needs --exec");
   assertMatch((await refused("--exec", " "))!, /--exec takes a command for the shell/);
   await withNode(async (call) => {
-    assertEquals((await call("sub missing --exec cat")).code, ExitCode.notFound);
+    assertEquals((await call("sub missing --exec cat --no-create")).code, ExitCode.notFound);
+    assertEquals((await call("sub missing --exec cat --no-wait")).code, ExitCode.ok);
+    assertEquals((await call("queue info missing")).code, ExitCode.ok);
   });
 });
 
@@ -112,5 +117,48 @@ Deno.test("flowmq sub --exec ends after --count messages, or with --no-wait when
     const rest = await run("--no-wait");
     assertEquals([rest.code, rest.stdout.trim().split("\n").length], [ExitCode.ok, 3]);
     assertEquals((await run("--no-wait", "--fail-empty")).code, ExitCode.nothingCame);
+  });
+});
+
+Deno.test("--count does not start the grace period of flowmq sub --exec", async () => {
+  await withNode(async (call) => {
+    await call("pub jobs x");
+    const command = "sleep 0.3; echo done";
+    const result = await call(["sub", "jobs", "--exec", command, "--count", "1", "--grace", "0s"]);
+    assertEquals([result.code, result.stdout], [ExitCode.ok, "done\n"]);
+  });
+});
+
+Deno.test("a command that exits with 0 on SIGTERM has its message released, not acked", async () => {
+  await withNode(async (call) => {
+    await call("queue add jobs --max-deliveries 1");
+    await call("pub jobs x");
+    const terminal = new MemoryTerminal();
+    const command = "trap 'exit 0' TERM; echo begun; while :; do sleep 0.05; done";
+    const worker = call(["sub", "jobs", "--exec", command, "--grace", "100ms"], terminal);
+    await until("the command runs", () => terminal.stdout.all.includes("begun"));
+    terminal.interrupt();
+    assertEquals((await worker).code, ExitCode.interrupted);
+    assertMatch(terminal.stderr.lines.at(-1)!, /released 1 message whose command did not finish/);
+    assertEquals((await call("sub jobs --no-wait")).stdout, "x\n");
+  });
+});
+
+Deno.test("flowmq sub --exec replies with stdout only if --reply is given", async () => {
+  await withNode(async (call) => {
+    const run = async (command: string, ...flags: string[]) => {
+      const [worker, request] = await Promise.all([
+        call(["sub", "jobs", "--exec", command, "--count", "1", ...flags]),
+        call("request jobs hello"),
+      ]);
+      return { worker, request };
+    };
+    const replied = await run("tr a-z A-Z", "--reply");
+    assertEquals([replied.request.stdout, replied.worker.stdout], ["HELLO\n", ""]);
+    const silent = await run("tr a-z A-Z");
+    assertEquals([silent.request.stdout, silent.worker.stdout], ["\n", "HELLO"]);
+    assertMatch(silent.worker.stderr.join(), /add --reply/);
+    const large = await run("head -c 2000000 /dev/zero", "--reply");
+    assertMatch(large.request.stderr.join(), /the reply has 2,000,000 bytes/);
   });
 });
