@@ -197,6 +197,21 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     help: "How long those wait for a message who receive over HTTP, or by receive() of the client.",
     show: (ms) => `receivers wait ${formatMs(ms)}`,
   },
+  retroactiveTtl: {
+    flag: "retroactiveTtl",
+    help: "Apply a change of the TTL to existing messages too.",
+    show: (on) => on ? "retroactive TTL" : "TTL fixed at publish",
+  },
+  retroactiveDelay: {
+    flag: "retroactiveDelay",
+    help: "Apply a change of the delay to messages that are already delayed too.",
+    show: (on) => on ? "retroactive delay" : "delay fixed at publish",
+  },
+  purgeDeduplication: {
+    flag: "purgeDeduplication",
+    help: "A purge also ends all deduplication windows.",
+    show: (on) => on ? "purge resets deduplication" : "purge keeps deduplication",
+  },
   tags: {
     flag: "tag",
     help: "A note about the queue, for people and programs. queue ls --tag finds queues by it.",

@@ -48,6 +48,11 @@ export const SETTINGS: { readonly [N in SettingName]: Told } = {
     name: "Delay",
     help: "How long new messages wait that do not say so themselves.",
   },
+  retroactiveDelay: {
+    group: "delivery",
+    name: "Retroactive delay",
+    help: "Apply a change of the delay to messages that are already delayed too.",
+  },
   ratePerSecond: {
     group: "delivery",
     name: "Rate",
@@ -114,6 +119,11 @@ export const SETTINGS: { readonly [N in SettingName]: Told } = {
     name: "Time to live",
     help: "Messages expire that nobody has acked for so long. 0 is never.",
   },
+  retroactiveTtl: {
+    group: "limits",
+    name: "Retroactive TTL",
+    help: "Apply a change of the TTL to existing messages too.",
+  },
   deadLetterExpired: {
     group: "limits",
     name: "Keep expired messages",
@@ -170,6 +180,11 @@ export const SETTINGS: { readonly [N in SettingName]: Told } = {
     name: "History",
     help:
       "How long it remembers what happened, and keeps acked messages for a replay. 0 is not at all.",
+  },
+  purgeDeduplication: {
+    group: "memory",
+    name: "Purge resets deduplication",
+    help: "A purge also ends all deduplication windows.",
   },
   removeUnusedMs: {
     group: "memory",

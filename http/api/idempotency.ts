@@ -7,24 +7,9 @@
 import { createHash } from "node:crypto";
 import { hasCode } from "../../client/common/errors.ts";
 import { ErrorCode, type PublishMessageOptions, type Receipt } from "../../client/mod.ts";
-import type { HttpHost } from "../common/host.ts";
+import { hasClusterFeature, type HttpHost } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
-import { hasFeature } from "../../queue/format/feature_level.ts";
-
-const upgraded = new WeakSet<HttpHost>();
-
-/** A retry may reach a node of 0.3.0, which hashes only the body and keeps quotes, until feature level 3. */
-function isUpgraded(host: HttpHost): boolean {
-  if (upgraded.has(host)) return true;
-  if (
-    !host.node.status().shards.some(({ featureLevel = 0 }) =>
-      hasFeature(featureLevel, "idempotencyDigests")
-    )
-  ) return false;
-  upgraded.add(host);
-  return true;
-}
 
 /**
  * Publishes a message at most once per key.
@@ -44,7 +29,8 @@ export async function publishOnce(
   const attempt = (unique: string, uniqueDigest: string): Promise<Receipt> =>
     publish({ uniqueForMs: httpLimits.keyMsDefault, ...options, unique, uniqueDigest });
   const bodyDigest = digestOf(body);
-  if (!isUpgraded(host)) return await attempt(header, bodyDigest);
+  // A retry may reach a node of 0.3.0, which hashes only the body and keeps quotes.
+  if (!hasClusterFeature(host, "idempotencyDigests")) return await attempt(header, bodyDigest);
   const unique = unquoted(header);
   const { key, delayMs, at, ttlMs, priority = 0, headers = {} } = options;
   const sorted = Object.entries(headers).sort(([a], [b]) => a < b ? -1 : 1);

@@ -6,6 +6,7 @@
 
 import type { Logger, PortConnection, RunningNode } from "../../broker/mod.ts";
 import type { Client } from "../../client/mod.ts";
+import { type Feature, hasFeature } from "../../queue/format/feature_level.ts";
 import type { AcceptedStream } from "../../runtime/runtime.ts";
 import type { HttpStats } from "./stats.ts";
 
@@ -34,6 +35,20 @@ export interface HttpHost {
    * @param token Defaults to the request's bearer token.
    */
   ownClientFor(request: HttpRequest, token?: string): Promise<Client>;
+}
+
+/** The highest feature level that a node has seen. It never falls, and `status()` is too slow for each request. */
+const knownLevels = new WeakMap<HttpHost, number>();
+
+/** Whether all nodes support a feature. No shard raises its level before they do. */
+export function hasClusterFeature(host: HttpHost, feature: Feature): boolean {
+  if (hasFeature(knownLevels.get(host) ?? 0, feature)) return true;
+  const level = Math.max(
+    0,
+    ...host.node.status().shards.map(({ featureLevel = 0 }) => featureLevel),
+  );
+  knownLevels.set(host, level);
+  return hasFeature(level, feature);
 }
 
 /** The headers of a request. */

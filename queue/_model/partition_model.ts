@@ -31,6 +31,8 @@ interface Range {
   start: number;
   end: number;
   expiresAtMs: number;
+  /** A change of the queue's TTL does not move it. */
+  isPinned: boolean;
   hadItsTurn: boolean;
 }
 
@@ -239,8 +241,10 @@ export class PartitionModel {
       });
       this.keys.wake(this.messages, key);
       const last = this.#ranges.at(-1);
-      if (last?.expiresAtMs === expiresAtMs) last.end = offset + 1;
-      else this.#ranges.push({ start: offset, end: offset + 1, expiresAtMs, hadItsTurn: false });
+      const isPinned = this.settings.retroactiveTtl && ttlMs < Infinity && earlier === undefined;
+      const range = { start: offset, end: offset + 1, expiresAtMs, isPinned, hadItsTurn: false };
+      if (last?.expiresAtMs === expiresAtMs && last.isPinned === isPinned) last.end = range.end;
+      else this.#ranges.push(range);
     }
     this.#bytesPublished += bytes;
     this.note(HappeningKind.published, { offset: firstOffset, count, sessionId });
@@ -399,6 +403,7 @@ export class PartitionModel {
       this.remove(message);
       this.consumers.updateTurn(consumer);
     }
+    if (this.settings.purgeDeduplication) this.#texts.clear();
     return waiting.length + held.length;
   }
 
@@ -423,7 +428,7 @@ export class PartitionModel {
       this.#drainTo = isOld ? this.messages.length : undefined;
       this.#texts.inheritedFrom = [];
     }
-    const { consumers } = this;
+    const { consumers, settings: before } = this;
     const lastedMs = consumers.all.map((consumer) => consumers.leaseMs(consumer));
     if (this.settings.maxBytes === 0) {
       // What is there when counting begins counts for the average.
@@ -438,7 +443,32 @@ export class PartitionModel {
     consumers.all.forEach((consumer, at) => {
       if (consumers.leaseMs(consumer) !== lastedMs[at]) consumers.extendAll(consumer);
     });
+    if (settings.retroactiveTtl && settings.ttlMs !== before.ttlMs) this.#changeTtl(before.ttlMs);
+    if (settings.retroactiveDelay && before.delayMs > 0 && settings.delayMs !== before.delayMs) {
+      this.#changeDelay(settings.delayMs - before.delayMs);
+    }
     if (movingTo === undefined) this.#dropOldest();
+  }
+
+  #changeTtl(fromMs: number): void {
+    const toMs = this.settings.ttlMs || Infinity;
+    for (const range of this.#ranges) {
+      range.hadItsTurn = false;
+      if (range.isPinned) continue;
+      const messages = this.messages.slice(range.start, range.end);
+      if (fromMs > 0) range.expiresAtMs = Math.max(1, range.expiresAtMs - fromMs + toMs);
+      else if (range.expiresAtMs === Infinity && messages.some(isLive)) {
+        range.expiresAtMs = this.#shard.nowMs + toMs;
+      }
+      for (const message of messages) message.expiresAtMs = range.expiresAtMs;
+    }
+  }
+
+  #changeDelay(laterMs: number): void {
+    const delayed = this.messages.filter(({ state }) => state === "delayed");
+    for (const one of delayed) if (one.deliveryCount === 0 && !one.isDated) one.dueMs += laterMs;
+    const due = delayed.filter(({ dueMs }) => dueMs <= this.#shard.nowMs);
+    for (const one of due.sort((a, b) => a.dueMs - b.dueMs)) this.#outcomes.return(one);
   }
 
   /** It comes from another shard. */

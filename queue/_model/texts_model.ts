@@ -86,6 +86,10 @@ export class TextsModel {
     if (isLast) this.inheritedFrom.push(from);
   }
 
+  clear(): void {
+    this.#texts = [];
+  }
+
   #find(text: string): ModelText | undefined {
     return this.#texts.findLast((one) => one.text === text && one.endsMs > this.#shard.nowMs);
   }

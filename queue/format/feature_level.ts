@@ -84,6 +84,8 @@ export const FEATURES = {
   idempotencyDigests: 3,
   /** A rate limit allows no burst, unless `rateBurst` is set (`key_limits.ts`). */
   strictRates: 3,
+  /** A changed TTL or delay can apply to existing messages, and a purge can end deduplication windows (`partition.ts`). */
+  retroactiveSettings: 3,
 } as const;
 
 /** The name of a feature. */

@@ -105,6 +105,12 @@ export interface QueueSettings {
   readonly receiveWaitMs: number;
   /** How many messages may be delivered at once after a pause, on top of `ratePerSecond` and `keyRatePerSecond`. @default {0} */
   readonly rateBurst: number;
+  /** Whether a change of `ttlMs` also applies to existing messages without a TTL of their own. @default {false} */
+  readonly retroactiveTtl: boolean;
+  /** Whether a change of `delayMs` also applies to delayed messages that were never delivered. @default {false} */
+  readonly retroactiveDelay: boolean;
+  /** Whether a purge also ends all deduplication windows (`uniqueForMs`). @default {false} */
+  readonly purgeDeduplication: boolean;
 }
 
 /** Some settings, as they are asked for. */
@@ -294,6 +300,18 @@ export const QUEUE_SETTINGS = {
       max: 1_000_000,
       rule: (range) => `A burst must have ${range} messages, where 0 is no burst`,
     }),
+  ),
+  retroactiveTtl: since(
+    "retroactiveSettings",
+    onOrOff({ default: false, rule: (range) => `retroactiveTtl must be ${range}` }),
+  ),
+  retroactiveDelay: since(
+    "retroactiveSettings",
+    onOrOff({ default: false, rule: (range) => `retroactiveDelay must be ${range}` }),
+  ),
+  purgeDeduplication: since(
+    "retroactiveSettings",
+    onOrOff({ default: false, rule: (range) => `purgeDeduplication must be ${range}` }),
   ),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 

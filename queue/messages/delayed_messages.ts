@@ -66,8 +66,15 @@ export class DelayedMessages {
   /** Moves the messages that wait for a date. Goes over all delayed ones. */
   moveDates(laterMs: number): boolean {
     if (this.dated.size === 0) return false;
-    this.#rebuild(laterMs);
+    this.#rebuild((offset) => this.dated.has(offset) ? laterMs : 0);
     return true;
+  }
+
+  /** Moves the messages that were never delivered and wait for no date. Goes over all delayed ones. */
+  moveFirstDeliveries(laterMs: number): void {
+    this.#rebuild((offset) =>
+      this.#table.deliveryCountOf(offset) > 0 || this.dated.has(offset) ? 0 : laterMs
+    );
   }
 
   clear(): void {
@@ -92,14 +99,14 @@ export class DelayedMessages {
     }
   }
 
-  /** Fills the heap anew. Messages with a date move. */
-  #rebuild(laterMs = 0): void {
+  /** Fills the heap anew. Each message moves by `shiftOf`. */
+  #rebuild(shiftOf?: (offset: number) => number): void {
     const table = this.#table;
     const before = this.#heap;
     this.#heap = new RankHeap();
     for (const offset of inTime(before, table)) {
-      const isMoved = laterMs !== 0 && this.dated.has(offset);
-      if (isMoved) table.setPlace(offset, table.dueMsOf(offset)! + laterMs);
+      const laterMs = shiftOf?.(offset) ?? 0;
+      if (laterMs !== 0) table.setPlace(offset, table.dueMsOf(offset)! + laterMs);
       this.#heap.push(table.dueMsOf(offset)!, offset);
     }
   }

@@ -7,6 +7,9 @@
  * heap only goes forward, so the time and the offset of the last expired range tell which ranges
  * are still to come.
  *
+ * With `retroactiveTtl`, a change of the queue's TTL moves the ranges. Those of messages with a TTL
+ * of their own are **pinned**: their time is stored negated, which needs no further table.
+ *
  * @module
  */
 
@@ -25,9 +28,15 @@ const RANGE_MAX = 4_096;
 /** The heap may always keep this many ranges that are no longer needed. */
 const STALE_MIN = 4_096;
 
+/** The former and the new value of a duration. */
+export interface SettingChange {
+  readonly fromMs: number;
+  readonly toMs: number;
+}
+
 /** The expiry times of one partition. */
 export class ExpiryIndex {
-  /** The time of each range; 0 where messages do not expire. */
+  /** The time of each range; 0 where messages do not expire, and negative where it is pinned. */
   readonly #ranges = new RangeIndex();
   readonly #heap = new RankHeap();
   /** The range that expired last: its time, and its first offset. */
@@ -45,19 +54,50 @@ export class ExpiryIndex {
   }
 
   /** Notes when the messages from an offset on expire, behind all others; 0 for never. */
-  append(firstOffset: number, expiresAtMs: number): void {
+  append(firstOffset: number, expiresAtMs: number, isPinned = false): void {
     const ranges = this.#ranges;
-    const isLikeNewest = (ranges.newest ?? 0) === expiresAtMs;
+    const value = isPinned ? -expiresAtMs : expiresAtMs;
+    const isLikeNewest = (ranges.newest ?? 0) === value;
     if (isLikeNewest && (expiresAtMs === 0 || firstOffset - ranges.newestOffset < RANGE_MAX)) {
       return;
     }
-    ranges.append(firstOffset, expiresAtMs);
+    ranges.append(firstOffset, value);
     if (expiresAtMs > 0) this.#heap.push(expiresAtMs, firstOffset);
   }
 
   /** When a message expires, `Infinity` for never. */
   at(offset: number): number {
-    return this.#ranges.at(offset) || Infinity;
+    return Math.abs(this.#ranges.at(offset) ?? 0) || Infinity;
+  }
+
+  /**
+   * Applies a change of the queue's TTL to all ranges that are not pinned; a TTL of 0 is none. Without a former TTL the
+   * age of a message is unknown, so the new one counts from now. Goes over all ranges.
+   *
+   * @param nextAlive Finds the first live message from an offset on; `Infinity` if there is none.
+   */
+  changeTtl(
+    { fromMs, toMs }: SettingChange,
+    nowMs: number,
+    end: number,
+    nextAlive: (offset: number) => number,
+  ): void {
+    const ranges = this.#ranges;
+    const before = [...ranges];
+    // Messages that never expire have no row if no other precedes them.
+    const low = nextAlive(0);
+    if (low < ranges.firstOffset) before.unshift([low, 0]);
+    const shiftMs = fromMs === 0 ? 0 : toMs - fromMs;
+    ranges.clear();
+    for (const [at, [start, value]] of before.entries()) {
+      if (value === 0 && fromMs === 0) {
+        this.#expireAlive({ start, end: before[at + 1]?.[0] ?? end }, nowMs + toMs, nextAlive);
+      } else if (value <= 0) ranges.append(start, value);
+      else ranges.append(start, toMs === 0 ? 0 : Math.max(1, value + shiftMs));
+    }
+    // A time may now lie before the range that expired last, so every range gets another turn.
+    this.restorePassed(0, 0);
+    this.#awaitAll();
   }
 
   /** When the next range expires, `undefined` for never. */
@@ -130,6 +170,20 @@ export class ExpiryIndex {
     return 2 * this.#ranges.size + STALE_MIN;
   }
 
+  /** Appends ranges of limited length for the live messages of a range that can have any length. */
+  #expireAlive(
+    { start, end }: NumberRange,
+    expiresAtMs: number,
+    nextAlive: (offset: number) => number,
+  ): void {
+    for (let offset = start; offset < end; offset += RANGE_MAX) {
+      const alive = nextAlive(offset);
+      if (alive > offset) this.#ranges.append(offset, 0);
+      if (alive >= end) return;
+      this.#ranges.append(offset = alive, expiresAtMs);
+    }
+  }
+
   /** Fills the heap anew. */
   #awaitAll(): void {
     this.#heap.clear();
@@ -137,12 +191,13 @@ export class ExpiryIndex {
   }
 
   /** Puts a range into the heap, unless it has expired. */
-  #await(offset: number, expiresAtMs: number): void {
-    if (this.#isToCome(offset, expiresAtMs)) this.#heap.push(expiresAtMs, offset);
+  #await(offset: number, value: number): void {
+    if (this.#isToCome(offset, value)) this.#heap.push(Math.abs(value), offset);
   }
 
   /** Whether a range has not expired yet. */
-  #isToCome(offset: number, expiresAtMs: number): boolean {
+  #isToCome(offset: number, value: number): boolean {
+    const expiresAtMs = Math.abs(value);
     return expiresAtMs > this.#passedMs ||
       (expiresAtMs > 0 && expiresAtMs === this.#passedMs && offset > this.#passedOffset);
   }

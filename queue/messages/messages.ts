@@ -25,6 +25,7 @@
 import type { MessageDetails, PublishDetails } from "../format/commands.ts";
 import type { Consumer } from "./consumer.ts";
 import { DelayedMessages, type DelayedState } from "./delayed_messages.ts";
+import type { SettingChange } from "./expiry_index.ts";
 import { FreshMessages } from "./fresh_messages.ts";
 import { invariant } from "../structures/invariant.ts";
 import { hashKey, NO_KEY } from "../keys/key_hash.ts";
@@ -312,7 +313,9 @@ export class Messages {
       const livesMs = ttlMs > 0 && settings.ttlMs > 0
         ? Math.min(ttlMs, settings.ttlMs)
         : ttlMs || settings.ttlMs;
-      this.expireAfter(offset, livesMs, nowMs);
+      if (ttlMs > 0 && settings.retroactiveTtl) {
+        this.#ranges.expiries.append(offset, nowMs + livesMs, true);
+      } else this.expireAfter(offset, livesMs, nowMs);
       const dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
       const hasKey = this.#keysMatter && key !== undefined;
       if (hasKey) this.#table.setHash(offset, hashKey(key));
@@ -425,6 +428,17 @@ export class Messages {
   /** Moves the messages that wait for a date, after the calendar was set. */
   moveDates(laterMs: number): boolean {
     return this.#delayed.moveDates(laterMs);
+  }
+
+  /** Applies a change of the queue's TTL to the messages that it has. */
+  changeTtl(change: SettingChange, nowMs: number): void {
+    const nextAlive = (from: number): number => this.offsets(from).next().value ?? Infinity;
+    this.#ranges.expiries.changeTtl(change, nowMs, this.nextOffset, nextAlive);
+  }
+
+  /** Applies a change of the queue's delay to the messages that wait for their first delivery. */
+  changeDelay({ fromMs, toMs }: SettingChange): void {
+    this.#delayed.moveFirstDeliveries(toMs - fromMs);
   }
 
   /** Lets keys go on that had used up their rate. */

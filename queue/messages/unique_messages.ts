@@ -109,6 +109,12 @@ export class UniqueMessages {
     this.#alive = undefined;
   }
 
+  /** Ends all deduplication windows. */
+  forgetRemembered(): void {
+    this.leave();
+    this.#remembered = undefined;
+  }
+
   /** Forgets texts whose time is over, so many at most. Gives their number. */
   passTime(nowMs: number, countMax: number): number {
     const count = this.#remembered?.passTime(nowMs, countMax) ?? 0;

@@ -88,7 +88,8 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
         })),
       };
     case "expiries":
-      return { ...part, expiresAtMs: part.expiresAtMs.map((ms) => ms === 0 ? 0 : ms + shiftMs) };
+      // 0 is never, and a pinned time is negated.
+      return { ...part, expiresAtMs: part.expiresAtMs.map((ms) => ms + Math.sign(ms) * shiftMs) };
     case "uniques":
       return { ...part, term: part.offset.map(termOf) };
     // The first receipt stays what it was.

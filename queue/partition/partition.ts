@@ -42,7 +42,7 @@ import { isDeadLetterQueue } from "../format/queue_name.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { Repeat } from "../format/replies.ts";
 import { Retention } from "./retention.ts";
-import { sharedSettings } from "../format/settings.ts";
+import { type QueueSettings, sharedSettings } from "../format/settings.ts";
 import { settleLoose } from "./loose_leases.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { type Tally, UNREAD } from "./tally.ts";
@@ -236,6 +236,7 @@ export class Partition {
     if (this.#identity.growingFrom !== before) this.#followGrowth();
     for (const consumer of this.consumers) this.setLease(consumer, consumer.leaseMs, nowMs);
     this.#applySettings();
+    this.#applyRetroactively(identity.settings, nowMs);
     // Nothing is lost on the way to another shard: the next publish drops what is too much.
     if (this.#limits.isOverfull && state.movingTo === undefined) this.#dropOldest();
   }
@@ -246,6 +247,7 @@ export class Partition {
     const waiting = this.#outcomes.purge();
     if (waiting > 0) this.history?.noteAll(HappeningKind.purged, low, this.nextOffset - low);
     const held = leased ? this.#endLeased() : 0;
+    if (this.#identity.settings.purgeDeduplication) this.#uniques.forgetRemembered();
     this.dropGone();
     return waiting + held;
   }
@@ -367,11 +369,7 @@ export class Partition {
     }
     messages.passKeyTime(nowMs);
     this.dispatcher.rate.passTime(nowMs);
-    for (; count < countMax; count++) {
-      const offset = messages.due(nowMs);
-      if (offset === undefined) break;
-      this.#outcomes.comeBack(offset, messages.deliveryCountOf(offset), nowMs);
-    }
+    count += this.#releaseDue(nowMs, countMax - count);
     while (count < countMax) {
       const expired = messages.expired(nowMs);
       if (expired === undefined) break;
@@ -575,6 +573,32 @@ export class Partition {
   followLevel(): void {
     const { ratePerSecond, keyRatePerSecond } = this.#identity.settings;
     if (ratePerSecond > 0 || keyRatePerSecond > 0) this.#applySettings();
+  }
+
+  /** Applies a changed TTL or delay to existing messages, if the queue asks for that. */
+  #applyRetroactively(before: QueueSettings, nowMs: number): void {
+    const { ttlMs, delayMs, retroactiveTtl, retroactiveDelay } = this.#identity.settings;
+    if (retroactiveTtl && ttlMs !== before.ttlMs) {
+      this.#messages.changeTtl({ fromMs: before.ttlMs, toMs: ttlMs }, nowMs);
+    }
+    if (retroactiveDelay && before.delayMs > 0 && delayMs !== before.delayMs) {
+      this.#messages.changeDelay({ fromMs: before.delayMs, toMs: delayMs });
+      // All at once: a new message would overtake those of its key that are left for a later command.
+      this.#releaseDue(nowMs, Infinity);
+      this.dropGone();
+    }
+  }
+
+  /** Makes up to `countMax` delayed messages ready that are due, and returns their number. */
+  #releaseDue(nowMs: number, countMax: number): number {
+    const messages = this.#messages;
+    let count = 0;
+    for (; count < countMax; count++) {
+      const offset = messages.due(nowMs);
+      if (offset === undefined) break;
+      this.#outcomes.comeBack(offset, messages.deliveryCountOf(offset), nowMs);
+    }
+    return count;
   }
 
   #applySettings(): void {

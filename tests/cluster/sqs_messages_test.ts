@@ -732,3 +732,61 @@ Deno.test("an attribute that is named like a dead-letter header is delivered", a
   const [message] = await queue.receive({ MessageAttributeNames: ["All"] });
   assertEquals(message!.MessageAttributes, MessageAttributes);
 });
+
+Deno.test("a longer MessageRetentionPeriod applies to waiting messages", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  const queue = await SqsQueue.make(node, "invoices", { MessageRetentionPeriod: "60" });
+  await client.createQueue("native", { ttlMs: 60_000 });
+  const extensionOf = async (QueueUrl: string) => {
+    const expiry = async () =>
+      (await Array.fromAsync(client.queue(QueueUrl).peek()))[0]!.expiresAtMs!;
+    await queue.send("x", { QueueUrl });
+    const before = await expiry();
+    const Attributes = { MessageRetentionPeriod: "3660" };
+    await queue.do("SetQueueAttributes", { QueueUrl, Attributes });
+    return Math.round((await expiry() - before) / 60_000);
+  };
+  assertEquals(await extensionOf("invoices"), 60);
+  assertEquals(await extensionOf("native"), 0, "other queues keep the native meaning");
+});
+
+for (const isFromOlderVersion of [false, true]) {
+  const kind = isFromOlderVersion ? "a FIFO queue of 0.3.0" : "a FIFO queue";
+  const fifoQueue = async (node: HttpNode, attributes: Record<string, string> = {}) => {
+    const queue = await SqsQueue.make(node, "ledger.fifo", { ...CONTENT_BASED, ...attributes });
+    if (!isFromOlderVersion) return queue;
+    await using client = await node.cluster.connect();
+    const off = { retroactiveTtl: false, retroactiveDelay: false, purgeDeduplication: false };
+    await client.editQueue("ledger.fifo", off);
+    return queue;
+  };
+
+  Deno.test(`${kind} keeps its order when DelaySeconds is lowered`, async () => {
+    await using node = await HttpNode.start();
+    const queue = await fifoQueue(node, { DelaySeconds: "300" });
+    await queue.send("opened", { MessageGroupId: "g" });
+    await queue.do("SetQueueAttributes", { Attributes: { DelaySeconds: "0" } });
+    await queue.send("closed", { MessageGroupId: "g" });
+    assertEquals(bodiesOf(await queue.receive()), ["opened", "closed"]);
+  });
+
+  Deno.test(`${kind} forgets its deduplication IDs in a purge`, async () => {
+    await using node = await HttpNode.start();
+    const queue = await fifoQueue(node);
+    await queue.send("row", { MessageGroupId: "g" });
+    await queue.do("PurgeQueue");
+    for (let i = 0; i < 2; i++) await queue.send("row", { MessageGroupId: "g" });
+    assertEquals(bodiesOf(await queue.receive()), ["row"]);
+  });
+}
+
+Deno.test("FIFO queues can be created, changed and purged while an upgrade is held", async () => {
+  await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 2 });
+  await using client = await node.cluster.connect();
+  const queue = await SqsQueue.make(node, "ledger.fifo", CONTENT_BASED);
+  await queue.do("SetQueueAttributes", { Attributes: { MessageRetentionPeriod: "60" } });
+  await queue.do("PurgeQueue");
+  const { ttlMs, retroactiveTtl } = (await client.queue("ledger.fifo").info()).settings;
+  assertEquals([ttlMs, retroactiveTtl], [60_000, false]);
+});

@@ -10,11 +10,12 @@ import {
   changeOf,
   checkAttributes,
   differences,
+  isCreatedBySqs,
   needCounts,
   type SeenQueue,
   showAttributes,
 } from "./attributes.ts";
-import { changeQueue, checkDeadLetterQueue, queueOf } from "./change_queue.ts";
+import { changeQueue, checkDeadLetterQueue, queueOf, retroactiveSettings } from "./change_queue.ts";
 import { isFifo } from "./fifo.ts";
 
 export const attributeActions = {
@@ -37,6 +38,8 @@ export const attributeActions = {
     const attributes = differences(queue, checkAttributes(others, isFifo(queue)));
     if (Object.keys(attributes).length === 0) return;
     await checkDeadLetterQueue(call, attributes, isFifo(queue));
-    await changeQueue(call, changeOf(attributes, Date.now()));
+    const { settings, tags } = changeOf(attributes, Date.now());
+    const retroactive = isCreatedBySqs(queue) && retroactiveSettings(call, isFifo(queue));
+    await changeQueue(call, { settings: { ...retroactive, ...settings }, tags });
   },
 } satisfies Partial<Operations>;

@@ -5,7 +5,8 @@
  */
 
 import { invalidateQueue } from "../../../client/client.ts";
-import type { QueueInfo } from "../../../client/mod.ts";
+import type { QueueInfo, QueueSettings } from "../../../client/mod.ts";
+import { hasClusterFeature } from "../../common/host.ts";
 import type { Call } from "../protocol/call.ts";
 import { noSuchQueue } from "../protocol/errors.ts";
 import type { Attributes, QueueChange } from "./attributes.ts";
@@ -27,6 +28,18 @@ export async function changeQueue(
 ): Promise<void> {
   await call.client.editQueue(call.queueName, { ...settings, changeTags, ...call.wait });
   noteChanged(call);
+}
+
+/**
+ * The settings that make later changes and purges work as in SQS; none during a rolling upgrade. A queue that SQS
+ * created before feature level 3 gets them with its next change or purge.
+ */
+export function retroactiveSettings({ host }: Call, isForFifo: boolean): Partial<QueueSettings> {
+  if (!hasClusterFeature(host, "retroactiveSettings")) return {};
+  return {
+    retroactiveTtl: true,
+    ...(isForFifo && { retroactiveDelay: true, purgeDeduplication: true }),
+  };
 }
 
 /** Invalidates the caches of the shared client, which sends and receives the caller's messages. */

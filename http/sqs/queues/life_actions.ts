@@ -9,8 +9,14 @@ import { unusualSettings } from "../../../queue/format/settings.ts";
 import type { Call, Operations } from "../protocol/call.ts";
 import { badValue, noSuchQueue, SqsError } from "../protocol/errors.ts";
 import { checkAttributes, conflictOf, isCreatedBySqs, settingsOfNew } from "./attributes.ts";
-import { checkDeadLetterQueue, noteChanged, queueOf } from "./change_queue.ts";
-import { isFifoName } from "./fifo.ts";
+import {
+  changeQueue,
+  checkDeadLetterQueue,
+  noteChanged,
+  queueOf,
+  retroactiveSettings,
+} from "./change_queue.ts";
+import { isFifo, isFifoName } from "./fifo.ts";
 import { findQueue, listQueues } from "./find_queues.ts";
 import { redriveSettingsOf } from "./redrive_policy.ts";
 import { checkTags } from "./tag_actions.ts";
@@ -40,7 +46,10 @@ export const lifeActions = {
       checkName(name, isForFifo);
       await checkDeadLetterQueue(call, attributes, isForFifo);
       try {
-        const settings = settingsOfNew(isForFifo, attributes, tags, Date.now());
+        const settings = {
+          ...settingsOfNew(isForFifo, attributes, tags, Date.now()),
+          ...retroactiveSettings(call, isForFifo),
+        };
         if (existing === undefined) {
           await call.client.createQueue(name, { ...settings, ...call.wait });
         } else await call.client.editQueue(name, { ...settings, ...call.wait });
@@ -78,6 +87,11 @@ export const lifeActions = {
   },
 
   async PurgeQueue(call) {
+    const queue = await queueOf(call);
+    if (isFifo(queue) && isCreatedBySqs(queue) && !queue.settings.purgeDeduplication) {
+      const settings = retroactiveSettings(call, true);
+      if (settings.purgeDeduplication) await changeQueue(call, { settings });
+    }
     await call.queue.purge({ leased: true, ...call.wait });
   },
 } satisfies Partial<Operations>;

@@ -31,6 +31,8 @@ export interface NewMessage {
   readonly isDated: boolean;
   /** When its time is over; `Infinity` for never. */
   readonly expiresAtMs: number;
+  /** A change of the queue's TTL does not move `expiresAtMs`. */
+  readonly isPinned?: boolean;
   /** Its unique text, if it has one. */
   readonly unique: string | undefined;
   /** For how long that counts, if not as long as the message is alive. */

@@ -44,6 +44,7 @@ export function readMessages(
       dueMs: atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs,
       isDated: atMs !== undefined && level > 0,
       expiresAtMs: nowMs + livesMs,
+      isPinned: ttlMs > 0 && settings.retroactiveTtl,
     };
     const id = nameIn(rest);
     const { uniqueForMs, uniqueUntil } = details?.at(i) ?? {};

@@ -203,8 +203,39 @@ export class ModelPartition {
       for (const message of this.messages) message.share = share;
       this.#liveBytes = this.live === 0 ? 0 : this.live * share;
     }
+    const before = this.settings;
     this.settings = settings;
     this.#limitRate();
+    if (settings.retroactiveTtl && settings.ttlMs !== before.ttlMs) this.#changeTtl(before.ttlMs);
+    if (settings.retroactiveDelay && before.delayMs > 0 && settings.delayMs !== before.delayMs) {
+      this.#changeDelay(settings.delayMs - before.delayMs);
+    }
+  }
+
+  #changeTtl(fromMs: number): void {
+    const toMs = this.settings.ttlMs || Infinity;
+    for (const message of this.messages.filter((one) => isAlive(one) && !one.isPinned)) {
+      if (fromMs > 0) message.expiresAtMs += toMs - fromMs;
+      else if (message.expiresAtMs === Infinity) message.expiresAtMs = this.#host.nowMs + toMs;
+      this.#mortal.add(message);
+      this.#host.count("queue: messages whose TTL has changed");
+    }
+  }
+
+  #changeDelay(laterMs: number): void {
+    for (const message of this.#delayed) {
+      if (message.deliveryCount === 0 && !message.isDated) message.dueMs += laterMs;
+    }
+    this.#releaseDue();
+  }
+
+  #releaseDue(): void {
+    const { nowMs } = this.#host;
+    for (const message of this.#delayed) {
+      if (message.dueMs > nowMs) continue;
+      if (message.expiresAtMs <= nowMs) this.#expire(message, message.deliveryCount);
+      else this.#become(message, "ready");
+    }
   }
 
   /** Stores a message, unless one with the same unique text counts: then it returns where that is. */
@@ -451,11 +482,7 @@ export class ModelPartition {
       this.#host.count("queue: leases expired");
       this.lose(message);
     }
-    for (const message of this.#delayed) {
-      if (message.dueMs > nowMs) continue;
-      if (message.expiresAtMs <= nowMs) this.#expire(message, message.deliveryCount);
-      else this.#become(message, "ready");
-    }
+    this.#releaseDue();
     for (const message of this.#mortal) {
       if (message.expiresAtMs > nowMs || message.state === "leased") continue;
       this.#expire(message, 0);
@@ -473,6 +500,7 @@ export class ModelPartition {
       isAlive(message) && (leased || message.state !== "leased")
     );
     for (const message of taken) this.#become(message, "purged");
+    if (this.settings.purgeDeduplication) this.texts.forgetRemembered();
     this.#host.count("queue: messages purged", taken.length);
     return taken.length;
   }

@@ -76,6 +76,11 @@ export class TextsModel {
     }
   }
 
+  /** Ends all deduplication windows. */
+  forgetRemembered(): void {
+    this.#remembered.clear();
+  }
+
   #remembers(text: string, nowMs: number): RememberedText | undefined {
     const first = this.#remembered.get(text);
     return first !== undefined && first.endsMs > nowMs ? first : undefined;
