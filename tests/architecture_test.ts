@@ -17,14 +17,26 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
   queue: { any: [], types: [] },
   storage: { any: ["runtime"], types: ["raft", "queue"] },
   wire: { any: ["runtime"], types: ["raft", "queue"] },
-  client: { any: ["runtime", "text", "wire"], types: ["queue"] },
+  health: { any: ["text"], types: ["queue", "wire"] },
+  client: { any: ["runtime", "text", "wire", "health"], types: ["queue"] },
   broker: { any: ["runtime", "text", "raft", "queue", "storage", "wire"], types: [] },
-  http: { any: ["runtime", "text", "wire", "client"], types: ["queue", "broker"] },
+  http: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
   // The pages run in a browser, and ask a node as everybody can.
-  dashboard: { any: ["text"], types: ["queue", "client", "http"] },
+  dashboard: { any: ["text", "health"], types: ["queue", "client", "http"] },
   // `flowmq simulate` loads the simulator of tests/ when it is asked to, and nothing else does.
   cli: {
-    any: ["runtime", "text", "raft", "queue", "storage", "wire", "client", "broker", "http"],
+    any: [
+      "runtime",
+      "text",
+      "raft",
+      "queue",
+      "storage",
+      "wire",
+      "health",
+      "client",
+      "broker",
+      "http",
+    ],
     types: ["tests"],
   },
 };
@@ -90,7 +102,7 @@ function importsOf(text: string): Import[] {
 }
 
 /** Folders in which types count as well: there a file does not need itself even to be understood. */
-const strict = ["runtime", "text", "client"];
+const strict = ["runtime", "text", "health", "client"];
 
 /** The sources that a source imports, by their paths. */
 function importedBy(path: string): string[] {
@@ -197,11 +209,11 @@ Deno.test("the program starts without the parts of a node", () => {
   assertEquals(parts.filter((path) => !exists(root + path)), []);
 });
 
-Deno.test("raft/ and queue/ have no I/O, clock, randomness or async", () => {
+Deno.test("raft/, queue/ and health/ have no I/O, clock, randomness or async", () => {
   const forbidden =
     /\bDeno\.|\bDate\b|\bMath\.random\b|\bsetTimeout\b|\bsetInterval\b|\bqueueMicrotask\b|\basync\b|\bawait\b(?!\()|\bPromise\b|\bperformance\b|\bfetch\b|\bcrypto\b/;
   const offences: string[] = [];
-  for (const path of [...sources("raft"), ...sources("queue")]) {
+  for (const path of ["raft", "queue", "health"].flatMap(sources)) {
     const lines = withoutComments(Deno.readTextFileSync(root + path)).split("\n");
     for (const line of lines) if (forbidden.test(line)) offences.push(`${path}: ${line.trim()}`);
   }

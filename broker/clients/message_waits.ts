@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { PartitionStats } from "../../queue/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
@@ -20,6 +21,12 @@ const WAIT_MS_MAX = 60_000;
 
 /** The most clients that wait for messages of a shard. */
 const WAITS_MAX = 100_000;
+
+/** A receiver counts as a consumer for this long after its last request, in milliseconds. */
+const RECEIVER_TTL_MS = 30_000;
+
+/** Requests that follow each other faster than this do not renew that time, in milliseconds. */
+const RECEIVER_RENEWAL_MS = 1_000;
 
 /** A client that waits. */
 export interface MessageWait {
@@ -54,6 +61,8 @@ export class MessageWaits {
   readonly #woken = new Map<number, Woken>();
   /** By partition: how many clients are asking for messages. Each gets one at least, if there is one. */
   readonly #asking = new Map<number, number>();
+  /** By partition, oldest first: when a receiver last polled it. */
+  readonly #polledAtMs = new Map<number, number>();
   #size = 0;
 
   constructor(shard: RunningShard, clock: Clock) {
@@ -71,10 +80,37 @@ export class MessageWaits {
     return this.#lines.has(partitionId);
   }
 
+  /** Whether a receiver is polling a partition, or has done so recently. */
+  isPolled(partitionId: number): boolean {
+    if (this.areFor(partitionId)) return true;
+    const atMs = this.#polledAtMs.get(partitionId);
+    return atMs !== undefined && this.#clock.monotonic() - atMs < RECEIVER_TTL_MS;
+  }
+
+  /** The partitions for which `isPolled()` may be true. */
+  get polled(): number[] {
+    return [...this.#lines.keys(), ...this.#polledAtMs.keys()];
+  }
+
+  /**
+   * Estimates the sessionless receivers of a partition. They have no identity, so each open long poll counts as one.
+   * Without any, a recent request or a lease that no consumer can hold shows that there is at least one.
+   */
+  receivers(
+    { partitionId, consumers, leased }: Pick<
+      PartitionStats,
+      "partitionId" | "consumers" | "leased"
+    >,
+  ): number {
+    return this.#lines.get(partitionId)?.size ??
+      Number(this.isPolled(partitionId) || consumers === 0 && leased > 0);
+  }
+
   /** Lets a client wait, unless there is something for it now. */
   add(wait: MessageWait, waitMs: number): void {
     const { link, waitId, partitions } = wait;
     this.end(link, waitId);
+    for (const id of partitions) this.#notePoll(id);
     const full = partitions.find((id) => this.#unclaimed(id) > 0);
     if (full !== undefined) return this.#wake(wait, full);
     if (waitMs === 0 || link.closed) return wait.answer([]);
@@ -115,6 +151,7 @@ export class MessageWaits {
 
   /** A client asks for messages of a partition. Returns what to call when it has got them, or there are none. */
   claim(partitionId: number): () => void {
+    this.#notePoll(partitionId);
     this.#come(partitionId, 1);
     const asking = this.#asking;
     asking.set(partitionId, (asking.get(partitionId) ?? 0) + 1);
@@ -150,6 +187,20 @@ export class MessageWaits {
         waiting.refuse("notLeader");
       }
     }
+    this.#polledAtMs.clear();
+  }
+
+  #notePoll(partitionId: number): void {
+    const polls = this.#polledAtMs;
+    const nowMs = this.#clock.monotonic();
+    if (nowMs - (polls.get(partitionId) ?? -Infinity) < RECEIVER_RENEWAL_MS) return;
+    polls.delete(partitionId);
+    for (const [id, atMs] of polls) {
+      if (nowMs - atMs < RECEIVER_TTL_MS) break;
+      polls.delete(id);
+    }
+    // Requests for unknown partitions must not grow the table.
+    if (this.#shard.machine.stats(partitionId) !== undefined) polls.set(partitionId, nowMs);
   }
 
   #look(partitionId: number): void {
@@ -209,6 +260,7 @@ export class MessageWaits {
     for (const id of partitions) {
       const line = this.#lines.get(id);
       line?.delete(waiting);
+      this.#notePoll(id);
       if (line?.size === 0) this.#lines.delete(id);
     }
   }

@@ -20,6 +20,7 @@ class Rig {
       stats: (id: number) => this.available.has(id) ? {} : undefined,
     };
     const clock = {
+      monotonic: () => this.#nowMs,
       setTimeout: (run: () => void, ms: number) => {
         this.#timers.set(++this.#lastTimer, { atMs: this.#nowMs + ms, run });
         return this.#lastTimer;
@@ -144,4 +145,21 @@ Deno.test("a wait ends with its time, its partition, and the term of the leader"
   assertEquals(rig.take(), ["c: gone"]);
   rig.waits.leadershipLost();
   assertEquals([rig.take(), rig.timers], [["d: notLeader"], 0]);
+});
+
+Deno.test("receivers are counted while they poll, for 30 s afterwards, and while they hold a lease", () => {
+  const rig = new Rig();
+  const receivers = (partitionId: number, leased = 0, consumers = 0) =>
+    rig.waits.receivers({ partitionId, leased, consumers });
+  for (const name of "ab") rig.wait(name, link, [1], 50_000);
+  rig.waits.claim(2)();
+  rig.waits.claim(99)();
+  assertEquals([receivers(1), receivers(2), receivers(99)], [2, 1, 0]);
+  rig.pass(40_000);
+  assertEquals([receivers(1), receivers(2)], [2, 0]);
+  assertEquals([receivers(2, 5), receivers(2, 5, 1)], [1, 0]);
+  rig.pass(10_000);
+  assertEquals([receivers(1), rig.waits.polled], [1, [1]]);
+  rig.pass(30_000);
+  assertEquals(receivers(1), 0);
 });

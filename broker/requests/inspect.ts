@@ -77,6 +77,8 @@ function inspectPartition(
   const partition = machine.partition(partitionId);
   if (partition === undefined) return undefined;
   const { identity, history, oldest } = partition;
+  const stats = partition.stats();
+  const receivers = shard.clients.waits.receivers(stats);
   return {
     partitionId,
     paused: identity.paused,
@@ -85,7 +87,8 @@ function inspectPartition(
     }),
     rates: shard.flow.rates(machine, partitionId),
     ...(keys === undefined ? {} : { keys }),
-    consumerCount: partition.stats().consumers,
+    consumerCount: stats.consumers,
+    ...(receivers > 0 && { receivers }),
     consumers: partition.consumers(consumersMax).map((consumer) => reportOf(shard, consumer)),
     ...(history === undefined ? {} : { history }),
   };

@@ -37,11 +37,14 @@ export function answerQueueStats(
       const partitions: PartitionCounts[] = [];
       const slices = new Slices(clock);
       for (const id of call.visible(partitionIds)) {
-        if (changes?.includes(id) === false && !machine.isMoving) continue;
+        // Polls and moves leave no entry in the log.
+        const isUnchanged = changes?.includes(id) === false && !machine.isMoving &&
+          !shard.clients.waits.isPolled(id);
+        if (isUnchanged) continue;
         const counts = countsOf(shard, id);
         if (counts === undefined) continue;
         const hasMessages = counts.ready + counts.leased + counts.delayed > 0;
-        partitions.push(oldest && hasMessages ? { ...counts, ...oldestIn(shard, id) } : counts);
+        partitions.push(oldest && hasMessages ? { ...counts, ...timesOf(shard, id) } : counts);
         if (hasMessages) await slices.step();
         if (link.closed) return;
       }
@@ -58,12 +61,15 @@ export function answerQueueStats(
 }
 
 function countsOf(
-  { machine, keepers: { moves } }: Shard,
+  { machine, keepers: { moves }, clients: { waits } }: Shard,
   partitionId: number,
 ): PartitionCounts | undefined {
   const stats = machine.stats(partitionId);
   const moving = machine.isMoving ? moves.progressOf(partitionId) : undefined;
-  return stats === undefined || moving === undefined ? stats : { ...stats, moving };
+  if (stats === undefined) return undefined;
+  const receivers = waits.receivers(stats);
+  if (moving === undefined && receivers === 0) return stats;
+  return { ...stats, ...(moving && { moving }), ...(receivers > 0 && { receivers }) };
 }
 
 /** Most of very many partitions are empty. */
@@ -84,7 +90,10 @@ interface Oldest extends MessagePlace {
  */
 const known = new WeakMap<PartitionIdentity, Oldest>();
 
-function oldestIn(shard: Shard, partitionId: number): Pick<PartitionCounts, "oldestAtMs"> {
+function timesOf(
+  shard: Shard,
+  partitionId: number,
+): Pick<PartitionCounts, "oldestAtMs" | "progressAtMs"> {
   const partition = shard.machine.partition(partitionId);
   const place = partition?.oldest;
   if (partition === undefined || place === undefined) return {};
@@ -94,5 +103,9 @@ function oldestIn(shard: Shard, partitionId: number): Pick<PartitionCounts, "old
     const { data } = shard.entry(place.entryIndex);
     known.set(identity, oldest = { ...place, atMs: publishedAtMs(shard, data, place.position) });
   }
-  return { oldestAtMs: shard.dateOf(oldest.atMs) };
+  const progressAtMs = shard.flow.progressAtMs(partitionId);
+  return {
+    oldestAtMs: shard.dateOf(oldest.atMs),
+    ...(progressAtMs !== undefined && { progressAtMs }),
+  };
 }

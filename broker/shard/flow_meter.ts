@@ -74,6 +74,8 @@ export class FlowMeter {
   /** Since which entry they are known. */
   #changesSince = 0;
   #watchedAtMs = 0;
+  /** By partition with ready messages: the date of its last progress. */
+  readonly #progressAtMs = new Map<number, number>();
 
   constructor(clock: Clock, calendar: Calendar = clock) {
     this.#clock = clock;
@@ -94,6 +96,7 @@ export class FlowMeter {
     this.#interval = intervalAt(nowMs);
     this.#newest = undefined;
     this.#changes = undefined;
+    this.#progressAtMs.clear();
     this.#notes = [this.#note(machine)];
     this.trend.clear(nowMs);
     machine.count(this.tally);
@@ -105,6 +108,7 @@ export class FlowMeter {
     this.#notes = [];
     this.#newest = undefined;
     this.#changes = undefined;
+    this.#progressAtMs.clear();
     this.trend.clear(0);
     machine.count();
     this.partitions.end();
@@ -140,8 +144,17 @@ export class FlowMeter {
     for (const { flows } of this.#notes) flows.set(partitionId, now);
     this.#newest?.flows.set(partitionId, now);
     this.#changes?.set(partitionId, machine.appliedIndex);
+    this.#noteProgress(partitionId, NOTHING, now);
     this.trend.arrived(partitionId);
     this.partitions.arrived(partitionId);
+  }
+
+  /**
+   * When a partition with ready messages last made progress, accurate to one interval. For a new leader, that is when
+   * it began to lead.
+   */
+  progressAtMs(partitionId: number): number | undefined {
+    return this.#progressAtMs.get(partitionId);
   }
 
   /** The average rates of a partition since the oldest note. */
@@ -194,6 +207,7 @@ export class FlowMeter {
       if (known !== undefined) left--;
       const isChanged = known === undefined || !isSame(known, flow);
       flows.set(id, isChanged ? flow : known);
+      if (isChanged) this.#noteProgress(id, known ?? NOTHING, flow);
       if (!isChanged || before === undefined) continue;
       this.trend.changed(id, known ?? NOTHING, flow);
       this.#changes?.set(id, index);
@@ -202,7 +216,18 @@ export class FlowMeter {
       // Their only consumers have left, and there never was a message. Or they are gone.
       for (const id of before!.keys()) if (!flows.has(id)) this.#changes.set(id, index);
     }
+    for (const id of left > 0 ? this.#progressAtMs.keys() : []) {
+      if (!flows.has(id)) this.#progressAtMs.delete(id);
+    }
     return this.#newest = { atMs: this.#clock.monotonic(), index, flows };
+  }
+
+  /** Progress is an ack, a dead letter, or the start of a backlog or of work on it. Redeliveries are not progress. */
+  #noteProgress(partitionId: number, before: PartitionFlow, now: PartitionFlow): void {
+    const hasProgressed = now.acked !== before.acked || now.dead !== before.dead ||
+      before.ready === 0 || before.leased === 0 && now.leased > 0;
+    if (now.ready === 0) this.#progressAtMs.delete(partitionId);
+    else if (hasProgressed) this.#progressAtMs.set(partitionId, Math.floor(this.#calendar.now()));
   }
 }
 

@@ -1,6 +1,6 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { ManualClock } from "../../runtime/_testing.ts";
-import { queueSettings, ShardMachine } from "../../queue/mod.ts";
+import { queueSettings, SettleOperation, ShardMachine } from "../../queue/mod.ts";
 import { FlowMeter } from "./flow_meter.ts";
 
 /** A machine with partitions to publish to, and a meter that is checked every 100 ms. */
@@ -42,6 +42,18 @@ function setUp() {
       }),
     detach: (partitionId: number) =>
       apply({ kind: "detachConsumer", sessionId: 1, consumerId: 1, partitionId }),
+    /** How long ago partition 1 made progress. */
+    sinceProgress: () => clock.now() - (meter.progressAtMs(1) ?? NaN),
+    ack: (offset: number) =>
+      apply({
+        kind: "settle",
+        sessionId: 1,
+        consumerId: 1,
+        partitionId: 1,
+        operation: SettleOperation.ack,
+        offsets: [offset],
+        deliveryCounts: [1],
+      }),
     begin: () => meter.begin(machine),
     publish(count: number, partitionId = 1) {
       const baseSequence = sequences.get(partitionId) ?? 0;
@@ -140,4 +152,24 @@ Deno.test("whoever asks again hears which partitions have changed since", async 
   // What a leader knew before does not count for the next one.
   begin();
   assertEquals(changesAfter(second.index).changed, [1, 2, 3]);
+});
+
+Deno.test("a backlog makes progress when work starts or a message is acked, not when it grows", async () => {
+  const { begin, publish, attach, ack, pass, sinceProgress } = setUp();
+  begin();
+  publish(2);
+  await pass(30_000);
+  assert(sinceProgress() >= 25_000);
+  attach(1);
+  await pass(5_000);
+  assert(sinceProgress() <= 5_000, "the first job has started");
+  publish(1);
+  await pass(20_000);
+  assert(sinceProgress() >= 20_000, "a publish is no progress");
+  ack(0);
+  await pass(5_000);
+  assert(sinceProgress() <= 5_000);
+  ack(1);
+  await pass(5_000);
+  assertEquals(sinceProgress(), NaN, "no message is ready");
 });

@@ -5,8 +5,6 @@
  */
 
 import type { Alive, LongestWait, MemberList, ShardMachine, Tally } from "../../queue/mod.ts";
-import type { NodeId } from "../../raft/mod.ts";
-import { nodeOf } from "../common/replica_id.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "./shard.ts";
 import type { ShardCounts } from "./shard_counters.ts";
@@ -26,8 +24,6 @@ export interface ShardMeasures extends ShardCounts {
   /** The messages that passed while this node led. */
   readonly tally: Tally;
   readonly writes: WriteCounts;
-  /** The nodes that vote. During a joint configuration there are two sets, and each needs a majority. */
-  readonly voterSets: readonly (readonly NodeId[])[];
   readonly alive?: Omit<Alive, "longestWait"> & Age;
   readonly partitions: readonly PartitionMeasures[];
   /** Only shard 0 has these, on every node. */
@@ -63,23 +59,30 @@ interface Age {
 
 /** Measures a shard. */
 export function measure(shard: Shard, request: MeasureRequest): ShardMeasures {
-  const { id, machine, configuration: { voters, votersOutgoing } } = shard;
+  const { id, machine } = shard;
   const { alive: isAliveWanted = false, partitionIds = [] } = request;
   const measures = {
     id,
     ...shard.counters.report,
     tally: { ...shard.flow.tally },
     writes: shard.writer.times.report,
-    voterSets: [voters, votersOutgoing].filter((set) => set.length > 0).map((set) =>
-      set.map(nodeOf)
-    ),
     partitions: partitionIds.flatMap((id) => measurePartition(shard, id) ?? []),
   };
   if (!isAliveWanted) return measures;
   const all = id === 0 ? { ...measures, cluster: measureCluster(machine) } : measures;
   if (!shard.hasBegunTerm) return all;
   const { longestWait, ...alive } = machine.alive();
-  return { ...all, alive: { ...alive, oldestMs: waitedMs(shard, longestWait) } };
+  const consumers = alive.consumers + countReceivers(shard);
+  return { ...all, alive: { ...alive, consumers, oldestMs: waitedMs(shard, longestWait) } };
+}
+
+function countReceivers({ machine, flow, clients: { waits } }: Shard): number {
+  const candidates = new Set(waits.polled);
+  for (const [id, { leased }] of flow.flows) if (leased > 0) candidates.add(id);
+  return candidates.values().reduce((count, id) => {
+    const stats = machine.stats(id);
+    return count + (stats === undefined ? 0 : waits.receivers(stats));
+  }, 0);
 }
 
 function measureCluster(machine: ShardMachine): ClusterMeasures {
@@ -95,7 +98,9 @@ function measurePartition(shard: Shard, partitionId: number): PartitionMeasures 
   const tally = { ...shard.flow.partitions.of(partitionId) };
   const measures = { queue, partition: number, tally, isPaused };
   if (!shard.hasBegunTerm) return measures;
-  const { ready, leased, delayed, consumers } = partition.stats();
+  const stats = partition.stats();
+  const { ready, leased, delayed } = stats;
+  const consumers = stats.consumers + shard.clients.waits.receivers(stats);
   const oldestMs = waitedMs(shard, partition.longestWait);
   return { ...measures, alive: { ready, leased, delayed, consumers, oldestMs } };
 }

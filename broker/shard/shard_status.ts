@@ -40,6 +40,8 @@ export function statusOf(shard: Shard): ShardStatus {
     logBytes: shard.store.logBytes,
     sessions: shard.clients.bindings.size,
     featureLevel: shard.machine.level,
+    voterSets: [configuration.voters, configuration.votersOutgoing]
+      .filter((set) => set.length > 0).map((set) => set.map(nodeOf)),
     ...(role === "leader" && { followers: followersOf(status) }),
   };
 }

@@ -51,7 +51,7 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
   "msg get Q/0/2": ["consume"],
   "msg history Q/0/0": ["consume"],
   "msg rm Q/0/2": ["manage"],
-  "explain Q": ["consume"],
+  "explain Q": ALL,
   "explain Q/0/2": ["consume"],
   "cluster status": ["monitor"],
   "cluster edit --shards 1": [],

@@ -8,8 +8,8 @@
 
 import type { NodeStatus } from "../../mod.ts";
 import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
-import type { NodeView } from "../../http/common/cluster_health.ts";
-import { namesOf } from "./node_names.ts";
+import type { NodeView } from "../../health/cluster_health.ts";
+import { namesOf } from "../../text/node_names.ts";
 import { hasFeature } from "../../queue/format/feature_level.ts";
 
 /** A node without which the next feature level cannot be switched on, or that holds it off. */

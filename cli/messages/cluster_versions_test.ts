@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { NodeStatus, ShardStatus } from "../../mod.ts";
-import { healthOf, type NodeView } from "../../http/common/cluster_health.ts";
+import { healthOf, type NodeView } from "../../health/cluster_health.ts";
 import { describeDelays, describeVersions, versionsOf } from "./cluster_versions.ts";
 import { obstaclesTo } from "./upgrade_check.ts";
 

@@ -17,12 +17,12 @@ import { JOIN_TIMEOUT_MS } from "../../broker/common/member_rules.ts";
 import { coreOf } from "../../client/client.ts";
 import { RequestTimeoutError } from "../../client/common/errors.ts";
 import { clusterNode, memberList } from "../../client/manage/members.ts";
-import { healthOf, leaderOf, type NodeView } from "../../http/common/cluster_health.ts";
+import { healthOf, leaderOf, type NodeView } from "../../health/cluster_health.ts";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { adviceOnLost, describeDelays, versionsOf } from "./cluster_versions.ts";
 import { viewNodes } from "./cluster_view.ts";
 import { nodeAt } from "./member_checks.ts";
-import { namesOf } from "./node_names.ts";
+import { namesOf } from "../../text/node_names.ts";
 
 /** How often the cluster is asked, in milliseconds. */
 const LOOK_MS = 250;

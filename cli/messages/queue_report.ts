@@ -22,15 +22,8 @@ import {
   oneLine,
   right,
 } from "../terminal/format.ts";
+import { consumersOf } from "../../health/queue_health.ts";
 import type { Paint } from "../terminal/terminal.ts";
-
-/**
- * Counts the consumers of a queue: as many as the partition with the most has. A consumer takes from all
- * partitions, unless it names some.
- */
-export function consumersOf(report: QueueReport): number {
-  return Math.max(0, ...report.partitions.map((partition) => partition.consumers));
-}
 
 /** Describes a queue for programs. */
 export function queueJson(report: QueueReport): Record<string, unknown> {

@@ -6,9 +6,9 @@
 
 import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { formatMany } from "../terminal/format.ts";
-import type { ClusterHealth, NodeHealth } from "../../http/common/cluster_health.ts";
+import type { ClusterHealth, NodeHealth } from "../../health/cluster_health.ts";
 import { type ClusterVersions, compareVersions } from "./cluster_versions.ts";
-import { namesOf } from "./node_names.ts";
+import { namesOf } from "../../text/node_names.ts";
 
 /** From older versions there is no direct way to this one. */
 const OLDEST_VERSION = LEVEL_VERSIONS[0]!;
@@ -26,7 +26,7 @@ const reasons: Partial<Record<NodeHealth["state"], string>> = {
 /** Says what stands in the way of upgrading a cluster to a version, a sentence each. */
 export function obstaclesTo(
   version: string,
-  { nodes, leaderless, gaps, spare }: ClusterHealth,
+  { nodes, leaderless, gaps, faultTolerance }: ClusterHealth,
   { nodesOf, level = 0 }: ClusterVersions,
 ): string[] {
   const obstacles: string[] = [];
@@ -40,9 +40,11 @@ export function obstaclesTo(
   for (const { nodes: pair } of gaps) {
     obstacles.push(`${namesOf(pair)} are not connected with each other`);
   }
-  if (leaderless > 0) obstacles.push(`${formatMany(leaderless, "shard")} without a leader`);
+  if (leaderless.length > 0) {
+    obstacles.push(`${formatMany(leaderless.length, "shard")} without a leader`);
+  }
   // Fewer nodes never have one to spare: see `pauses`.
-  if (nodes.length > 2 && spare === 0) {
+  if (nodes.length > 2 && faultTolerance === 0) {
     obstacles.push(
       "while one more node restarts, there is no majority, and the cluster stands still",
     );

@@ -107,7 +107,20 @@ export function drawTop(view: TopView, state: TopState, area: Area, paint: Paint
 function headLines(view: TopView, rows: number, paint: Paint): string[] {
   if (rows < ROWS_MIN) return [];
   const nodeRows = Math.max(1, Math.floor(rows / NODES_SHARE));
-  return [...summaryLines(view, paint), ...nodeLines(view, nodeRows, paint), ""];
+  return [
+    ...summaryLines(view, paint),
+    ...nodeLines(view, nodeRows, paint),
+    findingLine(view, paint),
+  ];
+}
+
+/** The worst problem of the cluster. The line is blank without one, so that the queues stay in place. */
+function findingLine({ overview, cluster = overview }: TopView, paint: Paint): string {
+  const [worst] = cluster?.findings ?? [];
+  if (worst === undefined) return "";
+  return (worst.severity === "critical" ? paint.red : paint.yellow)(
+    oneLine(worst.message, Infinity),
+  );
 }
 
 /** Writes the same for those who look once: all queues, and no keys. */
@@ -227,10 +240,10 @@ function queueLine(
   isChosen: boolean,
   paint: Paint,
 ): string {
-  const { name, paused, ready, leased, delayed, dead, oldestAt, rates, consumers } = queue;
-  const remark = paused ? " paused" : "";
+  const { name, condition, ready, leased, delayed, dead, oldestAt, rates, consumers } = queue;
+  const remark = condition === "paused" || condition === "stalled" ? ` ${condition}` : "";
   const width = nameWidth(columns) - 2 - remark.length;
-  const shown = oneLine(name, Math.max(1, width)) + (paused ? paint.yellow(remark) : "");
+  const shown = oneLine(name, Math.max(1, width)) + (remark === "" ? "" : paint.yellow(remark));
   const cells = [
     shortCount(ready),
     shortCount(leased),
@@ -241,8 +254,7 @@ function queueLine(
     shortRate(rates.acked),
     shortCount(consumers),
   ];
-  const isStuck = ready > 0 && consumers === 0;
-  if (isStuck) cells[7] = paint.yellow(cells[7]!);
+  if (condition === "noConsumer") cells[7] = paint.yellow(cells[7]!);
   return isChosen
     ? row(`> ${paint.bold(shown)}`, cells, columns)
     : row(`  ${shown}`, cells, columns);

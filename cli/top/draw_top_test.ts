@@ -13,6 +13,7 @@ const atMs = Date.parse("2026-05-01T12:00:00Z");
 function queue(name: string, numbers: Partial<QueueNumbers> = {}): QueueNumbers {
   return {
     name,
+    condition: numbers.paused ? "paused" : "busy",
     paused: false,
     ready: 0,
     leased: 0,
@@ -53,6 +54,7 @@ function viewOf(
     queues: new Map(queues.map((one) => [one.name, one])),
     nodes,
     shards: more.shards ?? { count: 3, leaderless: [] },
+    findings: more.findings ?? [],
   };
   const told = { cluster: undefined, problem: undefined, reasons: undefined };
   return { clusterId: "5d41402a", ...told, overview, ...more };
@@ -124,6 +126,18 @@ Deno.test("top says what is wrong with the cluster", () => {
     "3     away       0  -                -        -          -",
   ]);
   assertEquals(lines.at(-4), "Cannot get the counts of all queues within 10000 ms");
+});
+
+Deno.test("top shows the worst finding, and marks stalled queues", () => {
+  const view = viewOf([queue("jobs", { ready: 5, consumers: 1, condition: "stalled" })], {
+    findings: [
+      { kind: "split", severity: "critical", message: "There are two clusters." },
+      { kind: "clock", severity: "warning", message: "A clock is wrong." },
+    ],
+  });
+  const lines = drawTop(view, FIRST_STATE, terminal, plain);
+  assertEquals(lines[6], "There are two clusters.");
+  assert(lines[8]!.startsWith("  jobs stalled "), lines[8]);
 });
 
 Deno.test("top shows nodes that are not well before the others", () => {

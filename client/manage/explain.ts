@@ -6,6 +6,7 @@
  */
 
 import { isRetryable, type NodeInfo, type NodeStatus } from "../../wire/mod.ts";
+import { isServed } from "../../health/quorum.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import {
   FlowMQError,
@@ -14,6 +15,7 @@ import {
   RequestTimeoutError,
 } from "../common/errors.ts";
 import {
+  explainCounts,
   explainEmpty,
   explainMessage,
   explainShard,
@@ -25,7 +27,7 @@ import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { clusterMetadata, nodeStatus } from "./nodes.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { type PeekedMessage, peekQueue } from "./peek.ts";
-import { type PartitionActivity, queueActivity } from "./queue_report.ts";
+import { type PartitionActivity, queueActivity, queueReport } from "./queue_report.ts";
 
 /** An election takes less time: a shard that does not answer for so long has a problem. */
 const PATIENCE_MS = 3_000;
@@ -68,8 +70,19 @@ async function explainOne(
   options: WaitOptions,
 ): Promise<Explanation> {
   const report = await findMessage(core, messagePlace(id), options);
-  const activity = await queueActivity(core, report.queue, options);
+  const activity = await activityOf(core, report.queue, options);
   return explainMessage(report, activity.find((one) => one.partition === report.partition)!);
+}
+
+/** A receiver takes from one partition at a time, but serves all of them. */
+async function activityOf(
+  core: ClientCore,
+  name: string,
+  options: WaitOptions,
+): Promise<PartitionActivity[]> {
+  const activity = await queueActivity(core, name, options);
+  const receivers = Math.max(0, ...activity.map(({ receivers = 0 }) => receivers));
+  return activity.map((partition) => ({ ...partition, receivers }));
 }
 
 async function explainQueue(
@@ -77,8 +90,27 @@ async function explainQueue(
   name: string,
   options: WaitOptions,
 ): Promise<Explanation[]> {
-  const activity = await queueActivity(core, name, options);
-  const found = await Promise.all(activity.map(async (partition) => {
+  const activity = await activityOf(core, name, options);
+  const found = await explainNextMessages(core, name, activity, options).catch(async (error) => {
+    if (!isForbidden(error)) throw error;
+    // Reading messages requires `consume`. Any permission on the queue allows reading its counts.
+    const { partitions } = await queueReport(core, name, options);
+    return activity.map((one) => {
+      const counts = partitions.find(({ partition }) => partition === one.partition);
+      return counts && explainCounts(name, one, counts);
+    });
+  });
+  const explanations = found.filter((one) => one !== undefined);
+  return explanations.length > 0 ? explanations : [explainEmpty(name)];
+}
+
+function explainNextMessages(
+  core: ClientCore,
+  name: string,
+  activity: readonly PartitionActivity[],
+  options: WaitOptions,
+): Promise<(Explanation | undefined)[]> {
+  return Promise.all(activity.map(async (partition) => {
     const message = await nextOf(core, name, partition, options);
     return message && explainMessage(
       {
@@ -94,8 +126,6 @@ async function explainQueue(
       partition,
     );
   }));
-  const explanations = found.filter((one) => one !== undefined);
-  return explanations.length > 0 ? explanations : [explainEmpty(name)];
 }
 
 /** The oldest message that is ready, or else the oldest that there is. */
@@ -130,15 +160,6 @@ async function explainShards(core: ClientCore, options: WaitOptions): Promise<Ex
       shard: statuses[i]?.shards.find((one) => one.id === id),
     }));
     return isServed(witnesses) ? [] : [explainShard(id, witnesses, [...new Set(obstacles)])];
-  });
-}
-
-/** Whether some node leads, and a majority of all nodes follows it. */
-function isServed(witnesses: readonly ShardWitness[]): boolean {
-  return witnesses.some(({ id, shard }) => {
-    if (shard?.role !== "leader") return false;
-    const followers = witnesses.filter((witness) => witness.shard?.leader === id).length;
-    return followers * 2 > witnesses.length;
   });
 }
 

@@ -9,9 +9,10 @@ import type {
   ConsumerReport,
   KeyBlockReport,
   NodeInfo,
+  PartitionCounts,
   PartitionInspection,
-  ShardStatus,
 } from "../../wire/mod.ts";
+import { electorateOf, marginOf, type Replica } from "../../health/quorum.ts";
 import type { MessageReport } from "./message_by_id.ts";
 import { formatMessageId } from "../common/message_id.ts";
 import type { PeekedMessage } from "./peek.ts";
@@ -30,7 +31,8 @@ import type { PeekedMessage } from "./peek.ts";
  * - `keyRate`: its key has reached the rate that the queue allows;
  * - `queueRate`: its partition has reached its share of the rate that the queue has;
  * - `queueGrowing`: its queue is getting more partitions, and another one may have older messages of its key;
- * - `noCredit`: each consumer holds as many messages as its prefetch allows;
+ * - `noCredit`: every consumer is busy: it has reached its prefetch limit, or has yet to send its next receive request;
+ * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the message;
  * - `underWay`: a consumer is just getting it;
  * - `noQuorum`: too few nodes answer for the shard to work;
  * - `noLeader`: enough nodes answer, but the shard has no leader.
@@ -50,6 +52,7 @@ export type ExplanationReason =
   | "queueRate"
   | "queueGrowing"
   | "noCredit"
+  | "heldBack"
   | "underWay"
   | "noQuorum"
   | "noLeader";
@@ -113,9 +116,7 @@ export function explainEmpty(name: string): Explanation {
 }
 
 /** A node, and its replica of a shard; `undefined` if the node does not answer. */
-export interface ShardWitness extends Pick<NodeInfo, "id" | "address"> {
-  readonly shard: Pick<ShardStatus, "role" | "leader"> | undefined;
-}
+export interface ShardWitness extends Replica, Pick<NodeInfo, "address"> {}
 
 /**
  * Explains a shard that does not answer.
@@ -128,26 +129,25 @@ export function explainShard(
   obstacles: readonly string[] = [],
 ): Explanation {
   const silent = witnesses.filter((witness) => witness.shard === undefined);
-  const count = witnesses.length;
-  const voters =
-    witnesses.filter((witness) => witness.shard !== undefined && witness.shard.role !== "learner")
-      .length;
-  const quorum = Math.floor(count / 2) + 1;
+  const electorate = electorateOf(witnesses);
+  const { voters, available, needed } = electorate;
   const missing = listed(
     silent.map(({ id, address }) => `node ${id} (${address ?? "address unknown"})`),
   );
   const cut = obstacles.map((one) => `; ${one[0]!.toLowerCase()}${one.slice(1)}`).join("");
-  if (voters < quorum) {
-    const learners = count - silent.length - voters;
+  if (marginOf(electorate) < 0) {
+    const learners = witnesses.filter(({ id, shard }) =>
+      voters.includes(id) && shard?.role === "learner"
+    ).length;
     const sentence =
-      `no quorum on shard ${shard}: ${voters} of ${count} nodes can vote, ${quorum} ` +
+      `no quorum on shard ${shard}: ${available} of ${voters.length} voters can vote, ${needed} ` +
       "are needed" + (silent.length === 0 ? "" : `; ${missing} unreachable`) +
       (learners === 0 ? "" : `; ${learners} still catching up`) + cut;
     return { reason: "noQuorum", sentence, shard };
   }
   const leader = witnesses.find((witness) => witness.shard?.role === "leader");
   const known = leader === undefined
-    ? `shard ${shard} has no leader at the moment: ${voters} of ${count} nodes answer, and are to ` +
+    ? `shard ${shard} has no leader at the moment: ${available} of ${voters.length} voters answer, and are to ` +
       "elect one"
     : `shard ${shard} did not answer: node ${leader.id} leads it, and is busy or cut off from the ` +
       "others";
@@ -205,37 +205,69 @@ function explainBlock(
 
 function explainReady(
   message: PeekedMessage,
-  { paused, consumerCount, consumers }: PartitionInspection,
+  partition: PartitionInspection,
   nowMs: number,
 ): Explanation {
   const { id, block } = message;
-  if (paused) return because("paused", id, "is ready, and its queue is paused");
-  // Who receives without a consumer is only known by what it holds.
+  // A leader before 0.4.0 reports no receivers, but a sessionless lease proves that there is one.
   const isReceived = block?.by === "leased" && block.lease.consumer.sessionId === 0;
-  if (block?.by === "growing" || consumerCount === 0 && isReceived) {
-    return explainBlock(message, block, nowMs);
+  const { reason, why } = waitOf(isReceived ? { ...partition, receivers: 1 } : partition, nowMs);
+  const isBlocked = block !== undefined && reason !== "paused" &&
+    (block.by === "growing" || reason === "noCredit" || reason === "underWay");
+  return isBlocked ? explainBlock(message, block, nowMs) : because(reason, id, why);
+}
+
+/** Explains a partition by its counts, for users who may not read its messages; `undefined` if it is empty. */
+export function explainCounts(
+  queue: string,
+  partition: PartitionInspection & { readonly partition: number; readonly nowMs: number },
+  { ready, leased, delayed }: Pick<PartitionCounts, "ready" | "leased" | "delayed">,
+): Explanation | undefined {
+  const explain = (reason: ExplanationReason, why: string): Explanation => ({
+    reason,
+    sentence: `The next message of ${queue}/${partition.partition} ${why}`,
+  });
+  if (ready > 0) {
+    const { reason, why } = waitOf(partition, partition.nowMs);
+    // A consumer with capacity gets a ready message at once, unless something holds the message back.
+    return reason === "underWay"
+      ? explain("heldBack", "is ready, and key order or a rate limit holds it back")
+      : explain(reason, why);
+  }
+  if (leased > 0) return explain("leased", "is leased to a consumer");
+  return delayed > 0 ? explain("delayed", "is delayed") : undefined;
+}
+
+/** Why a ready message waits, as far as the consumers of its partition explain it. */
+function waitOf(
+  { paused, consumerCount, consumers, receivers = 0 }: PartitionInspection,
+  nowMs: number,
+): { reason: ExplanationReason; why: string } {
+  if (paused) return { reason: "paused", why: "is ready, and its queue is paused" };
+  const present = consumers.filter(({ receiving }) => receiving);
+  if (present.length === 0 && receivers > 0) {
+    const why = "is ready, and waits for the next receive request (HTTP, SQS or receive())";
+    return { reason: "noCredit", why };
   }
   if (consumerCount === 0) {
-    return because("noConsumer", id, "is ready, and nobody consumes from its partition");
+    return { reason: "noConsumer", why: "is ready, and nobody consumes from its partition" };
   }
-  const present = consumers.filter(({ receiving }) => receiving);
   if (present.length === 0) {
     const names = listed(consumers.map((one) => awayOf(one, nowMs)), consumerCount);
     const why = `is ready, and no consumer of its partition is connected: ${names}`;
-    return because("consumersAway", id, why);
+    return { reason: "consumersAway", why };
   }
-  if (block !== undefined) return explainBlock(message, block, nowMs);
   const free = present.find(({ held, prefetch }) => held < prefetch);
   if (free !== undefined) {
-    return because("underWay", id, `is on its way: ${nameOf(free)} has credit`);
+    return { reason: "underWay", why: `is being delivered to ${nameOf(free)}` };
   }
   const byAge = present.toSorted((a, b) => (a.heldSinceMs ?? nowMs) - (b.heldSinceMs ?? nowMs));
   const holders = byAge.map((one) =>
     `${nameOf(one)} holds ${one.held} of ${one.prefetch}, the longest since ` +
     at(one.heldSinceMs ?? nowMs, nowMs)
   );
-  const why = `is ready, and no consumer of its partition has credit: ${listed(holders)}`;
-  return because("noCredit", id, why);
+  const why = `is ready, and all consumers are busy (at their prefetch limit): ${listed(holders)}`;
+  return { reason: "noCredit", why };
 }
 
 function nameOf({ clientName, address }: ConsumerReport): string {

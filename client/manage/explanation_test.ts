@@ -1,6 +1,13 @@
 import { assertEquals } from "@std/assert";
 import type { ConsumerReport, PeekedRecord, ShardStatus } from "../../wire/mod.ts";
-import { explainEmpty, explainMessage, explainShard, type ShardWitness } from "./explanation.ts";
+import { isServed } from "../../health/quorum.ts";
+import {
+  explainCounts,
+  explainEmpty,
+  explainMessage,
+  explainShard,
+  type ShardWitness,
+} from "./explanation.ts";
 import type { MessageReport } from "./message_by_id.ts";
 import { PeekedMessage } from "./peek.ts";
 
@@ -46,10 +53,11 @@ function explained(
   fields: Parameters<typeof report>[0],
   consumers: readonly ConsumerReport[] = [],
   paused = false,
+  receivers = 0,
 ): [string, string] {
   const rates = { published: 0, delivered: 0, acked: 0, windowMs: 1 };
   const partition = { partitionId: 1, paused, rates, consumerCount: consumers.length, consumers };
-  const { reason, sentence } = explainMessage(report(fields), partition);
+  const { reason, sentence } = explainMessage(report(fields), { ...partition, receivers });
   return [reason, sentence];
 }
 
@@ -171,7 +179,7 @@ Deno.test("a ready message, and no consumer with credit", () => {
   }));
   assertEquals(explained({}, [away, mailer]), [
     "noCredit",
-    "orders/0/17 is ready, and no consumer of its partition has credit: mailer (10.0.0.1:4000) holds " +
+    "orders/0/17 is ready, and all consumers are busy (at their prefetch limit): mailer (10.0.0.1:4000) holds " +
     "10 of 10, the longest since 2026-01-01T11:59:55.750Z (4.3 s ago)",
   ]);
   const [, sentence] = explained({}, crowd);
@@ -182,7 +190,7 @@ Deno.test("a ready message, and no consumer with credit", () => {
 Deno.test("a ready message that a consumer gets now", () => {
   assertEquals(explained({}, [mailer, { ...mailer, clientName: "printer", held: 9 }]), [
     "underWay",
-    "orders/0/17 is on its way: printer (10.0.0.1:4000) has credit",
+    "orders/0/17 is being delivered to printer (10.0.0.1:4000)",
   ]);
 });
 
@@ -195,21 +203,27 @@ Deno.test("a queue with nothing in it", () => {
 
 function witness(nodeId: number, role?: ShardStatus["role"], leader = 0): ShardWitness {
   const address = `10.0.0.${nodeId}:7400`;
-  return { id: nodeId, address, shard: role === undefined ? undefined : { role, leader } };
+  return {
+    id: nodeId,
+    address,
+    shard: role === undefined
+      ? undefined
+      : { role, leader, term: 1, commitIndex: 1, voterSets: [[1, 2, 3]] },
+  };
 }
 
 Deno.test("a shard without a quorum", () => {
   assertEquals(explainShard(1, [witness(1), witness(2, "preCandidate"), witness(3)]), {
     reason: "noQuorum",
     sentence:
-      "no quorum on shard 1: 1 of 3 nodes can vote, 2 are needed; node 1 (10.0.0.1:7400) and " +
+      "no quorum on shard 1: 1 of 3 voters can vote, 2 are needed; node 1 (10.0.0.1:7400) and " +
       "node 3 (10.0.0.3:7400) unreachable",
     shard: 1,
   });
   const { sentence } = explainShard(0, [witness(1), witness(2, "follower"), witness(3, "learner")]);
   assertEquals(
     sentence,
-    "no quorum on shard 0: 1 of 3 nodes can vote, 2 are needed; node 1 (10.0.0.1:7400) unreachable; " +
+    "no quorum on shard 0: 1 of 3 voters can vote, 2 are needed; node 1 (10.0.0.1:7400) unreachable; " +
       "1 still catching up",
   );
 });
@@ -218,7 +232,7 @@ Deno.test("a shard without a leader", () => {
   const [first, second] = [witness(1, "candidate"), witness(2, "follower")];
   assertEquals(explainShard(1, [first, second, witness(3)]), {
     reason: "noLeader",
-    sentence: "shard 1 has no leader at the moment: 2 of 3 nodes answer, and are to elect one; " +
+    sentence: "shard 1 has no leader at the moment: 2 of 3 voters answer, and are to elect one; " +
       "node 3 (10.0.0.3:7400) unreachable",
     shard: 1,
   });
@@ -236,7 +250,44 @@ Deno.test("a shard whose nodes do not let each other in", () => {
   const nodes = [1, 2, 3].map((id) => witness(id, "preCandidate"));
   assertEquals(
     explainShard(0, nodes, ["Nodes 1 and 2 have different secrets"]).sentence,
-    "shard 0 has no leader at the moment: 3 of 3 nodes answer, and are to elect one; " +
+    "shard 0 has no leader at the moment: 3 of 3 voters answer, and are to elect one; " +
       "nodes 1 and 2 have different secrets",
   );
+});
+
+Deno.test("a non-voter neither completes a quorum nor enlarges it", () => {
+  const [third, fourth] = [witness(3), witness(4)];
+  assertEquals(isServed([witness(1, "leader", 1), witness(2, "follower", 1), third, fourth]), true);
+  const electing = [witness(1, "candidate"), witness(2, "follower"), third, fourth];
+  assertEquals(explainShard(0, electing).reason, "noLeader");
+  const outvoted = [witness(1, "leader", 1), witness(2), third, witness(4, "follower", 1)];
+  assertEquals([isServed(outvoted), explainShard(0, outvoted).reason], [false, "noQuorum"]);
+});
+
+Deno.test("a sessionless receiver counts as a consumer", () => {
+  assertEquals(explained({}, [], false, 1), [
+    "noCredit",
+    "orders/0/17 is ready, and waits for the next receive request (HTTP, SQS or receive())",
+  ]);
+  assertEquals(explained({}, [away], false, 1)[0], "noCredit");
+  const block = { by: "rate", untilMs: nowMs + 250, ofQueue: true } as const;
+  assertEquals(explained({ block }, [], false, 1)[0], "queueRate");
+});
+
+Deno.test("counts explain a partition to users who may not read its messages", () => {
+  const explain = (counts: object, ...consumers: ConsumerReport[]) => {
+    const rates = { published: 0, delivered: 0, acked: 0, windowMs: 1 };
+    const place = { partitionId: 1, partition: 2, nowMs, paused: false, rates };
+    const partition = { ...place, consumerCount: consumers.length, consumers };
+    return explainCounts("orders", partition, { ready: 0, leased: 0, delayed: 0, ...counts });
+  };
+  assertEquals(explain({ ready: 1 }), {
+    reason: "noConsumer",
+    sentence: "The next message of orders/2 is ready, and nobody consumes from its partition",
+  });
+  assertEquals(explain({ ready: 1 }, mailer)?.reason, "noCredit");
+  assertEquals(explain({ ready: 1 }, { ...mailer, held: 0 })?.reason, "heldBack");
+  assertEquals(explain({ leased: 1, delayed: 1 }, mailer)?.reason, "leased");
+  assertEquals(explain({ delayed: 1 })?.reason, "delayed");
+  assertEquals(explain({}), undefined);
 });

@@ -25,7 +25,7 @@ const LIST_SHARE = 0.02;
 interface ShardPartitions {
   /** By their ids: their numbers, and the places of their queues in the list. */
   readonly listed: Map<number, { readonly number: number; readonly place: number }>;
-  /** The ids of those that were counted before, and of the others. */
+  /** The ids of those for which changes are enough, and of those that must be counted in full. */
   known: number[];
   unknown: number[];
 }
@@ -92,9 +92,8 @@ export class LiveReports {
         shard.listed.set(id, { number, place });
         const counts = before.get(id);
         // One that has come from another shard has to be counted there first.
-        const isKnown = counts?.shard === home;
-        if (isKnown) this.#counts.set(id, counts);
-        (isKnown ? shard.known : shard.unknown).push(id);
+        if (counts?.shard === home) this.#counts.set(id, counts);
+        (this.#isKnown(id) ? shard.known : shard.unknown).push(id);
       }
     }
   }
@@ -108,14 +107,21 @@ export class LiveReports {
     ]);
     // A node of an older version tells no index, and everything each time.
     this.#indexes.set(id, Math.min(...answers.map(({ index = 0 }) => index)));
-    for (const counts of answers.flatMap(({ partitions }) => partitions)) {
+    const changed = answers.flatMap(({ partitions }) => partitions);
+    for (const counts of changed) {
       const { number, place } = listed.get(counts.partitionId)!;
       this.#counts.set(counts.partitionId, { ...counts, partition: number, shard: id });
       this.#changed.add(place);
     }
-    if (unknown.length === 0) return;
-    shard.known = [...listed.keys()].filter((one) => this.#counts.has(one));
-    shard.unknown = unknown.filter((one) => !this.#counts.has(one));
+    if (unknown.length === 0 && changed.every(({ receivers }) => receivers === undefined)) return;
+    shard.known = [...listed.keys()].filter((one) => this.#isKnown(one));
+    shard.unknown = [...listed.keys()].filter((one) => !this.#isKnown(one));
+  }
+
+  /** A receiver leaves without an entry in the log, so the shard would not report that as a change. */
+  #isKnown(partitionId: number): boolean {
+    const counts = this.#counts.get(partitionId);
+    return counts !== undefined && counts.receivers === undefined;
   }
 
   *#ask(

@@ -7,7 +7,7 @@
 import type { Cluster, Node } from "../api/json_forms.ts";
 import { Health } from "../parts/health.tsx";
 import { Badge, Card, When, WideTable } from "../parts/marks.tsx";
-import { live } from "../state/live.ts";
+import { clusterNumbers } from "../state/live.ts";
 import { cluster, useNodes } from "../state/nodes.ts";
 import { may } from "../state/session.ts";
 import { bytes, count, many, size, span } from "../words/numbers.ts";
@@ -17,11 +17,13 @@ const REFRESH_MS = 5_000;
 
 export function ClusterPage() {
   const nodes = useNodes(REFRESH_MS);
-  if (live.value === undefined) return <p class="waiting">Waiting for the first numbers …</p>;
+  if (clusterNumbers.value === undefined) {
+    return <p class="waiting">Waiting for the first numbers …</p>;
+  }
   return (
     <>
       <h1 class="unseen">Cluster</h1>
-      <Health details={nodes} />
+      <Health />
       {may("monitor")
         ? (
           <>
@@ -60,7 +62,7 @@ function Members({ nodes }: { nodes: readonly Node[] }) {
               {node.obstacle !== undefined
                 ? (
                   <td colSpan={6}>
-                    <Badge mood="bad">does not answer</Badge> {node.obstacle}
+                    <Badge mood="bad">unreachable</Badge> {node.obstacle}
                   </td>
                 )
                 : (
@@ -92,9 +94,9 @@ function Members({ nodes }: { nodes: readonly Node[] }) {
 }
 
 /** What is unusual about the place of a node in the cluster. */
-function Membership({ state = "member", shardsLeft = 0, isDrained }: Node) {
+function Membership({ state = "member", shardsLeft = [], isDrained }: Node) {
   if (state !== "member") {
-    return <Badge mood="busy">{state}, {many(shardsLeft, "shard")} to go</Badge>;
+    return <Badge mood="busy">{state}, {many(shardsLeft.length, "shard")} to go</Badge>;
   }
   return isDrained === true ? <Badge mood="warn">drained</Badge> : null;
 }
@@ -146,6 +148,7 @@ function Replica({ shard, node, leader, nodes }: ReplicaProps) {
   if (node === leader) return <Badge mood="good">leads</Badge>;
   const own = nodes.find(({ nodeId }) => nodeId === node);
   if (own?.obstacle !== undefined) return <Badge mood="bad">away</Badge>;
+  if (leader === 0) return <Badge mood="warn">no leader</Badge>;
   const lead = nodes.find(({ nodeId }) => nodeId === leader)?.shards?.find(({ id }) =>
     id === shard
   );

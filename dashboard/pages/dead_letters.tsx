@@ -15,7 +15,7 @@ import { live } from "../state/live.ts";
 import { progress, redrive, stop } from "../state/redrive.ts";
 import { messageLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLetterPlaceOf, deadLettersOf } from "../state/condition.ts";
+import { deadLetterPlaceOf, deadLettersOf } from "../state/dead_letter_counts.ts";
 import { count, many } from "../words/numbers.ts";
 import { previewOf } from "./messages.tsx";
 import type { QueueProps } from "./queue.tsx";

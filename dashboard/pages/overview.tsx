@@ -6,29 +6,28 @@
 
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
-import type { Trend, WatchedNode } from "../api/json_forms.ts";
+import { needsAttention } from "../../health/queue_health.ts";
+import type { NodeNumbers, Trend } from "../api/json_forms.ts";
 import { Chart } from "../parts/chart.tsx";
-import { Health } from "../parts/health.tsx";
+import { AwaitingQueues, Health } from "../parts/health.tsx";
 import { Card, Figure } from "../parts/marks.tsx";
 import { useAnswer } from "../state/answers.ts";
-import { live, moments } from "../state/live.ts";
-import { cluster, useNodes } from "../state/nodes.ts";
+import { clusterNumbers, live, moments } from "../state/live.ts";
+import { cluster } from "../state/nodes.ts";
 import { link, queueLink } from "../state/route.ts";
-import { deadLettersWaiting, standsStill } from "../state/condition.ts";
-import { isSilent } from "../words/health.ts";
+import { deadLettersWaiting } from "../state/dead_letter_counts.ts";
 import { brief, count, rate, size } from "../words/numbers.ts";
 import { ratesOf, series } from "../words/series.ts";
 import { Queues } from "./queue_list.tsx";
 import { Welcome } from "./welcome.tsx";
 
 export function Overview() {
-  const details = useNodes();
-  if (live.value === undefined) return <p class="waiting">Waiting for the first numbers …</p>;
+  if (live.value === undefined) return <AwaitingQueues />;
   return (
     <>
       <h1 class="unseen">Queues</h1>
       <div>
-        <Health details={details} />
+        <Health />
         <StalledQueues />
       </div>
       <div class="columns">
@@ -45,14 +44,13 @@ const NAMES_MAX = 4;
 
 /** The queues in which messages wait that nobody gets. */
 function StalledQueues() {
-  const { queues, atMs } = live.value!;
-  const still = [...queues.values()].filter((queue) => standsStill(queue, atMs))
+  const still = [...live.value!.queues.values()].filter(needsAttention)
     .toSorted((a, b) => b.ready - a.ready);
   if (still.length === 0) return null;
   return (
     <p class="state warn">
       <span>
-        {still.length === 1 ? "One queue stands" : `${count(still.length)} queues stand`} still:
+        {still.length === 1 ? "One queue needs" : `${count(still.length)} queues need`} attention:
         {" "}
         {still.slice(0, NAMES_MAX).map(({ name }, i) => (
           <Fragment key={name}>
@@ -127,7 +125,7 @@ function known(perSecond: number | null | undefined): string {
 }
 
 function Nodes() {
-  const { nodes, shards } = live.value!;
+  const { nodes, shards } = clusterNumbers.value!;
   const own = cluster.value?.nodeId;
   return (
     <Card title="Nodes" side={<a href={link("cluster")}>Shards and replicas</a>}>
@@ -144,7 +142,7 @@ function Nodes() {
           {nodes.map((node) => (
             <tr key={node.id}>
               <th scope="row">
-                <span class={`dot ${isSilent(node) ? "bad" : "good"}`} aria-hidden="true" />
+                <span class={`dot ${isUnreachable(node) ? "bad" : "good"}`} aria-hidden="true" />
                 {`Node ${node.id} `}
                 <small>{placeOf(node, own)}</small>
               </th>
@@ -159,8 +157,13 @@ function Nodes() {
   );
 }
 
-function placeOf(node: WatchedNode, own: number | undefined): string | null {
-  if (isSilent(node)) return "does not answer";
+/** Without the `monitor` permission, only the connection to this node is known. */
+function isUnreachable({ state, connected }: NodeNumbers): boolean {
+  return state === undefined ? !connected : ["down", "no answer", "cut off"].includes(state);
+}
+
+function placeOf(node: NodeNumbers, own: number | undefined): string | null {
+  if (isUnreachable(node)) return "unreachable";
   if (node.membership !== undefined && node.membership !== "member") return node.membership;
   if (node.isDrained === true) return "drained";
   return node.id === own ? "this one" : node.address;

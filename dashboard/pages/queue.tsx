@@ -7,12 +7,14 @@
 import type { ComponentType } from "preact";
 import { originOfDead } from "../../queue/format/queue_name.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
+import type { QueueNumbers } from "../api/json_forms.ts";
 import { ConditionBadge } from "../parts/condition.tsx";
-import { live, type LiveQueue } from "../state/live.ts";
+import { AwaitingQueues } from "../parts/health.tsx";
+import { live } from "../state/live.ts";
 import { pause, purge, remove } from "../state/orders.ts";
 import { goTo, queueLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLettersOf } from "../state/condition.ts";
+import { deadLettersOf } from "../state/dead_letter_counts.ts";
 import { brief, many } from "../words/numbers.ts";
 import { DeadLetters } from "./dead_letters.tsx";
 import { Messages } from "./messages.tsx";
@@ -22,14 +24,14 @@ import { Schedules } from "./schedules.tsx";
 import { Settings } from "./settings.tsx";
 
 export interface QueueProps {
-  readonly queue: LiveQueue;
+  readonly queue: QueueNumbers;
 }
 
 interface Tab {
   readonly title: string;
   readonly page: ComponentType<QueueProps>;
   /** How many things are there to see. */
-  readonly count?: (queue: LiveQueue) => number;
+  readonly count?: (queue: QueueNumbers) => number;
 }
 
 const TABS: Readonly<Record<string, Tab>> = {
@@ -49,7 +51,7 @@ const TABS: Readonly<Record<string, Tab>> = {
 };
 
 export function QueuePage({ name, tab }: { name: string; tab: string }) {
-  if (live.value === undefined) return <p class="waiting">Waiting for the first numbers …</p>;
+  if (live.value === undefined) return <AwaitingQueues />;
   const queue = live.value.queues.get(name);
   if (queue === undefined) {
     return (
@@ -68,7 +70,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
     <>
       <header class="title">
         <h1>{name}</h1>
-        <ConditionBadge queue={queue} nowMs={live.value.atMs} />
+        <ConditionBadge queue={queue} />
         <Orders queue={queue} />
       </header>
       <nav class="tabs" aria-label={`Parts of ${name}`}>

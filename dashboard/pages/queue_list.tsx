@@ -5,23 +5,25 @@
  */
 
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { needsAttention } from "../../health/queue_health.ts";
+import type { QueueNumbers } from "../api/json_forms.ts";
 import { type Column, type Sorting, VirtualTable } from "../parts/virtual_table.tsx";
 import { Condition, ConditionBadge } from "../parts/condition.tsx";
-import { live, type LiveQueue } from "../state/live.ts";
+import { live } from "../state/live.ts";
 import { goTo, isMessageId, messageLink, queueLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLettersOf, isForDeadLetters, standsStill } from "../state/condition.ts";
+import { deadLettersOf, isForDeadLetters } from "../state/dead_letter_counts.ts";
 import { age, brief, count, rate } from "../words/numbers.ts";
 import { NewQueue } from "./new_queue.tsx";
 
 interface Numbers {
-  readonly queues: ReadonlyMap<string, LiveQueue>;
+  readonly queues: ReadonlyMap<string, QueueNumbers>;
   readonly atMs: number;
 }
 
 /** What each column sorts by: text upwards first, and numbers downwards. */
-const SORTS: Readonly<Record<string, (queue: LiveQueue, numbers: Numbers) => number>> = {
-  Standing: (queue, { atMs }) => standsStill(queue, atMs) ? queue.ready : -1,
+const SORTS: Readonly<Record<string, (queue: QueueNumbers, numbers: Numbers) => number>> = {
+  Status: (queue) => needsAttention(queue) ? queue.ready : -1,
   In: ({ rates }) => rates.published,
   Out: ({ rates }) => rates.acked,
   Ready: ({ ready }) => ready,
@@ -32,13 +34,13 @@ const SORTS: Readonly<Record<string, (queue: LiveQueue, numbers: Numbers) => num
   Consumers: ({ consumers }) => consumers,
 };
 
-const FILTERS: Readonly<Record<string, (queue: LiveQueue, numbers: Numbers) => boolean>> = {
+const FILTERS: Readonly<Record<string, (queue: QueueNumbers, numbers: Numbers) => boolean>> = {
   All: () => true,
-  "Stand still": (queue, { atMs }) => standsStill(queue, atMs),
+  "Need attention": needsAttention,
   "Dead letters": (queue, { queues }) =>
     deadLettersOf(queue, queues) > 0 ||
     isForDeadLetters(queue) && queue.ready + queue.delayed > 0,
-  Moving: ({ rates }) => rates.published > 0 || rates.acked > 0,
+  Active: ({ rates }) => rates.published > 0 || rates.acked > 0,
 };
 
 export function Queues() {
@@ -114,13 +116,13 @@ export function Queues() {
 function sorted(numbers: Numbers, search: string, filter: string, { by, isDown }: Sorting) {
   const wanted = search.trim().toLowerCase();
   const fits = FILTERS[filter]!;
-  const found: LiveQueue[] = [];
+  const found: QueueNumbers[] = [];
   for (const queue of numbers.queues.values()) {
     if (queue.name.toLowerCase().includes(wanted) && fits(queue, numbers)) found.push(queue);
   }
   const rank = SORTS[by];
   const ranks = rank && new Map(found.map((queue) => [queue, rank(queue, numbers)]));
-  const byName = (a: LiveQueue, b: LiveQueue) => a.name < b.name ? -1 : 1;
+  const byName = (a: QueueNumbers, b: QueueNumbers) => a.name < b.name ? -1 : 1;
   found.sort((a, b) => (ranks === undefined ? 0 : ranks.get(a)! - ranks.get(b)!) || byName(a, b));
   if (isDown) found.reverse();
   return found.map(({ name }) => name);
@@ -130,7 +132,7 @@ function columnsFor(numbers: Numbers): Column<string>[] {
   const { queues, atMs } = numbers;
   const number = (
     name: string,
-    show: (queue: LiveQueue) => string,
+    show: (queue: QueueNumbers) => string,
     more: Partial<Column<string>> = {},
   ): Column<string> => ({
     name,
@@ -149,15 +151,15 @@ function columnsFor(numbers: Numbers): Column<string>[] {
         <>
           <a class="name" href={queueLink(name)} title={name}>{name}</a>
           <span class="below">
-            <ConditionBadge queue={queues.get(name)!} nowMs={atMs} />
+            <ConditionBadge queue={queues.get(name)!} />
           </span>
         </>
       ),
     },
     {
-      name: "Standing",
+      name: "Status",
       isWide: true,
-      cell: (name) => <Condition queue={queues.get(name)!} nowMs={atMs} />,
+      cell: (name) => <Condition queue={queues.get(name)!} />,
     },
     number("In", ({ rates }) => rate(rates.published), {
       title: "Messages published a second",

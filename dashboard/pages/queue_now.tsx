@@ -6,14 +6,22 @@
 
 import { useEffect, useRef } from "preact/hooks";
 import { path } from "../api/ask.ts";
-import type { Activity, Cluster, Consumer, Explanation, Queue, Trend } from "../api/json_forms.ts";
+import type {
+  Activity,
+  Cluster,
+  Explanation,
+  Queue,
+  QueueNumbers,
+  Trend,
+} from "../api/json_forms.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Badge, Card, Figure, Trouble, When, WideTable } from "../parts/marks.tsx";
 import { HowToConsume, Why } from "../parts/why.tsx";
 import { useAnswer } from "../state/answers.ts";
-import { live, type LiveQueue, moments } from "../state/live.ts";
+import { live, moments } from "../state/live.ts";
 import { route } from "../state/route.ts";
-import { conditionOf, deadLettersOf } from "../state/condition.ts";
+import { deadLettersOf } from "../state/dead_letter_counts.ts";
+import { type WorkerGroup, workerGroupsOf } from "../words/consumers.ts";
 import { age, brief, count, many, rate } from "../words/numbers.ts";
 import { ratesOf, series, type Values } from "../words/series.ts";
 import type { QueueProps } from "./queue.tsx";
@@ -22,7 +30,7 @@ const HOUR_MS = 3_600_000;
 const MOMENTS_MAX = 3_600;
 
 /** Changes when there is something new to ask for. */
-function stampOf({ published, acked, ready, leased, delayed, consumers, paused }: LiveQueue) {
+function stampOf({ published, acked, ready, leased, delayed, consumers, paused }: QueueNumbers) {
   return [published, acked, ready, leased, delayed, consumers, paused].join();
 }
 
@@ -49,9 +57,9 @@ export function QueueNow({ queue }: QueueProps) {
 const REASONS_MAX = 3;
 
 function Reasons({ queue }: QueueProps) {
-  const { name, ready, leased, delayed } = queue;
-  const condition = conditionOf(queue, live.value!.atMs);
-  const isWaiting = ready + leased + delayed > 0 && condition !== "moving" && condition !== "kept";
+  const { name, ready, leased, delayed, condition } = queue;
+  const isWaiting = ready + leased + delayed > 0 && condition !== "active" &&
+    condition !== "deadLetters";
   const { value, error } = useAnswer<{ explanations: readonly Explanation[] }>(
     isWaiting ? `GET ${path`/queues/${name}/explanation`}` : undefined,
     {},
@@ -140,23 +148,6 @@ function LastHour({ queue }: QueueProps) {
   );
 }
 
-/** A client takes from several partitions, and is there once for each. */
-function joined(partitions: readonly Activity[]): Consumer[] {
-  const all = partitions.flatMap(({ consumers }) => consumers);
-  const groups = Map.groupBy(all, ({ clientName, address, sessionId }) => {
-    return `${clientName} ${address ?? sessionId}`;
-  });
-  return [...groups.values()].map((parts) => {
-    const since = parts.flatMap(({ heldSince }) => heldSince ?? []).toSorted()[0];
-    return {
-      ...parts[0]!,
-      held: parts.reduce((sum, { held }) => sum + held, 0),
-      prefetch: parts.reduce((sum, { prefetch }) => sum + prefetch, 0),
-      ...(since === undefined ? {} : { heldSince: since }),
-    };
-  }).toSorted((a, b) => (a.heldSince ?? "~") < (b.heldSince ?? "~") ? -1 : 1);
-}
-
 interface PartitionsProps extends QueueProps {
   readonly partitions: readonly Activity[];
 }
@@ -167,14 +158,21 @@ function Consumers({ queue, partitions }: PartitionsProps) {
   useEffect(() => {
     if (isWanted) card.current!.scrollIntoView({ block: "start" });
   }, [isWanted]);
-  const consumers = joined(partitions);
+  const groups = workerGroupsOf(partitions);
+  const receivers = Math.max(0, ...partitions.map(({ receivers = 0 }) => receivers));
   return (
     <div ref={card}>
       <Card title="Consumers">
-        {consumers.length === 0
-          ? (
+        {receivers > 0 && (
+          <p>
+            About {many(receivers, "receiver")} without a session (HTTP, SQS or{" "}
+            <code>receive()</code>).
+          </p>
+        )}
+        {groups.length === 0
+          ? receivers === 0 && (
             <p class="nothing">
-              Nobody consumes from {queue.name}. <HowToConsume queue={queue.name} />
+              {queue.name} has no consumers. <HowToConsume queue={queue.name} />
             </p>
           )
           : (
@@ -182,15 +180,16 @@ function Consumers({ queue, partitions }: PartitionsProps) {
               <thead>
                 <tr>
                   <th scope="col">Client</th>
-                  <th scope="col">Address</th>
+                  <th scope="col">Host</th>
+                  <th scope="col" class="number">Instances</th>
                   <th scope="col" class="number">Holds</th>
                   <th scope="col">Longest since</th>
                   <th scope="col">Connection</th>
                 </tr>
               </thead>
               <tbody>
-                {consumers.map((consumer) => (
-                  <ConsumerRow key={`${consumer.sessionId}/${consumer.consumerId}`} {...consumer} />
+                {groups.map((group) => (
+                  <ConsumerRow key={`${group.clientName} ${group.hosts}`} {...group} />
                 ))}
               </tbody>
             </WideTable>
@@ -200,12 +199,14 @@ function Consumers({ queue, partitions }: PartitionsProps) {
   );
 }
 
-function ConsumerRow(consumer: Consumer) {
-  const { clientName, address, held, prefetch, heldSince, receiving, sessionEndsAt } = consumer;
+function ConsumerRow(group: WorkerGroup) {
+  const { clientName, hosts, instances, held, prefetch, heldSince, receiving, sessionEndsAt } =
+    group;
   return (
     <tr>
       <th scope="row">{clientName === "" ? "without a name" : clientName}</th>
-      <td>{address ?? "–"}</td>
+      <td>{hosts.join(", ") || "–"}</td>
+      <td class="number">{count(instances)}</td>
       <td class="number">{count(held)} of {count(prefetch)}</td>
       <td>{heldSince === undefined ? "–" : <When at={heldSince} />}</td>
       <td>

@@ -4,13 +4,12 @@
  * @module
  */
 
+import type { QueueCondition } from "../../health/queue_health.ts";
 import { path } from "../api/ask.ts";
-import type { Explanation } from "../api/json_forms.ts";
+import type { Explanation, QueueNumbers } from "../api/json_forms.ts";
 import { useAnswer } from "../state/answers.ts";
-import type { LiveQueue } from "../state/live.ts";
 import { resume } from "../state/orders.ts";
 import { may } from "../state/session.ts";
-import { type Condition as QueueCondition, conditionOf } from "../state/condition.ts";
 import { Action } from "./buttons.tsx";
 import { Badge, type Mood } from "./marks.tsx";
 import { Sentence } from "./sentence.tsx";
@@ -18,36 +17,36 @@ import { HowToConsume } from "./why.tsx";
 
 const WORDS: { readonly [S in QueueCondition]: readonly [mood: Mood, word: string] } = {
   paused: ["warn", "paused"],
-  noConsumer: ["bad", "nobody consumes"],
-  stuck: ["warn", "stands still"],
-  moving: ["good", "moving"],
-  atWork: ["busy", "at work"],
-  delayed: ["calm", "waits for its time"],
-  kept: ["calm", "dead letters"],
+  noConsumer: ["bad", "no consumers"],
+  stalled: ["warn", "stalled"],
+  active: ["good", "active"],
+  throttled: ["busy", "rate limited"],
+  busy: ["busy", "busy"],
+  delayed: ["calm", "delayed"],
+  deadLetters: ["calm", "dead letters"],
   empty: ["calm", "empty"],
 };
 
-/** Why a queue stands still gets old by itself, in milliseconds. */
+/** How often the reason for a stall is refreshed, in milliseconds. */
 const OLD_MS = 15_000;
 
 interface ConditionProps {
-  readonly queue: LiveQueue;
-  readonly nowMs: number;
+  readonly queue: QueueNumbers;
 }
 
 /** In a word. */
-export function ConditionBadge({ queue, nowMs }: ConditionProps) {
-  const [mood, word] = WORDS[conditionOf(queue, nowMs)];
+export function ConditionBadge({ queue }: ConditionProps) {
+  const [mood, word] = WORDS[queue.condition];
   return <Badge mood={mood}>{word}</Badge>;
 }
 
 /** In a line, with the button that helps. */
-export function Condition({ queue, nowMs }: ConditionProps) {
-  const condition = conditionOf(queue, nowMs);
+export function Condition({ queue }: ConditionProps) {
+  const { condition } = queue;
   return (
     <span class="condition">
-      <ConditionBadge queue={queue} nowMs={nowMs} />
-      {condition === "stuck" && <Reason queue={queue.name} />}
+      <ConditionBadge queue={queue} />
+      {condition === "stalled" && <Reason queue={queue.name} />}
       {condition === "noConsumer" && <HowToConsume queue={queue.name} />}
       {condition === "paused" && may("manage", queue.name) && (
         <Action
@@ -71,7 +70,7 @@ function Reason({ queue }: { queue: string }) {
   const sentence = value?.explanations[0]?.sentence ?? "";
   return (
     <span class="reason" title={sentence}>
-      <Sentence text={sentence.replace(/^\S+ is (ready, and )?/, "")} />
+      <Sentence text={sentence.replace(/^.*? is ready, and /, "")} />
     </span>
   );
 }

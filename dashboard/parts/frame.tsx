@@ -104,7 +104,7 @@ function Interruption() {
   });
   return (
     <p class="interruption" role="alert">
-      {trouble.value}. The numbers below are the last that came; this page goes on trying.
+      {trouble.value}. Retrying.{live.value !== undefined && " The numbers below are out of date."}
       {others.length > 0 && (
         <>
           {" "}Or look at it from {others.map(({ id, url }, i) => (

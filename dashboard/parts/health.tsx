@@ -1,23 +1,37 @@
 /**
- * How the cluster is: one sentence while all is well.
+ * The health of the cluster: its problems, or one line that it has none.
  *
  * @module
  */
 
-import type { Node } from "../api/json_forms.ts";
-import { live } from "../state/live.ts";
-import { allIsWell, findings } from "../words/health.ts";
+import { clusterNumbers } from "../state/live.ts";
+import { many } from "../words/numbers.ts";
 
-export function Health({ details }: { details: readonly Node[] }) {
-  const { nodes, shards } = live.value!;
-  const found = findings(nodes, shards, details, Date.now());
+export function Health() {
+  if (clusterNumbers.value === undefined) return null;
+  const { nodes, shards, findings } = clusterNumbers.value;
   return (
     <div role="status">
-      {found.length === 0
-        ? <p class="state good">{allIsWell(nodes, shards)}.</p>
-        : found.map(({ mood, sentence }) => (
-          <p key={sentence} class={`state ${mood}`}>{sentence}.</p>
-        ))}
+      {findings.length === 0 && (
+        <p class="state good">
+          Cluster healthy. {nodes.length === 1
+            ? "It has one node, so messages are on one disk. With three nodes, they survive the loss of one."
+            : `${nodes.length} nodes up, ${many(shards.count, "shard")} with a leader.`}
+        </p>
+      )}
+      {findings.map(({ severity, message }) => (
+        <p key={message} class={`state ${severity === "critical" ? "bad" : "warn"}`}>{message}</p>
+      ))}
     </div>
+  );
+}
+
+/** Replaces a page until the queues have been counted. In an outage they cannot be, so it shows the cause. */
+export function AwaitingQueues() {
+  return (
+    <>
+      <Health />
+      <p class="waiting">Waiting for the first numbers …</p>
+    </>
   );
 }

@@ -28,6 +28,7 @@ const HELP: { readonly [Reason in Explanation["reason"]]: (queue: string) => Com
   queueRate: changeSettings,
   noQuorum: seeNodes,
   noLeader: seeNodes,
+  heldBack: seeConsumers,
   keyReturned: () => null,
   queueGrowing: () => null,
   delayed: () => null,

@@ -7,13 +7,7 @@
 
 import { signal } from "@preact/signals";
 import { loginWanted, readLines, Refusal, send } from "../api/ask.ts";
-import type { QueueNumbers, WatchedNode, WatchedShards, WatchEvent } from "../api/json_forms.ts";
-
-/** A queue, and since when it stands still. */
-export interface LiveQueue extends QueueNumbers {
-  /** When a message of it was last acked, as far as this page has seen it, in milliseconds since 1970. */
-  readonly movedAtMs: number;
-}
+import type { ClusterNumbers, QueueNumbers, WatchEvent } from "../api/json_forms.ts";
 
 /** Numbers of all queues together. */
 export type Totals = Pick<QueueNumbers, "ready" | "leased" | "delayed" | "dead"> & {
@@ -32,16 +26,17 @@ export interface Live {
   /** The time of the node. */
   readonly atMs: number;
   /** The same map each time. */
-  readonly queues: ReadonlyMap<string, LiveQueue>;
+  readonly queues: ReadonlyMap<string, QueueNumbers>;
   /** Changes whenever a queue comes or goes. */
   readonly edition: number;
   readonly totals: Totals;
-  readonly nodes: readonly WatchedNode[];
-  readonly shards: WatchedShards;
 }
 
 /** The newest numbers; `undefined` before there are any. */
 export const live = signal<Live | undefined>(undefined);
+
+/** The nodes, shards and problems of the cluster. A node reports these during an outage, too. */
+export const clusterNumbers = signal<ClusterNumbers | undefined>(undefined);
 
 /** Why no numbers come at the moment. */
 export const trouble = signal<string | undefined>(undefined);
@@ -64,31 +59,27 @@ const SILENCE_MS = 30_000;
  */
 const HIDDEN_MS = 3_000;
 
-const queues = new Map<string, LiveQueue>();
+const queues = new Map<string, QueueNumbers>();
 let edition = 0;
 
 /** @param isFirst Perhaps nobody has counted yet how many messages come and go. */
 function take(event: WatchEvent, isFirst: boolean): void {
   const atMs = Date.parse(event.at);
-  const { error, nodes = [], shards = { count: 0, leaderless: [] } } = event;
+  const { error, nodes, shards, findings = [] } = event;
+  if (nodes && shards) clusterNumbers.value = { nodes, shards, findings };
   trouble.value = error?.detail;
   if (error !== undefined) {
     // Somebody has taken the token away.
     if (error.status === 401) loginWanted.value = error.detail;
-    // The numbers are old, but who answers is new.
-    if (live.value !== undefined && nodes.length > 0) live.value = { ...live.value, nodes, shards };
     return;
   }
   const before = queues.size;
   const isComplete = event.isComplete === true;
-  const old = isComplete ? new Map(queues) : queues;
   if (isComplete) queues.clear();
   let isNew = isComplete;
   for (const queue of event.queues ?? []) {
-    const last = old.get(queue.name);
-    isNew ||= last === undefined;
-    const hasMoved = last === undefined || queue.acked !== last.acked;
-    queues.set(queue.name, { ...queue, movedAtMs: hasMoved ? atMs : last.movedAtMs });
+    isNew ||= !queues.has(queue.name);
+    queues.set(queue.name, queue);
   }
   for (const name of event.gone ?? []) queues.delete(name);
   if (isNew || queues.size !== before) edition++;
@@ -105,7 +96,7 @@ function take(event: WatchEvent, isFirst: boolean): void {
   const { published, acked } = isCounted ? totals : { published: null, acked: null };
   moments.push({ atMs, published, acked });
   if (moments.length > MOMENTS_MAX) moments.shift();
-  live.value = { atMs, queues, edition, totals, nodes, shards };
+  live.value = { atMs, queues, edition, totals };
 }
 
 function sleep(ms: number): Promise<void> {

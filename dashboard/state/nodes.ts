@@ -8,7 +8,7 @@ import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { Cluster, Node } from "../api/json_forms.ts";
 import { useAnswer } from "./answers.ts";
-import { live } from "./live.ts";
+import { clusterNumbers } from "./live.ts";
 import { may } from "./session.ts";
 
 /** What nodes tell gets old by itself, in milliseconds. */
@@ -16,12 +16,12 @@ const OLD_MS = 60_000;
 
 /** Changes when a node comes, goes, or leads more or less. */
 function stampOf(): string {
-  const { nodes = [] } = live.value ?? {};
+  const { nodes = [] } = clusterNumbers.value ?? {};
   return nodes.map(({ id, connected, leads, state }) => [id, connected, leads, state]).join();
 }
 
 /** The nodes as they describe themselves; none for those who may not know. */
-export function useNodes(everyMs = OLD_MS): readonly Node[] {
+export function useNodes(everyMs: number): readonly Node[] {
   const what = may("monitor") ? "GET /nodes" : undefined;
   const { value } = useAnswer<{ nodes: readonly Node[] }>(what, {}, { stamp: stampOf(), everyMs });
   return value?.nodes ?? [];

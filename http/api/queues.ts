@@ -6,7 +6,7 @@
 
 import type { QueueReport, SomeQueueSettings } from "../../client/mod.ts";
 import { originOfDead } from "../../queue/format/queue_name.ts";
-import { consumersOf } from "../common/overview.ts";
+import { consumersOf } from "../../health/queue_health.ts";
 import { RequestError } from "../common/problem.ts";
 import { withMoments } from "../common/json_forms.ts";
 import { requireOneOf } from "./dead_letters.ts";

@@ -118,6 +118,11 @@ const messageFields = {
   publishedAt: moment,
 };
 
+const receivers = {
+  ...count,
+  description: "Sessionless receivers (HTTP, SQS): an estimate, absent if there are none.",
+};
+
 const counts = {
   published: count,
   acked: count,
@@ -231,6 +236,7 @@ export const SCHEMAS = {
       shard: count,
       ...counts,
       nextOffset: count,
+      "receivers?": receivers,
       "moving?": object({ shard: count, percent: count, "obstacle?": text }),
     })),
   }),
@@ -244,6 +250,7 @@ export const SCHEMAS = {
     rates: object({ published: amount, delivered: amount, acked: amount, windowMs: amount }),
     "keys?": object({ keys: count, blocked: count }),
     consumerCount: count,
+    "receivers?": receivers,
     consumers: listOf(consumer),
     "history?": object({
       since: orNull(moment),
@@ -321,7 +328,7 @@ export const SCHEMAS = {
     "holdsUpgrade?": yes,
     "clusterUid?": text,
     "split?": object(
-      { nodes: listOf(count), isRecovered: yes },
+      { nodes: listOf(count), isRecovered: yes, "areBothRecovered?": yes },
       "Set if a recovery has split the cluster in two.",
     ),
     "peers?": listOf(object({
@@ -342,6 +349,7 @@ export const SCHEMAS = {
       logBytes: count,
       sessions: count,
       "featureLevel?": count,
+      "voterSets?": listOf(listOf(count)),
       "followers?": listOf(
         object({ nodeId: count, state: text, hasVote: yes, durableIndex: count }),
       ),

@@ -6,8 +6,9 @@
  */
 
 import type { Client } from "../../client/mod.ts";
+import { QUEUE_CONDITIONS } from "../../health/queue_health.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
-import { type Overview, Overviews } from "../common/overview.ts";
+import { type Overview, Overviews, type WatchEvent } from "../common/overview.ts";
 import { describeProblem } from "../common/problem.ts";
 import { operation, streamedResponse } from "./operation.ts";
 import { duration } from "./parameters.ts";
@@ -43,15 +44,20 @@ function eventOf(before: Overview | undefined, now: Overview): string {
 }
 
 function writeEvent(before: Overview | undefined, now: Overview): string {
-  const { atMs, queues, nodes, shards } = now;
-  return JSON.stringify({
-    at: new Date(atMs).toISOString(),
-    isComplete: before === undefined,
-    queues: [...queues.values()].filter((queue) => before?.queues.get(queue.name) !== queue),
-    gone: before === undefined ? [] : [...before.queues.keys()].filter((name) => !queues.has(name)),
-    nodes,
-    shards,
-  });
+  const { atMs, queues, nodes, shards, findings } = now;
+  return JSON.stringify(
+    {
+      at: new Date(atMs).toISOString(),
+      isComplete: before === undefined,
+      queues: [...queues.values()].filter((queue) => before?.queues.get(queue.name) !== queue),
+      gone: before === undefined
+        ? []
+        : [...before.queues.keys()].filter((name) => !queues.has(name)),
+      nodes,
+      shards,
+      findings,
+    } satisfies WatchEvent,
+  );
 }
 
 const encoder = new TextEncoder();
@@ -136,6 +142,7 @@ const event = object({
   },
   "queues?": listOf(object({
     name: text,
+    condition: { ...text, description: QUEUE_CONDITIONS.join(", ") },
     paused: yes,
     ready: count,
     leased: count,
@@ -168,6 +175,11 @@ const event = object({
     "isDiskLow?": yes,
   }, "A node tells of itself to those who have the permission monitor.")),
   "shards?": object({ count, leaderless: { ...listOf(count), description: "Nobody leads them." } }),
+  "findings?": listOf(object({
+    kind: text,
+    severity: { type: "string", enum: ["critical", "warning"] },
+    message: text,
+  }, "A problem of the cluster. A healthy cluster has none.")),
   "error?": named("Problem"),
 });
 

@@ -10,7 +10,9 @@
 
 import type { Client, ClusterNode, NodeInfo, NodeStatus, QueueReport } from "../../client/mod.ts";
 import type { LiveReports } from "../../client/manage/live_reports.ts";
-import { healthOf, type NodeState } from "./cluster_health.ts";
+import { healthOf, type NodeState } from "../../health/cluster_health.ts";
+import { type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
+import { conditionOf, consumersOf, type QueueCondition } from "../../health/queue_health.ts";
 
 /** How old an overview may be, in milliseconds. */
 const FRESH_MS = 1_000;
@@ -46,6 +48,7 @@ const COUNTS = [
 
 /** The numbers of a queue. */
 export interface QueueNumbers extends Pick<QueueReport, "name" | typeof COUNTS[number]> {
+  readonly condition: QueueCondition;
   /** When its oldest message was published, as ISO 8601; absent where there is none. */
   readonly oldestAt?: string;
   /** Messages a second, since the overview before. */
@@ -83,6 +86,8 @@ export interface ShardNumbers {
 export interface ClusterNumbers {
   readonly nodes: readonly NodeNumbers[];
   readonly shards: ShardNumbers;
+  /** The problems of the cluster, the critical ones first. */
+  readonly findings: readonly Finding[];
 }
 
 /** See the module comment. */
@@ -97,6 +102,16 @@ export interface Overview extends ClusterNumbers {
   readonly untilMs: number;
   /** By their names. */
   readonly queues: ReadonlyMap<string, QueueNumbers>;
+}
+
+/** An event of `/v1/watch`. One with an error has no queues, and has the cluster only if this node can report it. */
+export interface WatchEvent extends Partial<ClusterNumbers> {
+  readonly at: string;
+  /** Set if the event has all queues, rather than those that changed. */
+  readonly isComplete?: boolean;
+  readonly queues?: readonly QueueNumbers[];
+  readonly gone?: readonly string[];
+  readonly error?: { readonly detail: string; readonly status: number };
 }
 
 /** What nodes have told of themselves, and which of them belong to the cluster. */
@@ -115,6 +130,10 @@ export class Overviews {
   #coming: Promise<Overview> | undefined;
   #told: Told | undefined;
   #askedAtMs = -Infinity;
+  /** The connections and leaders at that time. When they change, the statuses are out of date. */
+  #askedMap = "";
+  /** Rounds of status requests, counted so that a slow one does not overwrite a newer one. */
+  readonly #rounds = { started: 0, applied: 0 };
 
   /** @param now Tells the time, as `performance.now()` does. */
   constructor(client: Client, now: () => number = () => performance.now()) {
@@ -142,20 +161,22 @@ export class Overviews {
   async cluster(): Promise<ClusterNumbers> {
     const { nodes, shards } = await this.#client.metadata({ timeoutMs: PATIENCE_MS });
     const nowMs = this.#now();
-    if (nowMs - this.#askedAtMs >= NODES_MS) {
+    const map = JSON.stringify([nodes.map(({ id, connected }) => [id, connected]), shards]);
+    if (nowMs - this.#askedAtMs >= NODES_MS || map !== this.#askedMap) {
       this.#askedAtMs = nowMs;
+      this.#askedMap = map;
       // Nobody waits for nodes that do not answer.
       void this.#askNodes(nodes);
     }
+    const leaderless = shards.filter(({ leader }) => leader === 0).map(({ id }) => id);
+    const assessed = assess(nodes, leaderless, this.#told);
     return {
-      nodes: nodesOf(nodes, this.#told).map((node) => ({
+      nodes: assessed.nodes.map((node) => ({
         ...node,
         leads: shards.filter(({ leader }) => leader === node.id).length,
       })),
-      shards: {
-        count: shards.length,
-        leaderless: shards.filter(({ leader }) => leader === 0).map(({ id }) => id),
-      },
+      shards: { count: shards.length, leaderless },
+      findings: assessed.findings,
     };
   }
 
@@ -175,15 +196,16 @@ export class Overviews {
     const lifeMs = Math.max(FRESH_MS, Math.min(tookMs, before?.tookMs ?? 0) / SHARE);
     const passedMs = monotonicMs - (before?.monotonicMs ?? -Infinity);
     const seconds = passedMs < LIVES_MAX * lifeMs ? passedMs / 1_000 : Infinity;
+    const atMs = Date.now();
     const queues = reports.map((report, i) => {
       const known = before?.queues.get(report.name);
       const isQuiet = known !== undefined && report === this.#newestReports[i] && isStill(known);
-      return [report.name, isQuiet ? known : numbersOf(report, known, seconds)] as const;
+      return [report.name, isQuiet ? known : numbersOf(report, known, seconds, atMs)] as const;
     });
     this.#newestReports = reports;
     const countedUntilMs = startMs + lifeMs;
     return {
-      atMs: Date.now(),
+      atMs,
       monotonicMs,
       tookMs,
       countedUntilMs,
@@ -195,29 +217,39 @@ export class Overviews {
 
   async #askNodes(nodes: readonly NodeInfo[]): Promise<void> {
     const options = { timeoutMs: PATIENCE_MS };
+    const round = ++this.#rounds.started;
     const members = this.#client.nodes(options).catch(() => []);
     const statuses = await Promise.all(nodes.map(({ id: nodeId }) => {
       return this.#client.nodeStatus(undefined, { nodeId, ...options }).catch(() => undefined);
     }));
-    this.#told = {
+    const told: Told = {
       statuses: new Map(statuses.flatMap((one) => one === undefined ? [] : [[one.nodeId, one]])),
       members: new Map((await members).map((one) => [one.nodeId, one])),
     };
+    if (round < this.#rounds.applied) return;
+    this.#rounds.applied = round;
+    this.#told = told;
   }
 }
 
 /** Joins what a node knows of all others with what they have told. */
-function nodesOf(nodes: readonly NodeInfo[], told: Told | undefined): Omit<NodeNumbers, "leads">[] {
+function assess(
+  nodes: readonly NodeInfo[],
+  leaderless: readonly number[],
+  told: Told | undefined,
+): { nodes: Omit<NodeNumbers, "leads">[]; findings: Finding[] } {
   const known = nodes.map(({ id, address, connected }) => ({ id, address, connected }));
   // Perhaps the user may not know.
-  if (told === undefined || told.statuses.size === 0) return known;
-  const { nodes: states } = healthOf(nodes.map(({ id, address, connected: isConnected }) => {
+  if (told === undefined || told.statuses.size === 0) {
+    return { nodes: known, findings: findingsOfMap(nodes, leaderless) };
+  }
+  const health = healthOf(nodes.map(({ id, address, connected: isConnected }) => {
     // What it told before it was gone is old.
     const status = isConnected ? told.statuses.get(id) : undefined;
     return { id, address, status, isConnected, isReachable: true, refusal: undefined };
   }));
-  return known.map((node, i) => {
-    const { state, status } = states[i]!;
+  const detailed = known.map((node, i) => {
+    const { state, status } = health.nodes[i]!;
     const member = told.members.get(node.id);
     return {
       ...node,
@@ -232,6 +264,8 @@ function nodesOf(nodes: readonly NodeInfo[], told: Told | undefined): Omit<NodeN
       }),
     };
   });
+  // The map is newer than the statuses, so it decides which shards have a leader.
+  return { nodes: detailed, findings: findingsOf({ ...health, leaderless }, Date.now()) };
 }
 
 /** The numbers of a queue: the same object as before, if they are the same. */
@@ -239,6 +273,7 @@ function numbersOf(
   report: QueueReport,
   before: QueueNumbers | undefined,
   seconds: number,
+  nowMs: number,
 ): QueueNumbers {
   const rateOf = (name: "published" | "acked") => {
     // A queue that was made anew counts from 0 again.
@@ -248,8 +283,10 @@ function numbersOf(
   const { name, paused, ready, leased, delayed, dead, published, acked, settings } = report;
   const { oldestAtMs } = report;
   const { deadLetterQueue, forDeadLetters } = settings;
+  const rates = { published: rateOf("published"), acked: rateOf("acked") };
   const numbers: QueueNumbers = {
     name,
+    condition: conditionOf(report, rates, nowMs),
     paused,
     ready,
     leased,
@@ -261,23 +298,19 @@ function numbersOf(
     ...(oldestAtMs === undefined ? {} : { oldestAt: new Date(oldestAtMs).toISOString() }),
     ...(deadLetterQueue === "" ? {} : { deadLetterQueue }),
     ...(forDeadLetters ? { forDeadLetters } : {}),
-    rates: { published: rateOf("published"), acked: rateOf("acked") },
+    rates,
   };
   return before !== undefined && isSame(numbers, before) ? before : numbers;
 }
 
-function isStill({ rates: { published, acked } }: QueueNumbers): boolean {
-  return published === 0 && acked === 0;
-}
-
-/** A consumer takes from all partitions, unless it names some, and counts once. */
-export function consumersOf({ partitions }: QueueReport): number {
-  return partitions.reduce((most, { consumers }) => Math.max(most, consumers), 0);
+/** Whether the numbers stay the same as long as the report does. A busy queue becomes stalled by time alone. */
+function isStill({ rates: { published, acked }, condition }: QueueNumbers): boolean {
+  return published === 0 && acked === 0 && condition !== "busy";
 }
 
 function isSame(one: QueueNumbers, other: QueueNumbers): boolean {
   return COUNTS.every((name) => one[name] === other[name]) &&
-    one.oldestAt === other.oldestAt &&
+    one.condition === other.condition && one.oldestAt === other.oldestAt &&
     one.deadLetterQueue === other.deadLetterQueue &&
     one.forDeadLetters === other.forDeadLetters &&
     one.rates.published === other.rates.published && one.rates.acked === other.rates.acked;

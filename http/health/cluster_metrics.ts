@@ -6,16 +6,16 @@
  */
 
 import type { ShardMeasures } from "../../broker/mod.ts";
+import { localFaultTolerance } from "../../health/quorum.ts";
 import type { ListedNode } from "../../queue/mod.ts";
-import type { NodeStatus, ShardStatus } from "../../wire/mod.ts";
+import type { NodeStatus } from "../../wire/mod.ts";
 import { gauge, labeled, type Metric } from "./exposition.ts";
 
 const MEMBER_STATES = ["active", "joining", "leaving", "drained"] as const;
 
 /** Builds the metrics about membership, fault tolerance, upgrades and backups. */
 export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasures[]): Metric[] {
-  const first = shards.find(({ id }) => id === 0);
-  const cluster = first?.cluster;
+  const cluster = shards.find(({ id }) => id === 0)?.cluster;
   // Below feature level 2 there is no member list, and membership cannot change.
   const states = cluster?.members?.nodes.map(stateOf) ??
     Array.from({ length: 1 + (status.peers?.length ?? 0) }, () => "active");
@@ -25,9 +25,9 @@ export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasure
     gauge(
       "fault_tolerance",
       "How many more nodes can fail before a shard loses its quorum",
-      faultTolerance(status, shards),
+      localFaultTolerance(status),
     ),
-    gauge("voters", "Nodes that vote in shard 0", first?.voterSets[0]?.length),
+    gauge("voters", "Nodes that vote in shard 0", status.shards[0]?.voterSets?.[0]?.length),
     labeled(
       "members",
       "gauge",
@@ -67,31 +67,4 @@ export function clusterMetrics(status: NodeStatus, shards: readonly ShardMeasure
 
 function stateOf({ change, isDrained }: ListedNode): typeof MEMBER_STATES[number] {
   return change ?? (isDrained === true ? "drained" : "active");
-}
-
-/** The number of available voters beyond a majority, in the shard that has the fewest. */
-export function faultTolerance(
-  status: Pick<NodeStatus, "nodeId" | "peers" | "shards">,
-  shards: readonly Pick<ShardMeasures, "id" | "voterSets">[],
-): number {
-  const spares = status.shards.flatMap((shard) => {
-    const voterSets = shards.find(({ id }) => id === shard.id)?.voterSets ?? [];
-    if (shard.leader === 0 || voterSets.length === 0) return [0];
-    return voterSets.map((voters) => {
-      const available = voters.filter((node) => isAvailable(node, shard, status));
-      return available.length - (Math.floor(voters.length / 2) + 1);
-    });
-  });
-  return spares.length === 0 ? 0 : Math.max(0, Math.min(...spares));
-}
-
-/** A follower knows only its connections. The leader also knows which replicas are catching up. */
-function isAvailable(
-  node: number,
-  { role, followers }: ShardStatus,
-  { nodeId, peers = [] }: Pick<NodeStatus, "nodeId" | "peers">,
-): boolean {
-  if (node === nodeId) return role !== "learner";
-  return peers.some((peer) => peer.nodeId === node && peer.isConnected) &&
-    (followers?.some((one) => one.nodeId === node && one.state === "current") ?? true);
 }

@@ -12,9 +12,9 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { repositoryRoot } from "../../tests/paths.ts";
 import { until } from "../../tests/waiting.ts";
-import type { NodeStatus } from "../../wire/mod.ts";
+import { Overviews } from "../common/overview.ts";
 import { type HttpServer, serveHttp } from "../mod.ts";
-import { clusterMetrics, faultTolerance } from "./cluster_metrics.ts";
+import { clusterMetrics } from "./cluster_metrics.ts";
 import { nodeMetrics, partitionMetrics } from "./metrics.ts";
 import { allIsWell, liveness } from "./readiness.ts";
 
@@ -326,30 +326,35 @@ Deno.test("every node reports the fault tolerance and the targets of the whole c
   }
 });
 
-Deno.test("fault tolerance excludes non-voters and lagging replicas, and covers both halves of a joint configuration", () => {
-  const tolerance = (voterSets: number[][], down: number[], behind: number[] = []) => {
-    const others = [2, 3, 4, 5];
-    const peers = others.map((nodeId) => ({
-      nodeId,
-      address: null,
-      isConnected: !down.includes(nodeId),
-    }));
-    const followers = others.map((nodeId) => ({
-      nodeId,
-      state: behind.includes(nodeId) ? "behind" : "current",
-    }));
-    const shards = [{
-      id: 0,
-      role: "leader",
-      leader: 1,
-      followers,
-    }] as unknown as NodeStatus["shards"];
-    return faultTolerance({ nodeId: 1, peers, shards }, [{ id: 0, voterSets }]);
+Deno.test("an HTTP receiver counts as a consumer in the overview, the API, explain and the metrics", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await using port = new Port(cluster.nodes.get(1)!);
+  await client.createQueue("idle");
+  await client.createQueue("jobs", { partitions: 2 });
+  for (let i = 0; i < 8; i++) await client.queue("jobs").publish("job", { key: String(i) });
+  const overviews = new Overviews(client);
+  let overview = await overviews.get();
+  const summary = async () => {
+    overview = await overviews.get(overview);
+    return [...overview.queues.values()].map((one) => `${one.condition} ${one.consumers}`).join();
   };
-  assertEquals(tolerance([[1, 2, 3]], [4]), 1);
-  assertEquals(tolerance([[1, 2, 3]], [], [2]), 0);
-  assertEquals(tolerance([[1, 2, 3, 4, 5]], [2]), 1);
-  assertEquals(tolerance([[1, 2, 3, 4, 5], [1, 2, 3]], [2]), 0);
+  assertEquals(await summary(), "empty 0,noConsumer 0");
+
+  // A poll of an empty queue leaves no entry in the log.
+  await port.get("/v1/queues/idle/messages:receive?wait=0s", undefined, "POST");
+  await port.get("/v1/queues/jobs/messages:receive", undefined, "POST");
+  await until("the overview counts both", async () => await summary() === "empty 1,busy 1");
+  assertEquals(JSON.parse((await port.get("/v1/queues/jobs")).text).consumers, 1);
+  assertEquals((await client.explain("jobs")).map(({ reason }) => reason), [
+    "noCredit",
+    "noCredit",
+  ]);
+  assert((await port.metrics()).get("flowmq_consumers")! >= 2);
+  const detailed = await port.metrics("/metrics/detailed?queue=idle");
+  assertEquals(detailed.get('flowmq_queue_consumers{queue="idle",partition="0"}'), 1);
+  const [, jobs] = await client.liveReports().next();
+  assert(jobs!.partitions.some(({ progressAtMs }) => progressAtMs !== undefined));
 });
 
 Deno.test("paused queues are counted", async () => {

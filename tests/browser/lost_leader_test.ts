@@ -28,13 +28,15 @@ Deno.test("a page goes on when the leader is lost, and leads to others when its 
   await page.getByRole("link", { name: /^Messages 2/ }).waitFor();
   await page.getByRole("link", { name: "Cluster" }).click();
   await page.getByText(
-    `Node ${first} (${cluster.node(first).clientAddress}) does not answer: the others go on`,
+    `Node ${first} (${
+      cluster.node(first).clientAddress
+    }) is unreachable. The other nodes keep serving`,
   )
     .waitFor();
   await until("another node leads", async () => ![0, first].includes(await leaderOf()));
 
   await cluster.node(first).start();
-  await page.getByText("3 nodes work together").waitFor();
+  await page.getByText("Cluster healthy").waitFor();
 
   await cluster.node(own).kill();
   const other = page.getByRole("alert").getByRole("link", { name: `node ${first}` });
@@ -48,4 +50,19 @@ Deno.test("a page goes on when the leader is lost, and leads to others when its 
     browser.problems.every((problem) => problem.includes("ERR_CONNECTION")),
     browser.problems.join(),
   );
+});
+
+Deno.test("a page that is opened during an outage names the cause", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { cluster, url } = await startWithPages();
+  stack.use(cluster);
+  await Promise.all([2, 3].map((id) => cluster.node(id).kill()));
+  const browser = stack.use(await TestBrowser.open());
+  const page = await browser.page(url(1));
+  for (const path of ["", "queues/orders", "cluster"]) {
+    await page.goto(`${url(1)}#/${path}`);
+    await page.getByText("No quorum: 1 of 3 voters available, 2 needed").waitFor();
+    await page.getByText(/^Node 2 .* is unreachable/).waitFor();
+  }
+  await page.getByRole("row", { name: /^3 .* unreachable/ }).waitFor();
 });

@@ -2,6 +2,8 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Page } from "npm:playwright-core@1.66.1";
+import { Overviews, type WatchEvent } from "../../http/common/overview.ts";
+import type { ClusterNode } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { seriousFindings } from "./accessibility.ts";
 import { TestBrowser } from "./browser.ts";
@@ -53,20 +55,47 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
   });
 
   await step("the overview says how each queue stands", async () => {
-    await row("orders moving").waitFor();
-    await row("mails nobody consumes").waitFor();
-    await row("reports waits for its time").waitFor();
-    await row("payments stands still no consumer of its partition has credit:")
-      .waitFor();
-    await page.getByText(/queues stand still: mails/).waitFor();
-    await page.getByText(/3 nodes work together/).waitFor();
+    await row("orders active").waitFor();
+    await row("mails no consumers").waitFor();
+    await row("reports delayed").waitFor();
+    await row("payments busy").waitFor();
+    await page.getByText(/2 queues need attention: mails, invoices/).waitFor();
+    await page.getByText(/Cluster healthy. 3 nodes up/).waitFor();
   });
+
+  await step(
+    "a stalled queue shows its reason, and a joining node its remaining shards",
+    async () => {
+      // A real stall takes five minutes, and a real join is over too quickly.
+      const other = await browser.page(url(1));
+      const overviews = new Overviews(shop.client);
+      const { queues, nodes, shards } = await overviews.get();
+      const payments = { ...queues.get("payments")!, condition: "stalled" } as const;
+      const at = new Date().toISOString();
+      const event: WatchEvent = { at, isComplete: true, queues: [payments], nodes, shards };
+      await other.route(
+        "**/v1/watch*",
+        (route) => route.fulfill({ body: `${JSON.stringify(event)}\n` }),
+      );
+      await other.route("**/v1/nodes*", async (route) => {
+        const { nodes } = await (await route.fetch()).json();
+        const joining: Partial<ClusterNode> = { state: "joining", shardsLeft: [0, 2] };
+        await route.fulfill({ json: { nodes: [{ ...nodes[0], ...joining }] } });
+      });
+      await other.reload();
+      await other.getByRole("row", { name: /^payments stalled all consumers are busy/ }).waitFor();
+      await other.getByRole("link", { name: "Cluster" }).click();
+      await other.getByText("joining, 2 shards to go").waitFor();
+      await other.unrouteAll({ behavior: "ignoreErrors" });
+      await other.context().close();
+    },
+  );
 
   await step("a paused queue goes on by the button beside it", async () => {
     await row("invoices").getByRole("button", { name: "Resume" }).click();
     await said(page, /invoices delivers again/);
     assertEquals((await shop.client.queue("invoices").info()).paused, false);
-    await row("invoices nobody consumes").waitFor();
+    await row("invoices no consumers").waitFor();
   });
 
   await step("queues are found by a part of their name, sorted and filtered", async () => {

@@ -56,6 +56,12 @@ Deno.test("a token opens the pages, stays in its tab, and offers what its user m
   // Whoever loses the token is out at once.
   await admin.users.remove("waiter");
   await page.getByLabel("Token").waitFor();
+
+  // The reason why a queue waits needs no access to its messages.
+  await logIn((await admin.users.add("on-call", ["monitor"])).token);
+  await orders.click();
+  await page.getByText("The next message of orders/0 is ready, and nobody consumes").waitFor();
+  await page.getByRole("button", { name: /Log out/ }).click();
   await logIn(read("admin.token"));
   await page.getByRole("button", { name: /Log out/ }).click();
   await page.getByLabel("Token").waitFor();

@@ -49,7 +49,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.message": [({ name }, client) => client.message(`${name}/0/0`), "consume"],
   "Client.messageHistory": [({ name }, client) => client.messageHistory(`${name}/0/0`), "consume"],
   "Client.removeMessage": [({ name }, client) => client.removeMessage(`${name}/0/0`), "manage"],
-  "Client.explain": [({ name }, client) => client.explain(name), "consume"],
+  "Client.explain": [({ name }, client) => client.explain(name), ...ALL],
 
   "Queue.publish": [(queue) => queue.publish("hello"), "publish"],
   "Queue.publishBatch": [(queue) => queue.publishBatch([{ body: "hello" }]), "publish"],

@@ -18,6 +18,7 @@ const PARTS = [
   "queue",
   "storage",
   "wire",
+  "health",
   "client",
   "broker",
   "http",

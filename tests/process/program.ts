@@ -23,6 +23,7 @@ const folders = [
   "cli",
   "client",
   "dashboard",
+  "health",
   "http",
   "queue",
   "raft",

@@ -99,6 +99,11 @@ export interface ShardStatus {
   readonly sessions: number;
   /** Its feature level, as far as this node has applied the log. Versions 0.1.0 and 0.2.0 do not tell. */
   readonly featureLevel?: number;
+  /**
+   * The nodes that vote in it. There are two sets during a membership change, each of which needs a majority, and none
+   * on an empty replica. Since 0.4.0.
+   */
+  readonly voterSets?: readonly (readonly number[])[];
   /** Only the leader tells: the replicas on the other nodes. Versions 0.1.0 and 0.2.0 do not. */
   readonly followers?: readonly FollowerStatus[];
 }
@@ -216,6 +221,7 @@ const shardStatus: Reader<ShardStatus> = record({
   logBytes: uint,
   sessions: uint,
   "featureLevel?": uint,
+  "voterSets?": [readerOf([uint])],
   "followers?": [follower],
 });
 

@@ -152,7 +152,9 @@ export interface PartitionInspection {
   readonly keys?: KeyCounts;
   /** How many consumers it has. */
   readonly consumerCount: number;
-  /** The first of them, in the order in which they attached; a thousand at most, fewer of many partitions. */
+  /** Its sessionless receivers, as in `PartitionCounts`. */
+  readonly receivers?: number;
+  /** The first consumers, in the order in which they attached; a thousand at most, fewer of many partitions. */
   readonly consumers: readonly ConsumerReport[];
   /** Where the queue keeps one. */
   readonly history?: HistoryReport;
@@ -257,6 +259,7 @@ const partitionInspection: Reader<PartitionInspection> = record({
   }),
   "keys?": record<KeyCounts>({ keys: uint, blocked: uint }),
   consumerCount: uint,
+  "receivers?": uint,
   consumers: [consumer],
   "history?": record<HistoryReport>({
     sinceMs: uint,

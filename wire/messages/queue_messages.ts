@@ -43,6 +43,16 @@ export interface PartitionCounts extends PartitionStats {
   readonly moving?: MoveProgress;
   /** When its oldest message was published that is ready, leased or delayed; only if that was asked for. */
   readonly oldestAtMs?: number;
+  /**
+   * With `oldestAtMs`, if messages are ready: when one was last acked or dead-lettered, or when the backlog or work on it
+   * began. Since 0.4.0.
+   */
+  readonly progressAtMs?: number;
+  /**
+   * An estimate of its sessionless receivers (HTTP, SQS, `receive()`), which `consumers` excludes; absent if there are
+   * none. Since 0.4.0.
+   */
+  readonly receivers?: number;
 }
 
 /** What a partition holds on the disk of the node that leads its shard. */
@@ -132,6 +142,8 @@ const partitionCounts: Reader<PartitionCounts> = record({
   repeated: uintOr0,
   "moving?": record<MoveProgress>({ shard: uint, percent: uint, "obstacle?": text }),
   "oldestAtMs?": uint,
+  "progressAtMs?": uint,
+  "receivers?": uint,
 });
 
 const partitionStorage: Reader<PartitionStorage> = record({

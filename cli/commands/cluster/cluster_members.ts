@@ -12,14 +12,14 @@ import {
   removalObstacle,
   unknownNodeProblem,
 } from "../../../broker/requests/member_requests.ts";
-import { leaderOf, type NodeView } from "../../../http/common/cluster_health.ts";
+import { leaderOf, type NodeView } from "../../../health/cluster_health.ts";
 import type { ListedNode, MemberList } from "../../../queue/mod.ts";
 import { DEFAULT_PORT, formatAddress, isWildcard, parseAddress } from "../../../runtime/address.ts";
 import { clusterCommand, type ClusterValues } from "../../messages/cluster_command.ts";
 import { versionsOf } from "../../messages/cluster_versions.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
 import { additionProblem, nodeAt, replacementProblem } from "../../messages/member_checks.ts";
-import { namesOf } from "../../messages/node_names.ts";
+import { namesOf } from "../../../text/node_names.ts";
 import type { Ending } from "../../flags/command.ts";
 import { parseInteger } from "../../flags/flag_values.ts";
 import { switchFlag } from "../../flags/flags.ts";

@@ -18,7 +18,7 @@ import { clusterFlag, integersFlag, switchFlag, textFlag } from "../../flags/fla
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { formatMoment } from "../../messages/schedule_text.ts";
 import { formatCount, formatMany, formatTable, right } from "../../terminal/format.ts";
-import { namesOf } from "../../messages/node_names.ts";
+import { namesOf } from "../../../text/node_names.ts";
 import { audited } from "./offline_audit.ts";
 
 const flags = {

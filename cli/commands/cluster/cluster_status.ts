@@ -13,7 +13,9 @@ import {
   healthOf,
   type NodeHealth,
   type NodeState,
-} from "../../../http/common/cluster_health.ts";
+} from "../../../health/cluster_health.ts";
+import { findingsOf } from "../../../health/findings.ts";
+import { marginOf } from "../../../health/quorum.ts";
 import {
   type ClusterVersions,
   describeDelays,
@@ -22,7 +24,7 @@ import {
 } from "../../messages/cluster_versions.ts";
 import { viewNodes } from "../../messages/cluster_view.ts";
 import { changeLine } from "../../messages/member_changes.ts";
-import { namesOf } from "../../messages/node_names.ts";
+import { namesOf } from "../../../text/node_names.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import {
   formatBytes,
@@ -36,14 +38,8 @@ import type { Paint } from "../../terminal/terminal.ts";
 
 const dayMs = 86_400_000;
 
-/** When certificates are to be renewed: so many days before the first one ends. */
-const fewDays = 14;
-
 /** When somebody has to hear that the last admin's token ends: so many days before. */
 const adminDays = 30;
-
-/** A clock that is further from the time of the cluster gets a remark. */
-const clockToleranceMs = 1_000;
 
 /** Nodes in these states serve clients, more or less. */
 const upStates: ReadonlySet<NodeState> = new Set(["up", "catching up", "no leader", "starting"]);
@@ -160,122 +156,12 @@ function paintRole(role: string, paint: Paint): string {
   return role === "leader" ? paint.bold(role) : role === "learner" ? paint.yellow(role) : role;
 }
 
-/** Nodes without which a new cluster cannot begin. */
-function missingNodes({ nodes }: ClusterHealth): number[] {
-  // A node with a new disk also waits, but a node that serves proves that the cluster exists.
-  if (nodes.some(({ status }) => status !== undefined && status.waitsFor === undefined)) return [];
-  return [...new Set(nodes.flatMap(({ status }) => status?.waitsFor ?? []))];
-}
-
-/** Explains how to resolve a split that `flowmq cluster recover` has caused. */
-function splitRemarks({ nodes }: ClusterHealth): string[] {
-  const splits = nodes.flatMap(({ status }) => status?.split ?? []);
-  if (splits.length === 0) return [];
-  const ids = [...new Set(splits.flatMap((split) => split.nodes))].sort((a, b) => a - b);
-  const others = namesOf(ids);
-  const was = ids.length === 1 ? "was" : "were";
-  if (splits.some(({ areBothRecovered }) => areBothRecovered)) {
-    return [
-      `There are two clusters: ${others} ${was} recovered separately.`,
-      "Each may hold messages that the other lacks. Save the messages of one (flowmq export), stop its nodes, and add " +
-      "them to the other with an empty directory and --join.",
-    ];
-  }
+/** Warns if clients on other machines need no login. */
+function exposureRemarks({ nodes }: ClusterHealth): string[] {
+  if (!nodes.some(({ status }) => status?.isExposed)) return [];
   return [
-    splits.every(({ isRecovered }) => isRecovered)
-      ? `There are two clusters: this one was recovered without ${others}, which ${was} not lost.`
-      : `There are two clusters: ${others} ${was} recovered without the other nodes, which were not lost.`,
-    "Each may hold messages that the other lacks. To keep the original cluster, if it still has a majority: save the messages of the recovered one " +
-    "(flowmq export), stop its nodes, move their data directories aside, and start them as before.",
+    "Whoever reaches the cluster can read and change every queue: flowmq user add NAME --allow admin ends that.",
   ];
-}
-
-/** Nodes that run without their data, if the remaining ones are too few to elect a leader. */
-function blockingEmptyNodes({ nodes }: ClusterHealth): number[] {
-  const voters = nodes.filter(({ hasVote }) => hasVote);
-  const empty = voters.filter(({ status }) =>
-    status?.shards.some(({ role, lastIndex }) => role === "learner" && lastIndex === 0)
-  );
-  return empty.length >= voters.length / 2 ? empty.map(({ id }) => id) : [];
-}
-
-/** Names the way out when a majority does not answer, or has lost its data. */
-function quorumRemarks(health: ClusterHealth): string[] {
-  const { nodes, leaderless } = health;
-  const empty = leaderless === 0 ? [] : blockingEmptyNodes(health);
-  if (empty.length > 0) {
-    return [
-      `The data of ${
-        namesOf(empty)
-      } is lost. An empty node cannot vote, so no leader can be elected.`,
-      `If the original disks exist, restart with them. Otherwise stop ${namesOf(empty)}, run ` +
-      "flowmq cluster recover DIR on a surviving node, then add the stopped nodes with a new directory and --join.",
-    ];
-  }
-  const answering = nodes.filter(({ status }) => status !== undefined).length;
-  if (leaderless === 0 || answering > nodes.length / 2 || missingNodes(health).length > 0) {
-    return [];
-  }
-  return [
-    "The cluster resumes when a majority of its nodes is back. Only if they are permanently lost, run on a surviving " +
-    "node: flowmq cluster recover DIR",
-  ];
-}
-
-/** Says what is wrong with some nodes, and what to do. */
-function remarks(health: ClusterHealth): string[] {
-  const { nodes, gaps } = health;
-  const lines: string[] = [];
-  const missing = missingNodes(health);
-  if (missing.length > 0) {
-    lines.push(
-      `A new cluster begins when all of its nodes are there: start ${namesOf(missing)}.`,
-    );
-  }
-  const cutOff = idsOf(nodes, "cut off");
-  if (cutOff.length > 0) {
-    const [verb, it] = cutOff.length === 1 ? ["takes", "it"] : ["take", "them"];
-    lines.push(
-      `${
-        capital(namesOf(cutOff))
-      } ${verb} no part, as a leader does not hear from ${it}. Stop no other node before ` +
-        "that is mended.",
-    );
-  }
-  const unseen = idsOf(nodes, "no answer");
-  const alone = idsOf(nodes, "no leader");
-  if (unseen.length > 0 && alone.length > 0) {
-    lines.push(
-      `Perhaps ${namesOf(unseen)} ${unseen.length === 1 ? "is" : "are"} well, and ${
-        namesOf(alone)
-      } cut off: ` +
-        "-s HOST:PORT asks another node.",
-    );
-  }
-  for (const { nodes: pair, obstacle } of gaps) {
-    lines.push(`${capital(namesOf(pair))} are not connected with each other.`);
-    if (obstacle !== undefined) lines.push(`${obstacle}.`);
-  }
-  for (const { state, obstacle } of nodes) {
-    if (state !== "up" && obstacle !== undefined) lines.push(`${obstacle}.`);
-  }
-  for (const { id, status } of nodes) {
-    const { clockAheadMs = 0 } = status ?? {};
-    if (Math.abs(clockAheadMs) <= clockToleranceMs) continue;
-    const where = clockAheadMs > 0 ? "ahead of" : "behind";
-    lines.push(
-      `The clock of node ${id} is ${
-        formatMs(Math.abs(clockAheadMs))
-      } ${where} what the nodes agree on: ` +
-        "set it right. Until then messages and schedules do not follow it.",
-    );
-  }
-  if (nodes.some(({ status }) => status?.isExposed)) {
-    lines.push(
-      "Whoever reaches the cluster can read and change every queue: flowmq user add NAME --allow admin ends that.",
-    );
-  }
-  return [...new Set([...lines, ...wayRemarks(nodes)])];
 }
 
 /** The nodes as they are written down. Without a leader nobody knows, and older versions do not tell. */
@@ -283,7 +169,7 @@ async function membersOf(
   client: Client,
   { leaderless }: ClusterHealth,
 ): Promise<readonly ClusterNode[]> {
-  return leaderless > 0 ? [] : await client.nodes().catch(() => []);
+  return leaderless.length > 0 ? [] : await client.nodes().catch(() => []);
 }
 
 /** Says which nodes come and go, lead nothing or have no vote, and what that means. */
@@ -326,7 +212,7 @@ function wayRemarks(nodes: readonly NodeHealth[]): string[] {
   ];
 }
 
-/** Says which node's certificate ends first, and when; nothing where there are none. */
+/** Reports which certificate expires first, and when. */
 function firstEnd({ nodes }: ClusterHealth, nowMs: number): string[] {
   const [first] = nodes
     .flatMap(({ id, status }) => {
@@ -336,19 +222,15 @@ function firstEnd({ nodes }: ClusterHealth, nowMs: number): string[] {
     .sort((a, b) => a.days - b.days);
   if (first === undefined) return [];
   const { id, days } = first;
-  const what = `The certificate of node ${id}`;
-  const advice = "flowmq secure renew makes new ones";
-  if (days < 0) return [`${what} has ended: ${advice}.`];
-  const left = formatMany(days, "day");
-  return [`${what} is the first to end, in ${left}${days > fewDays ? "" : `: ${advice}`}.`];
+  return [`The certificate of node ${id} is the first to expire, in ${formatMany(days, "day")}.`];
 }
 
 /**
  * Says when the last token of an admin ends, if that is soon. Only admins are told who the users are, and a cluster
  * that is not well may take long to answer.
  */
-async function adminsEnd({ users }: Client, { isWell }: ClusterHealth): Promise<string[]> {
-  const all = isWell ? await users.list().catch(() => []) : [];
+async function adminsEnd({ users }: Client, { isHealthy }: ClusterHealth): Promise<string[]> {
+  const all = isHealthy ? await users.list().catch(() => []) : [];
   const isSoon = all.length > 0 && adminsEndAtMs(all) < Date.now() + adminDays * dayMs;
   return isSoon ? [`${adminNote(all)}.`] : [];
 }
@@ -362,21 +244,20 @@ function capital(text: string): string {
 }
 
 function summary(clusterId: string, health: ClusterHealth, paint: Paint): string {
-  const { nodes, leaderless, spare, isWell } = health;
+  const { nodes, leaderless, missing, electorate, faultTolerance, isHealthy } = health;
   const up = nodes.filter(({ state }) => upStates.has(state)).length;
-  const needed = Math.floor(nodes.length / 2) + 1;
   const others = nodes.every(({ state }) => state === "up") ? "" : "other ";
-  const may = spare === 0
+  const may = faultTolerance === 0
     ? `no ${others}node may fail`
-    : `${formatMany(spare, `${others}node`)} may fail`;
-  const isBegun = missingNodes(health).length === 0;
+    : `${formatMany(faultTolerance, `${others}node`)} may fail`;
+  const isBegun = missing.length === 0;
   const state = !isBegun
     ? paint.red("and the cluster has not begun yet")
-    : leaderless > 0 && up < needed
-    ? paint.red(`no quorum: ${needed} nodes are needed`)
-    : leaderless > 0
-    ? paint.red(`${formatMany(leaderless, "shard")} without a leader`)
-    : isWell
+    : leaderless.length > 0 && marginOf(electorate) < 0
+    ? paint.red(`no quorum: ${electorate.needed} nodes are needed`)
+    : leaderless.length > 0
+    ? paint.red(`${formatMany(leaderless.length, "shard")} without a leader`)
+    : isHealthy
     ? paint.green(may)
     : paint.yellow(may);
   const starting = idsOf(nodes, "starting").length;
@@ -397,7 +278,7 @@ export const clusterStatus = clusterCommand({
   summary: "Ask every node how it is, and show who leads and who lags",
   synonyms: ["status", "cluster info", "cluster ls", "cluster nodes"],
   description: [
-    "The exit code is 0 when every node takes part in every shard, and 1 otherwise, so that a script can wait for " +
+    "The exit code is 0 when every node takes part in every shard and no recovery has left a second cluster, and 1 otherwise, so that a script can wait for " +
     "a healthy cluster before it stops the next node. What counts is what the leaders say: a node that answers " +
     "here, and not to them, is cut off. Lag is how many committed entries a node has yet to apply. With less free on the disks of a majority than their " +
     "reserve (flowmq serve --disk-reserve-bytes), publishes are refused until there is room. A learner is a node whose disk was replaced or " +
@@ -434,14 +315,15 @@ export const clusterStatus = clusterCommand({
       }),
       paint.dim,
     );
-    const upgrade = missingNodes(health).length > 0 ? [] : describeDelays(versions);
+    const upgrade = health.missing.length > 0 ? [] : describeDelays(versions);
+    const findings = findingsOf(health, Date.now());
     const notes = [
-      ...splitRemarks(health),
-      ...remarks(health),
-      ...quorumRemarks(health),
+      ...findings.map(({ message }) => message),
+      ...exposureRemarks(health),
+      ...wayRemarks(health.nodes),
       ...memberRemarks(members, health),
       ...upgrade,
-      ...firstEnd(health, Date.now()),
+      ...findings.some(({ kind }) => kind === "certificate") ? [] : firstEnd(health, Date.now()),
       ...ends,
     ];
     return {
@@ -453,7 +335,7 @@ export const clusterStatus = clusterCommand({
         ...table,
         ...(notes.length > 0 ? ["", ...notes] : []),
       ],
-      exitCode: health.isWell && splitRemarks(health).length === 0 ? ExitCode.ok : ExitCode.failed,
+      exitCode: health.isHealthy ? ExitCode.ok : ExitCode.failed,
     };
   },
 });

@@ -74,7 +74,7 @@ Deno.test("a node that the others cannot reach is cut off, whichever node is ask
     const { code, stdout } = await status(first);
     assertMatch(stdout, /^cluster \w+: 2 of 3 nodes up, no other node may fail\n/);
     assertMatch(stdout, /^3 .* cut off /m);
-    assertMatch(stdout, /^Node 3 takes no part, as a leader does not hear from it\. Stop no /m);
+    assertMatch(stdout, /^Node 3 is running, but unreachable from the leader .* Do not stop /m);
     assertEquals([code, /unknown|--advertise/.test(stdout)], [ExitCode.failed, false]);
     const lines = (await status(first, "--json")).stdout.trim().split("\n");
     assertEquals(
@@ -85,7 +85,7 @@ Deno.test("a node that the others cannot reach is cut off, whichever node is ask
   await using client = await cluster.connect(3);
   assertEquals((await client.nodeStatus(cluster.server(3))).takesPart, false);
   const alone = await flowmq(["cluster", "status", "-s", cluster.server(3)]);
-  assertMatch(alone.stdout, /^Perhaps nodes 1 and 2 are well, and node 3 cut off: -s HOST:PORT /m);
+  assertMatch(alone.stdout, /^Nodes 1 and 2 may be healthy, and node 3 cut off\. .*-s HOST:PORT/m);
   assertMatch(alone.stdout, /permanently lost, .* flowmq cluster recover DIR$/m);
   assertEquals(alone.code, ExitCode.failed);
 });

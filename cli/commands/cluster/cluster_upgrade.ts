@@ -8,7 +8,7 @@ import { version } from "../../../broker/common/version.ts";
 import type { Client } from "../../../mod.ts";
 import { LEVEL_VERSIONS } from "../../../queue/format/feature_level.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { healthOf } from "../../../http/common/cluster_health.ts";
+import { healthOf } from "../../../health/cluster_health.ts";
 import {
   adviceOnLost,
   compareVersions,
@@ -26,7 +26,7 @@ import { NODE_ID_MAX } from "../../../broker/common/replica_id.ts";
 import { coreOf } from "../../../client/client.ts";
 import type { Ending } from "../../flags/command.ts";
 import { integersFlag } from "../../flags/flags.ts";
-import { namesOf } from "../../messages/node_names.ts";
+import { namesOf } from "../../../text/node_names.ts";
 
 const LOOK_MS = 100;
 

@@ -21,8 +21,8 @@ export const explain = clusterCommand({
     "move to other shards and cannot gets another line, on stderr.",
     "With --json each line is an object with reason, sentence, and the id of the message or the number " +
     "of the shard. The reason is one of empty, unpublished, gone, leased, delayed, paused, " +
-    "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, noCredit, underWay, queueGrowing, noQuorum and " +
-    "noLeader.",
+    "noConsumer, consumersAway, keyLeased, keyReturned, keyRate, queueRate, heldBack, noCredit, underWay, " +
+    "queueGrowing, noQuorum and noLeader.",
   ],
   positionals: [{ name: "TARGET", help: "A queue, or a message: QUEUE/PARTITION/OFFSET." }],
   examples: {

@@ -14,7 +14,8 @@ import {
   oneLine,
   right,
 } from "../../terminal/format.ts";
-import { consumersOf, queueJson } from "../../messages/queue_report.ts";
+import { consumersOf } from "../../../health/queue_health.ts";
+import { queueJson } from "../../messages/queue_report.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 import { tagsFlag } from "../../flags/flags.ts";
 

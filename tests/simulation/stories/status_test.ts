@@ -5,7 +5,7 @@
  */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { type ClusterHealth, healthOf } from "../../../http/common/cluster_health.ts";
+import { type ClusterHealth, healthOf } from "../../../health/cluster_health.ts";
 import { viewNodes } from "../../../cli/messages/cluster_view.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Stage, type StageOptions } from "./stage.ts";
@@ -34,11 +34,16 @@ async function setUp(seed: number, options: StageOptions = {}) {
   return { stage, client, health };
 }
 
-function brief({ isWell, spare, leaderless, nodes }: ClusterHealth) {
-  return { isWell, spare, leaderless, states: nodes.map(({ state }) => state).join(", ") };
+function brief({ isHealthy, faultTolerance, leaderless, nodes }: ClusterHealth) {
+  return {
+    isHealthy,
+    faultTolerance,
+    leaderless: leaderless.length,
+    states: nodes.map(({ state }) => state).join(", "),
+  };
 }
 
-const well = { isWell: true, spare: 1, leaderless: 0, states: "up, up, up" };
+const well = { isHealthy: true, faultTolerance: 1, leaderless: 0, states: "up, up, up" };
 
 /** What may be between a follower and the others. */
 const cuts: Record<string, (stage: Stage, from: SimulatedNode, to: SimulatedNode) => void> = {
@@ -61,7 +66,7 @@ for (const [how, cut] of Object.entries(cuts)) {
       for (const other of nodes) if (other !== alone) cut(stage, alone, other);
       await stage.pass(NOTICED_MS);
       const states = nodes.map((node) => node === alone ? "cut off" : "up").join(", ");
-      const cutOff = { isWell: false, spare: 0, leaderless: 0, states };
+      const cutOff = { isHealthy: false, faultTolerance: 0, leaderless: 0, states };
       for (const first of nodes) {
         let seen = brief(await health(first));
         // Here even short frames come in pieces at times, and a piece is a sign of life.
@@ -93,7 +98,7 @@ Deno.test("two followers that do not reach each other: the leader may not fail",
   stage.cut([a.machine], [b.machine]);
   await stage.pass(10_000);
   const seen = await health(a);
-  assertEquals(brief(seen), { ...well, isWell: false, spare: 0 });
+  assertEquals(brief(seen), { ...well, isHealthy: false, faultTolerance: 0 });
   assertEquals(seen.gaps.map(({ nodes }) => nodes), [[a.id, b.id]]);
 });
 
@@ -106,8 +111,8 @@ Deno.test("a node that only the leader of one shard misses is cut off", async ()
     if (leaders.length < 2) continue;
     stage.cluster.network.block(leaders[0]!.machine, leaders[1]!.machine);
     await stage.pass(NOTICED_MS);
-    const { isWell, spare } = await health(nodes[0]!);
-    assertEquals([isWell, spare], [false, 0]);
+    const { isHealthy, faultTolerance } = await health(nodes[0]!);
+    assertEquals([isHealthy, faultTolerance], [false, 0]);
     return;
   }
 });

@@ -1,14 +1,23 @@
 /**
- * Whether a cluster is well.
+ * The health of a cluster, derived from the status of its nodes.
  *
- * That a node answers does not say that it takes part: it may reach no other. So what counts is what the leader of each
- * shard says of the others, and whether they are connected: one of them may have to lead next. Nodes of versions 0.1.0
- * and 0.2.0 tell neither. Then a node's own word has to do, by which it has a leader or not.
+ * A node that responds may still be unable to reach any other. So the leaders decide which nodes are in the quorum, and
+ * the followers must be connected with each other, because one of them may have to lead next. Versions 0.1.0 and 0.2.0
+ * report neither: there, a node counts if it knows the leader.
  *
  * @module
  */
 
-import type { NodeStatus, ShardStatus } from "../../client/mod.ts";
+import type { NodeStatus, ShardStatus } from "../wire/mod.ts";
+import {
+  electorateOf,
+  faultToleranceOf,
+  marginOf,
+  type Quorum,
+  quorumOf,
+  type Replica,
+  voterSetsOf,
+} from "./quorum.ts";
 
 /** A node, as far as it can be seen from here. */
 export interface NodeView {
@@ -50,7 +59,7 @@ export interface NodeHealth extends NodeView {
   readonly state: NodeState;
   /** Why it is not connected with the others, if somebody knows. */
   readonly obstacle: string | undefined;
-  /** Whether its word counts where a majority is needed: in each shard, as far as the leaders tell. */
+  /** Whether it is a voter in every shard. */
   readonly hasVote: boolean;
 }
 
@@ -61,49 +70,73 @@ export interface Gap {
   readonly obstacle: string | undefined;
 }
 
-/** A cluster, and how it is. */
+/** The health of a cluster as a whole. */
 export interface ClusterHealth {
   readonly nodes: readonly NodeHealth[];
-  /** How many shards have no leader that answers. */
-  readonly leaderless: number;
+  /** The shards without a reachable leader. */
+  readonly leaderless: readonly number[];
   readonly gaps: readonly Gap[];
-  /** Whichever nodes fail besides those that are not up: so many may, and every shard goes on. */
-  readonly spare: number;
-  /** Every node takes part in every shard, and is connected with every other. */
-  readonly isWell: boolean;
+  /** The nodes that a new cluster is waiting for. */
+  readonly missing: readonly number[];
+  /** The voters that could elect a leader, in the shard with the smallest margin. */
+  readonly electorate: Quorum;
+  /** How many more nodes can fail, whichever they are, before a shard loses its quorum. */
+  readonly faultTolerance: number;
+  /** Every node is up and connected with every other, and no recovery has left a second cluster. */
+  readonly isHealthy: boolean;
 }
 
 /** With more committed entries than this yet to apply, a node is not ready to lead. */
 const lagMax = 4_096;
 
-/** Finds out how a cluster is, from what its nodes say. */
+/** Assesses a cluster. */
 export function healthOf(views: readonly NodeView[]): ClusterHealth {
   const statuses = views.flatMap(({ status }) => status ?? []);
   const shardIds = [...new Set(statuses.flatMap(({ shards }) => shards.map(({ id }) => id)))];
-  const leaders = shardIds.flatMap((id) => leaderOf(id, statuses) ?? []);
-  const leaderless = shardIds.length - leaders.length;
+  const shards = shardIds.map((id) => {
+    const replicas = replicasOf(id, views);
+    return { id, replicas, voterSets: voterSetsOf(replicas), leader: leaderOf(id, statuses) };
+  });
+  const leaders = shards.flatMap(({ leader }) => leader ?? []);
+  const leaderless = shards.filter(({ leader }) => leader === undefined).map(({ id }) => id);
   const nodes = views.map((view): NodeHealth => ({
     ...view,
     state: stateOf(view, leaders),
     obstacle: obstacleOf(view.id, leaders, statuses),
-    hasVote: leaders.every((leader) => votesIn(leader, view.id)),
+    hasVote: shards.every(({ voterSets }) => voterSets[0]!.includes(view.id)),
   }));
   const gaps = gapsAmong(statuses.filter((status) => {
     return leaders.every((leader) => partIn(leader, status) !== "cut off");
   }));
-  const spares = leaders.map((leader) => {
-    const voters = views.filter(({ id }) => votesIn(leader, id));
-    const needed = Math.floor(voters.length / 2) + 1;
-    const taking = voters.filter(({ status }) => status && partIn(leader, status) === "up");
-    return connectedAmong(taking.map(({ id }) => id), gaps) - needed;
+  const quorums = shards.map(({ leader, voterSets }) => {
+    const current = statuses.filter((status) => leader && partIn(leader, status) === "up")
+      .map(({ nodeId }) => nodeId);
+    return quorumOf(
+      voterSets,
+      (voters) => connectedAmong(voters.filter((id) => current.includes(id)), gaps),
+    );
   });
+  const electorates = shards.map(({ replicas }) => electorateOf(replicas));
+  // A node with a new disk also waits, but a node that serves proves that the cluster exists.
+  const isBootstrapping = statuses.every(({ waitsFor }) => waitsFor !== undefined);
   return {
     nodes,
     leaderless,
     gaps,
-    spare: leaders.length === 0 ? 0 : Math.max(0, Math.min(...spares)),
-    isWell: leaderless === 0 && gaps.length === 0 && nodes.every(({ state }) => state === "up"),
+    missing: isBootstrapping ? [...new Set(statuses.flatMap(({ waitsFor = [] }) => waitsFor))] : [],
+    electorate: electorates.sort((a, b) => marginOf(a) - marginOf(b))[0] ??
+      electorateOf(replicasOf(0, views)),
+    faultTolerance: faultToleranceOf(quorums),
+    isHealthy: leaderless.length === 0 && gaps.length === 0 &&
+      nodes.every(({ state, status }) => state === "up" && status?.split === undefined),
   };
+}
+
+function replicasOf(shardId: number, views: readonly NodeView[]): Replica[] {
+  return views.map(({ id, status }) => ({
+    id,
+    shard: status?.shards.find((shard) => shard.id === shardId),
+  }));
 }
 
 /** A node that leads a shard, as it says itself. */
@@ -134,12 +167,6 @@ function stateOf({ id, status, isConnected }: NodeView, leaders: readonly Leader
   if (leaders.length === 0) return "no leader";
   const parts = leaders.map((leader) => partIn(leader, status));
   return parts.find((part) => part === "cut off") ?? parts.find((part) => part !== "up") ?? "up";
-}
-
-/** Whether a node has a vote in a shard. Leaders of versions 0.1.0 and 0.2.0 do not tell: there all have one. */
-function votesIn({ status, shard: { followers } }: Leader, node: number): boolean {
-  if (followers === undefined || node === status.nodeId) return true;
-  return followers.some(({ nodeId, hasVote }) => nodeId === node && hasVote);
 }
 
 /** How a node takes part in a shard. */
@@ -184,7 +211,7 @@ function connectedAmong(ids: readonly number[], gaps: readonly Gap[]): number {
       nodes.includes(id) && nodes.every((one) => ids.includes(one))
     );
   };
-  const [worst] = ids.toSorted((a, b) => gapsOf(b).length - gapsOf(a).length);
+  const [worst] = [...ids].sort((a, b) => gapsOf(b).length - gapsOf(a).length);
   if (worst === undefined || gapsOf(worst).length === 0) return ids.length;
   return connectedAmong(ids.filter((id) => id !== worst), gaps);
 }

@@ -1,0 +1,36 @@
+/**
+ * Finds and counts the dead letters of queues in the live numbers.
+ *
+ * @module
+ */
+
+import { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
+import type { QueueNumbers } from "../api/json_forms.ts";
+
+export function isForDeadLetters({ name, forDeadLetters = false }: QueueNumbers): boolean {
+  return isDeadLetterQueue(name, { forDeadLetters });
+}
+
+/** The queue in which the dead letters of a queue are. One that was made for those of others has them itself. */
+export function deadLetterPlaceOf(queue: QueueNumbers): string {
+  return queue.forDeadLetters === true ? queue.name : deadLetterQueueOf(queue.name, queue);
+}
+
+/** How many dead letters of a queue wait now. Queues that share a place for them share the number. */
+export function deadLettersOf(
+  queue: QueueNumbers,
+  queues: ReadonlyMap<string, QueueNumbers>,
+): number {
+  if (queue.dead === 0 && queue.forDeadLetters !== true) return 0;
+  const letters = queues.get(deadLetterPlaceOf(queue));
+  return letters === undefined ? 0 : letters.ready + letters.leased + letters.delayed;
+}
+
+/** How many dead letters wait in all places for them. */
+export function deadLettersWaiting(queues: ReadonlyMap<string, QueueNumbers>): number {
+  let waiting = 0;
+  for (const queue of queues.values()) {
+    if (isForDeadLetters(queue)) waiting += queue.ready + queue.leased + queue.delayed;
+  }
+  return waiting;
+}

@@ -1,0 +1,30 @@
+import { assertEquals } from "@std/assert";
+import type { QueueNumbers } from "../api/json_forms.ts";
+import { deadLettersOf } from "./dead_letter_counts.ts";
+
+function queue(more: Partial<QueueNumbers>): QueueNumbers {
+  return {
+    name: "orders",
+    paused: false,
+    ready: 0,
+    leased: 0,
+    delayed: 0,
+    dead: 0,
+    consumers: 1,
+    published: 0,
+    acked: 0,
+    rates: { published: 0, acked: 0 },
+    condition: "empty",
+    ...more,
+  };
+}
+
+Deno.test("the dead letters of a queue are where its settings say", () => {
+  const usual = queue({ dead: 5 });
+  const other = queue({ name: "mails", dead: 1, deadLetterQueue: "morgue" });
+  const queues = new Map([
+    ["orders.dead", queue({ name: "orders.dead", ready: 3 })],
+    ["morgue", queue({ name: "morgue", ready: 1, delayed: 1 })],
+  ]);
+  assertEquals([usual, other, queue({})].map((one) => deadLettersOf(one, queues)), [3, 2, 0]);
+});

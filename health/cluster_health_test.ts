@@ -1,0 +1,227 @@
+import { assertEquals } from "@std/assert";
+import type { NodeStatus, ShardStatus } from "../wire/mod.ts";
+import { type ClusterHealth, healthOf, type NodeView } from "./cluster_health.ts";
+import { findingsOf, findingsOfMap } from "./findings.ts";
+import { localFaultTolerance } from "./quorum.ts";
+
+/** What one of three nodes says. */
+interface Word {
+  /** By shard: which node it takes for the leader. */
+  readonly leaders?: readonly number[];
+  /** What it says of the others where it leads; versions 0.1.0 and 0.2.0 say nothing. */
+  readonly followers?: Readonly<Record<number, string>>;
+  /** Nodes that it is not connected with. */
+  readonly apart?: readonly number[];
+  /** Entries that it has yet to apply. */
+  readonly lag?: number;
+  readonly role?: string;
+  readonly isOld?: boolean;
+  /** A node that has no vote, as this one says where it leads. */
+  readonly voteless?: number;
+  readonly voterSets?: readonly (readonly number[])[];
+  readonly status?: Partial<NodeStatus>;
+}
+
+const all = { 1: "current", 2: "current", 3: "current" };
+
+function statusOf(nodeId: number, word: Word): NodeStatus {
+  const {
+    leaders = [1],
+    followers = all,
+    apart = [],
+    lag = 0,
+    role = "follower",
+    isOld,
+    voteless,
+    voterSets,
+  } = word;
+  const shards = leaders.map((leader, id): ShardStatus => ({
+    id,
+    role: leader === nodeId ? "leader" : role,
+    leader,
+    term: 1,
+    commitIndex: 10_000,
+    appliedIndex: 10_000 - lag,
+    lastIndex: 10_000,
+    durableIndex: 10_000,
+    logBytes: 0,
+    sessions: 0,
+    ...(voterSets && { voterSets }),
+    ...(leader === nodeId && !isOld && {
+      followers: Object.entries(followers).map(([node, state]) => ({
+        nodeId: Number(node),
+        state,
+        hasVote: Number(node) !== voteless,
+        durableIndex: 0,
+      })),
+    }),
+  }));
+  const peers = [1, 2, 3].filter((id) => id !== nodeId).map((id) => ({
+    nodeId: id,
+    address: null,
+    isConnected: !apart.includes(id),
+    ...(apart.includes(id) && { obstacle: `${nodeId} does not reach ${id}` }),
+  }));
+  return {
+    nodeId,
+    version: "1",
+    address: "",
+    peerAddress: "",
+    uptimeMs: 0,
+    memoryBytes: 0,
+    diskFreeBytes: 0,
+    isDiskLow: false,
+    shards,
+    ...(!isOld && { peers }),
+    ...word.status,
+  };
+}
+
+/** `undefined` stands for a node that is unreachable. */
+function assess(...words: (Word | undefined)[]): ClusterHealth {
+  const views = words.map((word, i): NodeView => ({
+    id: i + 1,
+    address: null,
+    isConnected: word !== undefined,
+    isReachable: true,
+    refusal: undefined,
+    status: word && statusOf(i + 1, word),
+  }));
+  return healthOf(views);
+}
+
+function judge(...words: (Word | undefined)[]) {
+  const { nodes, isHealthy, faultTolerance, leaderless: { length: leaderless } } = assess(...words);
+  return [nodes.map(({ state }) => state).join(", "), { isHealthy, faultTolerance, leaderless }];
+}
+
+const troubled = { isHealthy: false, faultTolerance: 0, leaderless: 0 };
+
+Deno.test("healthOf() goes by what the leader says, and not by who answers", () => {
+  assertEquals(judge({}, {}, {}), ["up, up, up", {
+    isHealthy: true,
+    faultTolerance: 1,
+    leaderless: 0,
+  }]);
+  const says = (state: string) => ({ followers: { ...all, 3: state } });
+  assertEquals(judge(says("silent"), {}, {}), ["up, up, cut off", troubled]);
+  assertEquals(judge(says("behind"), {}, {}), ["up, up, catching up", troubled]);
+  assertEquals(judge(says("learner"), {}, {}), ["up, up, catching up", troubled]);
+  assertEquals(judge(says("silent"), {}, undefined), ["up, up, down", troubled]);
+  assertEquals(judge({}, {}, undefined), ["up, up, no answer", troubled]);
+});
+
+Deno.test("healthOf() counts a node that is missing in one shard only", () => {
+  const leaders = [1, 2];
+  const second = { leaders, followers: { ...all, 3: "silent" } };
+  assertEquals(judge({ leaders }, second, { leaders }), ["up, up, cut off", troubled]);
+  const third = { leaders, followers: { ...all, 1: "behind" } };
+  assertEquals(judge({ leaders }, third, { leaders }), ["catching up, up, up", troubled]);
+});
+
+Deno.test("healthOf() counts votes, and not nodes", () => {
+  const says = { voteless: 3 };
+  const none = { isHealthy: true, faultTolerance: 0, leaderless: 0 };
+  assertEquals(judge(says, {}, {}), ["up, up, up", none]);
+});
+
+Deno.test("healthOf() does not count on a node that has much to apply before it can lead", () => {
+  assertEquals(judge({}, { lag: 5_000 }, {}), ["up, catching up, up", troubled]);
+  assertEquals(judge({}, { lag: 50 }, {})[0], "up, up, up");
+});
+
+Deno.test("healthOf() sees that two followers could not go on without the leader", () => {
+  assertEquals(judge({}, { apart: [3] }, {}), ["up, up, up", troubled]);
+});
+
+Deno.test("healthOf() says that nobody leads, and not who is to blame", () => {
+  const alone = { leaders: [0], apart: [1, 2, 3] };
+  const nobody = { isHealthy: false, faultTolerance: 0, leaderless: 1 };
+  assertEquals(judge(undefined, undefined, alone), ["no answer, no answer, no leader", nobody]);
+  assertEquals(judge(alone, alone, alone), ["no leader, no leader, no leader", nobody]);
+});
+
+Deno.test("healthOf() takes a node's own word where the leader is of an older version", () => {
+  const old = { isOld: true };
+  assertEquals(judge(old, old, old), ["up, up, up", {
+    isHealthy: true,
+    faultTolerance: 1,
+    leaderless: 0,
+  }]);
+  assertEquals(judge(old, old, { ...old, leaders: [0] }), ["up, up, cut off", troubled]);
+  assertEquals(judge(old, old, { apart: [1] }), ["up, up, cut off", troubled]);
+  assertEquals(judge(old, old, { ...old, role: "learner" }), ["up, up, catching up", troubled]);
+  assertEquals(judge(old, old, undefined), ["up, up, down", troubled]);
+});
+
+const NOW_MS = Date.parse("2026-12-24T18:00:00Z");
+
+function findings(...words: (Word | undefined)[]): string[] {
+  return findingsOf(assess(...words), NOW_MS).map(({ severity, kind }) => `${severity} ${kind}`);
+}
+
+Deno.test("the quorum counts voters, also while there is no leader", () => {
+  const electing = { leaders: [0], voterSets: [[1, 2, 3]] };
+  const twoVoters = [electing, electing, undefined, undefined];
+  assertEquals(assess(...twoVoters).electorate, { voters: [1, 2, 3], available: 2, needed: 2 });
+  assertEquals(findings(...twoVoters).includes("critical noQuorum"), false);
+  const oneVoter = [electing, undefined, undefined, electing];
+  assertEquals(assess(...oneVoter).electorate.available, 1);
+  assertEquals(assess(...oneVoter).nodes.map(({ hasVote }) => hasVote), [true, true, true, false]);
+  assertEquals(findings(...oneVoter).includes("critical noQuorum"), true);
+});
+
+Deno.test("a lost voter and a lost non-voter out of four nodes are only warnings", () => {
+  const word = { voterSets: [[1, 2, 3]], followers: { 2: "current", 3: "silent", 4: "silent" } };
+  assertEquals(findings(word, word, undefined, undefined), Array(2).fill("warning unreachable"));
+});
+
+Deno.test("two clusters after a recovery are unhealthy", () => {
+  const split = { status: { split: { nodes: [4], isRecovered: false } } };
+  assertEquals(findings({}, {}, {}), []);
+  assertEquals(assess(split, {}, {}).isHealthy, false);
+  assertEquals(findings(split, {}, {}), ["critical split"]);
+});
+
+Deno.test("full disks, wrong clocks and expiring certificates are reported, worst first", () => {
+  const health = assess(
+    { status: { clockAheadMs: -90_200, certificateEndsAtMs: NOW_MS + 15 * 86_400_000 } },
+    { status: { clockAheadMs: 20, certificateEndsAtMs: NOW_MS + 3 * 86_400_000 } },
+    { status: { isDiskLow: true, certificateEndsAtMs: NOW_MS - 1 } },
+  );
+  assertEquals(findingsOf(health, NOW_MS).map(({ message }) => message.split(". ")[0]), [
+    "The disk of node 3 is nearly full",
+    "The certificate of node 3 has expired",
+    "The clock of node 1 is 90s behind the cluster's",
+    "The certificate of node 2 expires in 3 days",
+  ]);
+});
+
+Deno.test("the cluster map alone shows unreachable nodes and shards without a leader", () => {
+  const nodes = [1, 2, 3].map((id) => ({ id, address: null, connected: id !== 2 }));
+  const severities = (leaderless: number[]) =>
+    findingsOfMap(nodes, leaderless).map(({ severity, kind }) => `${severity} ${kind}`);
+  assertEquals(severities([]), ["warning unreachable"]);
+  assertEquals(severities([0]), ["critical noLeader", "critical unreachable"]);
+});
+
+Deno.test("fault tolerance excludes non-voters and lagging replicas, and covers both halves of a joint configuration", () => {
+  const tolerance = (voterSets: number[][], down: number[], behind: number[] = []) => {
+    const others = [2, 3, 4, 5];
+    const followers = Object.fromEntries(others.map((id) => {
+      return [id, down.includes(id) ? "silent" : behind.includes(id) ? "behind" : "current"];
+    }));
+    const peers = others.map((nodeId) => {
+      return { nodeId, address: null, isConnected: !down.includes(nodeId) };
+    });
+    const leader = { voterSets, followers, status: { peers } };
+    const rest = others.map((id) => down.includes(id) ? undefined : { voterSets });
+    const local = localFaultTolerance(statusOf(1, leader));
+    assertEquals(assess(leader, ...rest).faultTolerance, local, "status and metrics agree");
+    return local;
+  };
+  assertEquals(tolerance([[1, 2, 3]], [4]), 1);
+  assertEquals(tolerance([[1, 2, 3]], [], [2]), 0);
+  assertEquals(tolerance([[1, 2, 3, 4, 5]], [2]), 1);
+  assertEquals(tolerance([[1, 2, 3, 4, 5], [1, 2, 3]], [2]), 0);
+});

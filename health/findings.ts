@@ -1,0 +1,212 @@
+/**
+ * The problems of a cluster, each with its fix. `flowmq cluster status`, `flowmq top` and the dashboard show this list.
+ *
+ * @module
+ */
+
+import { namesOf } from "../text/node_names.ts";
+import { writeDuration } from "../text/times.ts";
+import type { NodeInfo } from "../wire/mod.ts";
+import type { ClusterHealth, NodeHealth, NodeState } from "./cluster_health.ts";
+import { marginOf } from "./quorum.ts";
+
+/** One problem. */
+export interface Finding {
+  readonly kind:
+    | "split"
+    | "bootstrap"
+    | "noLeader"
+    | "noQuorum"
+    | "unreachable"
+    | "disconnected"
+    | "catchingUp"
+    | "diskLow"
+    | "clock"
+    | "certificate";
+  /** `critical`: something is failing now. `warning`: the cluster works, but is at risk. */
+  readonly severity: "critical" | "warning";
+  /** One or more complete sentences. */
+  readonly message: string;
+}
+
+const DAY_MS = 86_400_000;
+
+/** A certificate that expires within this time should have been renewed. */
+const CERTIFICATE_WARNING_MS = 14 * DAY_MS;
+
+const CLOCK_TOLERANCE_MS = 1_000;
+
+/** Lists the problems of a cluster, the critical ones first. */
+export function findingsOf(health: ClusterHealth, nowMs: number): Finding[] {
+  const { nodes, gaps, leaderless, missing } = health;
+  const all = [
+    ...splitFindings(nodes),
+    ...missing.length === 0 ? [...leaderFindings(leaderless), ...quorumFindings(health)] : [
+      critical(
+        "bootstrap",
+        `A new cluster begins when all of its nodes are there: start ${namesOf(missing)}.`,
+      ),
+    ],
+    ...nodes.filter(({ id }) => !missing.includes(id)).flatMap((one) => stateFindings(one, health)),
+    ...gaps.map(({ nodes: pair }) =>
+      warning("disconnected", `${capitalize(namesOf(pair))} are not connected with each other.`)
+    ),
+    ...obstacleFindings(health),
+    ...nodes.flatMap((node) => resourceFindings(node, nowMs)),
+  ];
+  return all.sort((a, b) => Number(b.severity === "critical") - Number(a.severity === "critical"));
+}
+
+/** Lists what the cluster map shows. Users without the `monitor` permission cannot read the status of nodes. */
+export function findingsOfMap(
+  nodes: readonly NodeInfo[],
+  leaderless: readonly number[],
+): Finding[] {
+  const unreachable = nodes.filter(({ connected }) => !connected);
+  return [...leaderFindings(leaderless), ...unreachable.map((one) => downFinding(one, leaderless))];
+}
+
+function splitFindings(nodes: readonly NodeHealth[]): Finding[] {
+  const splits = nodes.flatMap(({ status }) => status?.split ?? []);
+  if (splits.length === 0) return [];
+  const ids = [...new Set(splits.flatMap((split) => split.nodes))].sort((a, b) => a - b);
+  const others = namesOf(ids);
+  const was = ids.length === 1 ? "was" : "were";
+  const areBothRecovered = splits.some(({ areBothRecovered }) => areBothRecovered);
+  const cause = areBothRecovered
+    ? `${others} ${was} recovered separately`
+    : splits.every(({ isRecovered }) => isRecovered)
+    ? `this one was recovered without ${others}, which ${was} not lost`
+    : `${others} ${was} recovered without the other nodes, which were not lost`;
+  const fix = areBothRecovered
+    ? "Save the messages of one (flowmq export), stop its nodes, and add them to the other with an empty " +
+      "directory and --join."
+    : "To keep the original cluster, if it still has a majority: save the messages of the recovered one " +
+      "(flowmq export), stop its nodes, move their data directories aside, and start them as before.";
+  const risk = "Each may hold messages that the other lacks.";
+  return [critical("split", `There are two clusters: ${cause}. ${risk} ${fix}`)];
+}
+
+function leaderFindings(leaderless: readonly number[]): Finding[] {
+  if (leaderless.length === 0) return [];
+  const ids = leaderless.join(", ");
+  const subject = leaderless.length === 1 ? `Shard ${ids} has` : `Shards ${ids} have`;
+  const effect = "Queues there are unavailable until a majority of the voters elects one.";
+  return [critical("noLeader", `${subject} no leader. ${effect}`)];
+}
+
+function quorumFindings({ nodes, leaderless, electorate }: ClusterHealth): Finding[] {
+  if (leaderless.length === 0) return [];
+  const { voters, available, needed } = electorate;
+  const empty = nodes.filter(({ id, status }) =>
+    voters.includes(id) &&
+    status?.shards.some(({ role, lastIndex }) => role === "learner" && lastIndex === 0)
+  ).map(({ id }) => id);
+  if (voters.length - empty.length < needed) {
+    const names = namesOf(empty);
+    return [critical(
+      "noQuorum",
+      `The data of ${names} is lost. An empty node cannot vote, so no leader can be elected. ` +
+        `If the original disks exist, restart with them. Otherwise stop ${names}, run flowmq cluster recover DIR ` +
+        "on a surviving node, then add the stopped nodes with a new directory and --join.",
+    )];
+  }
+  const idsIn = (state: NodeState): number[] =>
+    nodes.filter((node) => node.state === state).map(({ id }) => id);
+  const [unseen, alone] = [idsIn("no answer"), idsIn("no leader")];
+  const lost = critical(
+    "noQuorum",
+    `No quorum: ${available} of ${voters.length} voters available, ${needed} needed. The cluster resumes when a ` +
+      "majority is back. Only if the others are permanently lost, run on a surviving node: flowmq cluster recover DIR",
+  );
+  return [
+    ...marginOf(electorate) < 0 ? [lost] : [],
+    ...unseen.length === 0 || alone.length === 0 ? [] : [warning(
+      "unreachable",
+      `${capitalize(namesOf(unseen))} may be healthy, and ${namesOf(alone)} cut off. ` +
+        "Check from another node (-s HOST:PORT, or its dashboard).",
+    )],
+  ];
+}
+
+function stateFindings(node: NodeHealth, { leaderless }: ClusterHealth): Finding[] {
+  const { id, state, hasVote } = node;
+  switch (state) {
+    case "down":
+    case "no answer":
+      return [downFinding(node, leaderless)];
+    case "cut off":
+      return [warning(
+        "unreachable",
+        `Node ${id} is running, but unreachable from the leader of a shard.` +
+          (hasVote ? " Do not stop another node until it is back." : ""),
+      )];
+    case "catching up":
+    case "starting":
+      return [warning("catchingUp", `Node ${id} is ${state}.`)];
+    case "up":
+    case "no leader":
+      return [];
+  }
+}
+
+function downFinding(
+  { id, address }: Pick<NodeInfo, "id" | "address">,
+  leaderless: readonly number[],
+): Finding {
+  const problem = `Node ${id} (${address ?? "address unknown"}) is unreachable.`;
+  return leaderless.length === 0
+    ? warning("unreachable", `${problem} The other nodes keep serving all queues.`)
+    : critical("unreachable", `${problem} Restart it, or restore its network.`);
+}
+
+/** The connection errors that nodes report. Several nodes may report the same one. */
+function obstacleFindings({ nodes, gaps }: ClusterHealth): Finding[] {
+  const affected = [...gaps, ...nodes.filter(({ state }) => state !== "up")];
+  return [...new Set(affected.flatMap(({ obstacle }) => obstacle ?? []))]
+    .map((obstacle) => warning("disconnected", `${obstacle}.`));
+}
+
+function resourceFindings({ id, status }: NodeHealth, nowMs: number): Finding[] {
+  const { isDiskLow = false, clockAheadMs = 0, certificateEndsAtMs = Infinity } = status ?? {};
+  const found: Finding[] = [];
+  if (isDiskLow) {
+    found.push(critical(
+      "diskLow",
+      `The disk of node ${id} is nearly full. Free space on it: publishes are rejected while a majority of the ` +
+        "disks is below the reserve.",
+    ));
+  }
+  if (Math.abs(clockAheadMs) > CLOCK_TOLERANCE_MS) {
+    const skew = writeDuration(Math.round(Math.abs(clockAheadMs) / 1_000) * 1_000);
+    const direction = clockAheadMs > 0 ? "ahead of" : "behind";
+    found.push(
+      warning(
+        "clock",
+        `The clock of node ${id} is ${skew} ${direction} the cluster's. Synchronize it with NTP.`,
+      ),
+    );
+  }
+  const leftMs = certificateEndsAtMs - nowMs;
+  const certificate = `The certificate of node ${id}`;
+  const fix = "Renew it with: flowmq secure renew";
+  if (leftMs < 0) found.push(critical("certificate", `${certificate} has expired. ${fix}`));
+  else if (leftMs < CERTIFICATE_WARNING_MS) {
+    const days = Math.floor(leftMs / DAY_MS);
+    const left = days === 0 ? "less than a day" : days === 1 ? "1 day" : `${days} days`;
+    found.push(warning("certificate", `${certificate} expires in ${left}. ${fix}`));
+  }
+  return found;
+}
+
+function critical(kind: Finding["kind"], message: string): Finding {
+  return { kind, severity: "critical", message };
+}
+
+function warning(kind: Finding["kind"], message: string): Finding {
+  return { kind, severity: "warning", message };
+}
+
+function capitalize(text: string): string {
+  return text[0]!.toUpperCase() + text.slice(1);
+}

@@ -1,0 +1,94 @@
+/**
+ * The condition of a queue, derived from its counts. It needs no history on the caller's side, so the first look gives
+ * the same result as a page that has been open for an hour.
+ *
+ * @module
+ */
+
+import { isDeadLetterQueue } from "../queue/format/queue_name.ts";
+import type { PartitionCounts, QueueSettings } from "../wire/mod.ts";
+
+/**
+ * - `paused`: the queue is paused;
+ * - `noConsumer`: messages are ready, and the queue has no consumer;
+ * - `stalled`: messages are ready and the queue has consumers, but it has made no progress for a long time;
+ * - `active`: messages are being published or acked;
+ * - `throttled`: ready messages wait for a rate limit;
+ * - `busy`: consumers are working, and the next ack is still to come;
+ * - `delayed`: all messages are delayed;
+ * - `deadLetters`: a dead-letter queue has messages and no consumer, which is normal;
+ * - `empty`: the queue has no messages.
+ */
+export const QUEUE_CONDITIONS = [
+  "paused",
+  "noConsumer",
+  "stalled",
+  "active",
+  "throttled",
+  "busy",
+  "delayed",
+  "deadLetters",
+  "empty",
+] as const;
+
+/** See {@link QUEUE_CONDITIONS}. */
+export type QueueCondition = typeof QUEUE_CONDITIONS[number];
+
+/** The parts of a queue report that decide its condition. */
+export interface QueueFacts extends Pick<PartitionCounts, "ready" | "leased" | "delayed"> {
+  readonly name: string;
+  readonly paused: boolean;
+  readonly settings: QueueSettings;
+  readonly partitions: readonly Pick<PartitionCounts, "consumers" | "receivers" | "progressAtMs">[];
+}
+
+/** Workers extend their leases, so a job may take much longer than the lease of its queue. */
+const STALL_MS_MIN = 5 * 60_000;
+
+/** Counts consumers and sessionless receivers. Each normally takes from every partition, and counts once. */
+export function consumersOf({ partitions }: Pick<QueueFacts, "partitions">): number {
+  return partitions.reduce(
+    (most, { consumers, receivers = 0 }) => Math.max(most, consumers + receivers),
+    0,
+  );
+}
+
+/**
+ * Classifies a queue.
+ *
+ * @param rates Messages per second, measured by the caller.
+ */
+export function conditionOf(
+  queue: QueueFacts,
+  rates: { readonly published: number; readonly acked: number },
+  nowMs: number,
+): QueueCondition {
+  const { name, paused, ready, leased, delayed, settings } = queue;
+  if (paused) return "paused";
+  if (ready > 0 && consumersOf(queue) === 0) {
+    return isDeadLetterQueue(name, settings) ? "deadLetters" : "noConsumer";
+  }
+  const hasRateLimit = settings.ratePerSecond > 0 || settings.keyRatePerSecond > 0;
+  if (ready > 0 && rates.acked === 0) {
+    if (leased === 0 && hasRateLimit) return "throttled";
+    if (isStalled(queue, nowMs)) return "stalled";
+  }
+  if (rates.acked > 0 || rates.published > 0) return "active";
+  if (ready + leased > 0) return "busy";
+  return delayed > 0 ? "delayed" : "empty";
+}
+
+/** One receiver serves partitions in turn, so progress in any partition with a backlog counts for all of them. */
+function isStalled({ partitions, settings }: QueueFacts, nowMs: number): boolean {
+  const times = partitions.flatMap(({ progressAtMs }) => progressAtMs ?? []);
+  const limitMs = Math.max(STALL_MS_MIN, 2 * settings.leaseMs);
+  return times.length > 0 && nowMs - Math.max(...times) > limitMs;
+}
+
+/** Whether ready messages will stay undelivered until an operator acts. */
+export function needsAttention(
+  { condition, ready }: { readonly condition: QueueCondition; readonly ready: number },
+): boolean {
+  return condition === "noConsumer" || condition === "stalled" ||
+    condition === "paused" && ready > 0;
+}
