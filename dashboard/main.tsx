@@ -7,6 +7,7 @@
  * @module
  */
 
+import { signal } from "@preact/signals";
 import { render } from "preact";
 import { loginWanted } from "./api/ask.ts";
 import { ClusterPage } from "./pages/cluster.tsx";
@@ -18,6 +19,9 @@ import { follow } from "./state/live.ts";
 import { route } from "./state/route.ts";
 import { findOut, me } from "./state/session.ts";
 
+/** Why the first request has failed. */
+const startupError = signal("");
+
 function Page() {
   const [section, name, tab = "now"] = route.value;
   if (section === "queues" && name !== undefined) return <QueuePage name={name} tab={tab} />;
@@ -26,7 +30,9 @@ function Page() {
 
 function Pages() {
   if (loginWanted.value !== undefined) return <Login />;
-  if (me.value === undefined) return <p class="waiting">Waiting for the node …</p>;
+  if (me.value === undefined) {
+    return <p class="waiting">Waiting for the node … {startupError.value}</p>;
+  }
   return (
     <Frame>
       <Page />
@@ -38,7 +44,8 @@ function Pages() {
 async function begin(): Promise<void> {
   try {
     await findOut();
-  } catch {
+  } catch (error) {
+    startupError.value = (error as Error).message;
     if (loginWanted.value === undefined) setTimeout(begin, 1_000);
   }
 }

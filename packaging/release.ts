@@ -62,7 +62,10 @@ function readSettings(args: readonly string[]): Settings {
     help: boolean;
     "keep-client": boolean;
   };
-  if (flags.help) throw new TypeError(usage);
+  if (flags.help) {
+    console.log(usage);
+    Deno.exit();
+  }
   const names = flags.platforms?.split(",") ?? Object.keys(platforms);
   const unknown = names.find((name) => !(name in platforms));
   if (unknown !== undefined) throw new TypeError(`no such platform: ${unknown}\n\n${usage}`);
@@ -148,9 +151,14 @@ if (import.meta.main) {
   }
   await Deno.remove(release, { recursive: true }).catch(() => {});
   await Deno.mkdir(release, { recursive: true });
+  console.error("Bundling the sources");
   const modules = await bundle();
-  for (const name of settings.names) await pack(name, modules, settings);
+  for (const [at, name] of settings.names.entries()) {
+    console.error(`Building ${name} (${at + 1} of ${settings.names.length})`);
+    await pack(name, modules, settings);
+  }
   await Deno.remove(modules, { recursive: true });
+  console.error("Building the npm package");
   await packForNpm();
   await writeInstallScript(settings);
   await writeSums();

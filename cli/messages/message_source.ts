@@ -11,7 +11,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatCount } from "../terminal/format.ts";
 import { readLines } from "../terminal/lines.ts";
-import type { SourceMessage } from "../../http/common/published_message.ts";
+import { ignoredFieldNote, type SourceMessage } from "../../http/common/published_message.ts";
 import { parsePublished } from "./published_record.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { readText } from "../terminal/text_input.ts";
@@ -46,6 +46,9 @@ const carriageReturn = 13;
 /** JSON has up to six characters for a byte. */
 const recordBytesMax = 6 * frameBytesMax;
 
+/** The most ignored fields that get a warning. */
+const ignoredFieldsMax = 10;
+
 /** Chooses the source. `body` is the argument, where there is one. Nothing is read yet. */
 export function messageSource(
   body: string | undefined,
@@ -75,7 +78,7 @@ export function messageSource(
   if (terminal.stdinIsTerminal) {
     terminal.stderr.line(terminal.stderr.paint.dim("One message a line; Ctrl-D ends."));
   }
-  if (fromJson) return jsonSource(stdin);
+  if (fromJson) return jsonSource(stdin, terminal);
   let isFirst = true;
   return {
     parts: readLines(ReadableStream.from(readText(stdin)), frameBytesMax),
@@ -93,12 +96,22 @@ export function messageSource(
 }
 
 /** Reads messages from lines of JSON: from stdin, or from the file with this path. */
-export function jsonSource(stream: ReadableStream<Uint8Array>, path?: string): MessageSource {
+export function jsonSource(
+  stream: ReadableStream<Uint8Array>,
+  { stderr }: Terminal,
+  path?: string,
+): MessageSource {
   let line = 0;
+  const reported = new Set<string>();
+  const warn = (field: string): void => {
+    if (reported.has(field) || reported.size >= ignoredFieldsMax) return;
+    reported.add(field);
+    stderr.line(`flowmq: line ${line}: ${ignoredFieldNote(field)}`);
+  };
   return {
     parts: readLines(ReadableStream.from(readText(stream)), recordBytesMax),
     read(text) {
-      const message = parsePublished(text, ++line);
+      const message = parsePublished(text, ++line, warn);
       return message && { ...message, line };
     },
     name: (_, { line }) => `line ${line}`,

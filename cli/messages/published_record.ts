@@ -17,17 +17,21 @@ const utf8 = new TextDecoder("utf-8", { fatal: true });
  * import { assertEquals } from "@std/assert";
  *
  * const line = new TextEncoder().encode('{"bodyBase64":"//4=","key":"a"}');
- * assertEquals(parsePublished(line, 1), {
+ * assertEquals(parsePublished(line, 1, () => {}), {
  *   body: Uint8Array.of(255, 254),
  *   properties: { key: "a", headers: {} },
  * });
  * ```
  */
-export function parsePublished(line: Uint8Array, number: number): SourceMessage | undefined {
+export function parsePublished(
+  line: Uint8Array,
+  number: number,
+  onIgnored: (field: string) => void,
+): SourceMessage | undefined {
   let text = "";
   try {
     text = utf8.decode(line).trim();
-    return text === "" ? undefined : publishedMessage(JSON.parse(text));
+    return text === "" ? undefined : publishedMessage(JSON.parse(text), onIgnored);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new CommandError(

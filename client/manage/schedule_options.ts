@@ -8,7 +8,12 @@
  */
 
 import type { Clock } from "../../runtime/runtime.ts";
-import type { MessageHeaders, ScheduleTiming } from "../../wire/mod.ts";
+import {
+  checkHeaders,
+  type MessageHeaders,
+  type ScheduleTiming,
+  withoutRequestNote,
+} from "../../wire/mod.ts";
 import type { ScheduledMessage } from "../../queue/format/schedule.ts";
 import {
   encodeProperties,
@@ -124,7 +129,8 @@ export function checkSchedule(
   const delayMs = wholeMs(options.delayMs);
   const plain = {
     ...(key === undefined ? {} : { key }),
-    headers,
+    // CBOR encodes a Map like an object, so schedules have always accepted one.
+    headers: headers instanceof Map ? headers : checkHeaders(withoutRequestNote(headers)),
     body: typeof body === "string" ? encoder.encode(body) : body,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === 0 ? {} : { priority }),

@@ -13,7 +13,7 @@ import {
   type ScheduleTiming,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { removed } from "../common/errors.ts";
+import { QueueNotFoundError, removed } from "../common/errors.ts";
 import { waitOf, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/random_id.ts";
 import { askFirstPartition } from "./first_partition.ts";
@@ -35,6 +35,13 @@ export interface AddedSchedule {
   readonly created: boolean;
   /** The id of another schedule that does exactly the same: from now on each message comes twice. */
   readonly sameAs?: string;
+}
+
+/** Settings of `Schedules.ensure()`. */
+export interface EnsureScheduleOptions<Body = string | Uint8Array>
+  extends Omit<ScheduleOptions<Body>, "id"> {
+  /** Whether a queue that does not exist is created, with the default settings. @default {true} */
+  readonly create?: boolean | undefined;
 }
 
 const AS_BEFORE =
@@ -97,13 +104,14 @@ export class Schedules<Body = string | Uint8Array> {
    * Makes a schedule, or gives the one with this id these values. So a program can declare its schedules at each start,
    * and a new version of it changes them. What stays the same goes on: with another message alone, the schedule keeps its
    * next due time. One that somebody has paused stays paused. Several programs may declare the same schedule.
+   * The queue is created if it does not exist, as by a publish.
    *
    * @param id The name of the schedule in its queue.
    * @param options When to publish, and what, as with {@linkcode add}.
    * @returns The schedule.
    * @throws {TypeError} as {@linkcode add} does.
    * @throws {RangeError} as {@linkcode add} does.
-   * @throws {QueueNotFoundError} when there is no such queue.
+   * @throws {QueueNotFoundError} when there is no such queue, and `create` is false.
    * @throws {FlowMQError} with code `unknownRequest` when a node has not FlowMQ 0.3.0 yet, with `invalidArgument` when
    *   the cluster cannot use an option.
    *
@@ -112,9 +120,20 @@ export class Schedules<Body = string | Uint8Array> {
    * await client.queue("reports").schedules.ensure("daily", { cron: "0 6 * * *", body: "sales" });
    * ```
    */
-  async ensure(id: string, options: Omit<ScheduleOptions<Body>, "id">): Promise<AddedSchedule> {
+  async ensure(
+    id: string,
+    { create = true, ...options }: EnsureScheduleOptions<Body>,
+  ): Promise<AddedSchedule> {
     const checked = checkSchedule(await this.#encode(options), this.#core.runtime.clock);
     if (checked.refusal !== undefined) throw checked.refusal;
+    try {
+      return await this.#add(id, checked, true, options);
+    } catch (error) {
+      if (!create || !(error instanceof QueueNotFoundError)) throw error;
+    }
+    // The cache may still have a deleted queue of this name.
+    this.#core.queues.forget(this.#queue);
+    await this.#core.queues.findOrCreate(this.#queue, waitOf(options));
     return await this.#add(id, checked, true, options);
   }
 

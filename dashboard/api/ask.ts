@@ -10,6 +10,8 @@ import { pathPartOf } from "../../text/path_part.ts";
 
 const KEY = "flowmq-token";
 
+const PROXY_LOGIN = "A proxy in front of the node requires a login. Reload the page to log in";
+
 /** What the node has answered instead of doing what it was asked. */
 export class Refusal extends Error {
   override readonly name = "Refusal";
@@ -78,7 +80,8 @@ export async function send(what: string, asked: Asked = {}): Promise<Response> {
     // Relative, for proxies that have the port at another path.
     response = await fetch(`v1${path}${search}`, {
       method,
-      credentials: "omit",
+      // A proxy in front of the node may require a password or a cookie. The node itself uses neither.
+      credentials: "same-origin",
       cache: "no-store",
       headers: {
         ...asked.headers,
@@ -95,7 +98,11 @@ export async function send(what: string, asked: Asked = {}): Promise<Response> {
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
   const { detail = `The answer was ${response.status}`, name = "", maybeApplied = false } = problem;
-  if (response.status === 401) loginWanted.value = detail;
+  if (response.status === 401) {
+    // Errors of the node have a name. Callers take 401 to mean that a FlowMQ token is required.
+    if (name === "") throw new Refusal(PROXY_LOGIN, 407, "", false);
+    loginWanted.value = detail;
+  }
   throw new Refusal(detail, response.status, name, maybeApplied);
 }
 

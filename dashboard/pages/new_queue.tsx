@@ -7,23 +7,18 @@
 import { useState } from "preact/hooks";
 import { ask } from "../api/ask.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { tellError } from "../state/notices.ts";
 import { goTo, queueLink } from "../state/route.ts";
+import { useRequest } from "../state/use_request.ts";
 
 export function NewQueue() {
   const [isOpen, setOpen] = useState(false);
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
+  const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
     const { queue } = event.currentTarget as HTMLFormElement & { queue: HTMLInputElement };
     const name = queue.value.trim();
-    try {
-      await ask("POST /queues", { json: { name } });
-      setOpen(false);
-      goTo(queueLink(name, "settings"));
-    } catch (error) {
-      tellError(error);
-    }
-  };
+    await ask("POST /queues", { json: { name } });
+    setOpen(false);
+    goTo(queueLink(name, "settings"));
+  });
   return (
     <>
       <button type="button" onClick={() => setOpen(true)}>New queue</button>
@@ -37,7 +32,7 @@ export function NewQueue() {
             </label>
             <p class="choices">
               <button type="button" onClick={() => setOpen(false)}>Cancel</button>
-              <button type="submit" class="main">Make the queue</button>
+              <button type="submit" class="main" disabled={isBusy}>Make the queue</button>
             </p>
           </form>
         </Dialog>

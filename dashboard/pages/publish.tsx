@@ -7,8 +7,9 @@
 import { useState } from "preact/hooks";
 import { ask, path } from "../api/ask.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { tell, tellError } from "../state/notices.ts";
+import { tell } from "../state/notices.ts";
 import { goTo, queueLink } from "../state/route.ts";
+import { useRequest } from "../state/use_request.ts";
 
 interface PublishProps {
   /** Asked for where it is left out. */
@@ -27,28 +28,23 @@ const OPTIONS = [
 
 export function Publish({ queue, kind, onPublished }: PublishProps) {
   const [isOpen, setOpen] = useState(false);
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
+  const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
     const given = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(given.get(name) ?? "");
     const target = queue ?? text("queue").trim();
     const header = text("headers").split("\n").filter((line) => line.trim() !== "");
     const options = Object.fromEntries(OPTIONS.map(([name]) => [name, text(name).trim()]));
-    try {
-      const { id } = await ask<{ id: string }>(`POST ${path`/queues/${target}/messages`}`, {
-        query: { ...options, header },
-        // A text would get a content type by the browser.
-        body: new Blob([text("body")]),
-        headers: isJson(text("body")) ? { "content-type": "application/json" } : {},
-      });
-      tell(`${id} is stored on a majority of the nodes`);
-      setOpen(false);
-      onPublished?.();
-      if (queue === undefined) goTo(queueLink(target));
-    } catch (error) {
-      tellError(error);
-    }
-  };
+    const { id } = await ask<{ id: string }>(`POST ${path`/queues/${target}/messages`}`, {
+      query: { ...options, header },
+      // A text would get a content type by the browser.
+      body: new Blob([text("body")]),
+      headers: isJson(text("body")) ? { "content-type": "application/json" } : {},
+    });
+    tell(`${id} is stored on a majority of the nodes`);
+    setOpen(false);
+    onPublished?.();
+    if (queue === undefined) goTo(queueLink(target));
+  });
   return (
     <>
       <button type="button" class={kind} onClick={() => setOpen(true)}>Publish a message</button>
@@ -88,7 +84,7 @@ export function Publish({ queue, kind, onPublished }: PublishProps) {
             </details>
             <p class="choices">
               <button type="button" onClick={() => setOpen(false)}>Cancel</button>
-              <button type="submit" class="main">Publish</button>
+              <button type="submit" class="main" disabled={isBusy}>Publish</button>
             </p>
           </form>
         </Dialog>

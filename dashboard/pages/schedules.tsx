@@ -12,8 +12,9 @@ import { Action, Risk } from "../parts/buttons.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { Badge, Trouble, When } from "../parts/marks.tsx";
 import { useAnswer } from "../state/answers.ts";
-import { tell, tellError } from "../state/notices.ts";
+import { tell } from "../state/notices.ts";
 import { may } from "../state/session.ts";
+import { useRequest } from "../state/use_request.ts";
 import { bytes, count, moment } from "../words/numbers.ts";
 import type { QueueProps } from "./queue.tsx";
 
@@ -138,25 +139,20 @@ function timingOf(when: string, timeZone: string): object {
 
 function NewSchedule({ queue, onAdded }: { queue: string; onAdded: () => Promise<void> }) {
   const [isOpen, setOpen] = useState(false);
-  const submit = async (event: SubmitEvent) => {
-    event.preventDefault();
+  const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
     const given = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(given.get(name) ?? "").trim();
-    try {
-      const { id, nextAt } = await ask<Schedule>(`POST ${path`/queues/${queue}/schedules`}`, {
-        json: {
-          ...timingOf(text("when"), text("zone")),
-          ...(text("id") === "" ? {} : { id: text("id") }),
-          body: String(given.get("body") ?? ""),
-        },
-      });
-      tell(`${id} is there${nextAt === null ? "" : `: next at ${moment(nextAt)}`}`);
-      setOpen(false);
-      await onAdded();
-    } catch (error) {
-      tellError(error);
-    }
-  };
+    const { id, nextAt } = await ask<Schedule>(`POST ${path`/queues/${queue}/schedules`}`, {
+      json: {
+        ...timingOf(text("when"), text("zone")),
+        ...(text("id") === "" ? {} : { id: text("id") }),
+        body: String(given.get("body") ?? ""),
+      },
+    });
+    tell(`${id} is there${nextAt === null ? "" : `: next at ${moment(nextAt)}`}`);
+    setOpen(false);
+    await onAdded();
+  });
   const zone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
   return (
     <>
@@ -190,7 +186,7 @@ function NewSchedule({ queue, onAdded }: { queue: string; onAdded: () => Promise
             </label>
             <p class="choices">
               <button type="button" onClick={() => setOpen(false)}>Cancel</button>
-              <button type="submit" class="main">Add the schedule</button>
+              <button type="submit" class="main" disabled={isBusy}>Add the schedule</button>
             </p>
           </form>
         </Dialog>

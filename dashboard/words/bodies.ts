@@ -9,7 +9,9 @@ import type { Body } from "../api/json_forms.ts";
 export type Form = "text" | "json" | "hex";
 
 export function bytesOf({ body, bodyBase64 = "" }: Body): Uint8Array<ArrayBuffer> {
-  return body === undefined ? Uint8Array.fromBase64(bodyBase64) : new TextEncoder().encode(body);
+  if (body !== undefined) return new TextEncoder().encode(body);
+  // Many browsers in use lack Uint8Array.fromBase64().
+  return Uint8Array.from(atob(bodyBase64), (character) => character.charCodeAt(0));
 }
 
 /** In which forms a body can be shown, the best one first. */
@@ -29,6 +31,9 @@ export function indented(text: string): string | undefined {
   return layOut(text);
 }
 
+/** Deeper levels are not indented further: the size of the layout would grow with the square of the depth. */
+const INDENT_DEPTH_MAX = 32;
+
 /** A string, white space between values, or a single character. */
 const TOKEN = /"(?:[^"\\]|\\.)*"|\s+|[^]/g;
 
@@ -45,7 +50,7 @@ const TOKEN = /"(?:[^"\\]|\\.)*"|\s+|[^]/g;
 export function layOut(json: string): string {
   const tokens = json.match(TOKEN)!.filter((token) => !/^\s/.test(token));
   let depth = 0;
-  const line = () => `\n${"  ".repeat(depth)}`;
+  const line = () => `\n${"  ".repeat(Math.min(depth, INDENT_DEPTH_MAX))}`;
   return tokens.map((token, i) => {
     const isEmpty = /[[{]/.test(tokens[i - 1] ?? "") && (token === "]" || token === "}");
     if (token === "{" || token === "[") {

@@ -18,7 +18,7 @@ import {
   refusal,
   RequestError,
 } from "../common/problem.ts";
-import { publishedMessage, withProperties } from "../common/published_message.ts";
+import { ignoredFieldNote, publishedMessage, withProperties } from "../common/published_message.ts";
 import { readLines } from "../common/body.ts";
 import { LineResults } from "./line_results.ts";
 import { streamedResponse } from "./operation.ts";
@@ -168,7 +168,7 @@ class MessageStream {
   }
 
   readonly #warnOfField = (field: string): void => {
-    this.warn("field-ignored", `Line ${this.#lineCount}: the field ${field} is not stored`);
+    this.warn("field-ignored", `Line ${this.#lineCount}: ${ignoredFieldNote(field)}`);
   };
 
   async #store(line: Line, body: Uint8Array, options: PublishMessageOptions): Promise<void> {
@@ -210,7 +210,10 @@ class MessageStream {
         this.#maybeApplied ||= error.maybeApplied === true;
         if (!LINE_STATUSES.has(error.status)) this.#requestError ??= error;
       }
-      this.#results.add(receipt ?? { error }, error === undefined);
+      // Blank lines have no result, so the position of a result does not identify its line.
+      const result = receipt ??
+        { error: { ...error, detail: `Line ${line.number}: ${error!.detail}` } };
+      this.#results.add(result, error === undefined);
       this.#pendingBytes -= line.bytes;
       count++;
     }

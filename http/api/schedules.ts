@@ -114,7 +114,7 @@ export const scheduleOperations = [
     },
     async answer({ client, path, body, wait, warn }) {
       const { schedules } = client.queue(path.queue);
-      const options = { ...optionsOf(body, warn), ...wait };
+      const options = { ...optionsOf(body, warn), ...wait, create: false };
       const { schedule, created } = await schedules.ensure(path.schedule, options);
       return json(scheduleJson(path.queue, schedule), created ? 201 : 200);
     },

@@ -43,34 +43,37 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
 /**
  * Reads a message, printed by `flowmq sub --json` or written by hand. A field that would be lost is refused.
  *
- * @param onIgnored Called for an unknown field of a record that has an `offset`, and so passes as a printed message.
+ * @param onIgnored Called for each unknown field of a record that has an `offset`, and so passes as a printed message.
  * @throws {SyntaxError} If it is no message.
  */
 export function publishedMessage(
   object: unknown,
-  onIgnored?: (field: string) => void,
+  onIgnored: (field: string) => void,
 ): SourceMessage {
   if (!isObject(object)) throw new SyntaxError("it is no JSON object");
   // Our own lines have an offset, and fields to be ignored. By hand, an unknown field is a mistake.
   if (!("offset" in object)) refuseOthers("field", object, fields);
-  else if (onIgnored !== undefined) {
+  else {
     const known: readonly string[] = fields;
-    const other = Object.keys(object).find((name) => !metadata.has(name) && !known.includes(name));
-    if (other !== undefined) onIgnored(other);
+    for (const name in object) if (!metadata.has(name) && !known.includes(name)) onIgnored(name);
   }
-  const { key, headers = {}, options = {}, publishedAt = "" } = object as Partial<DeliveryJson>;
+  const { key, headers, options, publishedAt = "" } = withoutNulls(object) as Partial<DeliveryJson>;
   // PHP encodes an empty map as [].
-  if (!isObject(headers) && !["null", "[]", '""'].includes(JSON.stringify(headers))) {
+  if (
+    headers !== undefined && !isObject(headers) && !["[]", '""'].includes(JSON.stringify(headers))
+  ) {
     throw new SyntaxError('headers must be a JSON object, such as {"name":"value"}');
   }
-  if (!isObject(options)) throw new SyntaxError("options is no JSON object");
-  refuseOthers("option", options, optionNames);
+  if (options !== undefined && !isObject(options)) {
+    throw new SyntaxError("options is no JSON object");
+  }
+  refuseOthers("option", options ?? {}, optionNames);
   return {
     body: bodyOf(object),
     properties: {
       ...(key === undefined || key === null ? {} : { key }),
-      headers,
-      ...propertiesOf(options, Date.parse(publishedAt)),
+      headers: isObject(headers) ? headers : {},
+      ...propertiesOf(withoutNulls(options ?? {}), Date.parse(publishedAt)),
     },
   };
 }
@@ -88,9 +91,12 @@ function propertiesOf(
 }
 
 function bodyOf({ body, bodyBase64 }: Readonly<Record<string, unknown>>): Uint8Array {
-  if (typeof body === "string" && bodyBase64 === undefined) return new TextEncoder().encode(body);
-  if (typeof bodyBase64 === "string" && body === undefined) {
-    return Uint8Array.fromBase64(bodyBase64);
+  const hasBody = body !== undefined && body !== null;
+  const hasBase64 = bodyBase64 !== undefined && bodyBase64 !== null;
+  if (typeof body === "string" && !hasBase64) return new TextEncoder().encode(body);
+  if (typeof bodyBase64 === "string" && !hasBody) return Uint8Array.fromBase64(bodyBase64);
+  if (hasBody && !hasBase64) {
+    throw new SyntaxError("body must be a string. Convert JSON with: jq -c '.body |= tojson'");
   }
   throw new SyntaxError("it takes either body, a text, or bodyBase64");
 }
@@ -98,7 +104,26 @@ function bodyOf({ body, bodyBase64 }: Readonly<Record<string, unknown>>): Uint8A
 function refuseOthers(what: string, object: object, known: readonly string[]): void {
   const other = Object.keys(object).find((name) => !known.includes(name));
   if (other === undefined) return;
-  throw new SyntaxError(`there is no ${what} ${JSON.stringify(other)}, only ${known.join(", ")}`);
+  const hint = known === fields ? placeHint(other) : "";
+  throw new SyntaxError(
+    `there is no ${what} ${JSON.stringify(other)}, only ${known.join(", ")}${hint}`,
+  );
+}
+
+/** Describes a field that {@linkcode publishedMessage} has ignored. */
+export function ignoredFieldNote(field: string): string {
+  return `the field ${field} is not stored${placeHint(field)}`;
+}
+
+function placeHint(field: string): string {
+  return (optionNames as readonly string[]).includes(field) ? `. Move ${field} into "options"` : "";
+}
+
+/** Many JSON encoders write null for a value that is absent. */
+function withoutNulls<T extends object>(object: T): Partial<T> {
+  if (!Object.values(object).includes(null)) return object;
+  const entries = Object.entries(object).filter(([, value]) => value !== null);
+  return Object.fromEntries(entries) as Partial<T>;
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

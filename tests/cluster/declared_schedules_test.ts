@@ -3,7 +3,7 @@
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { FlowMQError } from "../../mod.ts";
+import { FlowMQError, QueueNotFoundError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -11,10 +11,9 @@ Deno.test("a program declares its schedule at each start, and a new version of i
   await using cluster = await TestCluster.start(3);
   await using client = await cluster.connect();
   await using other = await cluster.connect(2);
-  await client.createQueue("reports");
   const { schedules } = client.queue("reports");
   const hourly = { everyMs: 3_600_000, body: "sales" };
-  // Two programs start at the same time.
+  // Two programs start at the same time, and the queue does not exist yet.
   const both = await Promise.all(
     [client, other].map((one) => one.queue("reports").schedules.ensure("hourly", hourly)),
   );
@@ -35,6 +34,22 @@ Deno.test("a program declares its schedule at each start, and a new version of i
   assertEquals(code, 51);
   await assertRejects(() => schedules.ensure("x", { ...cron, ...{ at: 5 } }), TypeError, "at");
   await assertRejects(() => schedules.ensure("x", { ...cron, uniqueUntil: "delivery" }), TypeError);
+
+  await other.deleteQueue("reports");
+  await assertRejects(() => schedules.ensure("x", { ...cron, create: false }), QueueNotFoundError);
+  const headers = { tenant: undefined as never };
+  assertEquals((await schedules.ensure("x", { ...cron, headers })).created, true);
+});
+
+Deno.test("ensureQueue() keeps the partitions that an operator has added, and applies other settings", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { partitions: 4 });
+  const { settings } = await client.ensureQueue("jobs", { partitions: 2, maxDeliveries: 3 });
+  assertEquals([settings.partitions, settings.maxDeliveries], [4, 3]);
+  await assertRejects(() => client.ensureQueue("jobs", { partitions: 0 }), FlowMQError);
+  await assertRejects(() => client.editQueue("jobs", { partitions: 2 }), FlowMQError, "not fewer");
+  assertEquals((await client.ensureQueue("jobs", { partitions: 5 })).settings.partitions, 5);
 });
 
 Deno.test("messages of a schedule that are unique do not gather, and are delivered with their options", async () => {

@@ -45,6 +45,9 @@ Deno.test("a bulk publish that stores nothing gets an error status", async () =>
   assertEquals((await publish('{"body":"a","headers":[]}')).outcome, "200");
   assertEquals((await publish(foreign.repeat(3_000) + good)).outcome, "200 partial-failure");
   assertEquals((await publish('{"offset":1,"body":"a","level":2}')).outcome, "200 field-ignored");
+  const nulls = '{"body":"a","bodyBase64":null,"headers":null,"options":{"delayMs":null}}';
+  assertEquals((await publish(nulls)).outcome, "200");
+  assertMatch((await publish(`${good}\n{"body":{}}`)).text, /"detail":"Line 3: .*tojson/);
   const { messages } = await node.json(`GET ${Q}/messages?max=1`) as { messages: object[] };
   assertEquals((await publish(JSON.stringify(messages[0]))).outcome, "200");
   assertEquals((await publish(good, "", await tokenFor(node, ["consume"]))).outcome, "403");

@@ -57,7 +57,7 @@ export const importQueue = clusterCommand({
 
   async answer({ flags, positionals: [name, path] }, ask, terminal) {
     using file = path === undefined ? undefined : await Deno.open(path);
-    const source = jsonSource(file?.readable ?? terminal.stdin, path);
+    const source = jsonSource(file?.readable ?? terminal.stdin, terminal, path);
     const create = !flags.noCreate;
     if (path === undefined && terminal.stdinIsTerminal) {
       terminal.stderr.line(terminal.stderr.paint.dim("One message a line, as JSON; Ctrl-D ends."));

@@ -73,7 +73,8 @@ Deno.test("flowmq pub --from-json names the line in which something would be los
         ["[", /line 2 .* \(jq -c '\.\[\]' makes lines of an array\)$/],
         ["hello", /line 2 is no message as flowmq sub --json prints it: Unexpected token/],
         ['{"key":"a"}', /line 2 .*: it takes either body, a text, or bodyBase64$/],
-        ['{"body":{"a":1}}', /line 2 .*: it takes either body, a text, or bodyBase64$/],
+        ['{"body":{"a":1}}', /line 2 .*: body must be a string.*tojson'$/],
+        ['{"body":"a","priority":1}', /line 2 .*Move priority into "options"$/],
         [
           '{"body":"a","Key":"b"}',
           /line 2 .*: there is no field "Key", only body, bodyBase64, key,/,
@@ -89,6 +90,18 @@ Deno.test("flowmq pub --from-json names the line in which something would be los
       assertMatch(stderr.join(), reason);
       assertMatch(stderr.join(), /^flowmq: 1 message confirmed; /);
     }
+  });
+});
+
+Deno.test("flowmq pub --from-json warns once of each field that a printed message loses", async () => {
+  await withNode(async (call) => {
+    const line = '{"offset":1,"state":"ready","body":"a","delayMs":5,"level":2}\n';
+    const { code, stderr } = await call("pub q --from-json", line + line);
+    assertEquals(code, ExitCode.ok);
+    assertEquals(stderr.filter((one) => one.includes("is not stored")), [
+      'flowmq: line 1: the field delayMs is not stored. Move delayMs into "options"',
+      "flowmq: line 1: the field level is not stored",
+    ]);
   });
 });
 

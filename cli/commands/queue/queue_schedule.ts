@@ -122,7 +122,9 @@ export const queueScheduleAdd = clusterCommand({
     };
     const { schedule, created, sameAs } = await ask((client) => {
       const { schedules } = client.queue(name!);
-      return replace ? schedules.ensure(id!, options) : schedules.add({ id, ...options });
+      return replace
+        ? schedules.ensure(id!, { ...options, create: false })
+        : schedules.add({ id, ...options });
     });
     const twice = `schedule ${sameAs} does the same, so that each message comes twice: ` +
       `flowmq queue schedule rm ${name} ${sameAs} removes it, and with --id a second run makes no ` +

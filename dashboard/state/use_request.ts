@@ -1,0 +1,33 @@
+/**
+ * Requests that a user starts with a form or a button.
+ *
+ * @module
+ */
+
+import { useRef, useState } from "preact/hooks";
+import { tell, tellError } from "./notices.ts";
+
+/** Runs one request at a time, so that a double click does not send it twice, and reports the outcome. */
+export function useRequest<E extends Event>(
+  run: (event: E) => Promise<string | void>,
+): [start: (event: E) => Promise<void>, isBusy: boolean] {
+  const [isBusy, setBusy] = useState(false);
+  // State changes only with the next render.
+  const isRunning = useRef(false);
+  const start = async (event: E) => {
+    event.preventDefault();
+    if (isRunning.current) return;
+    isRunning.current = true;
+    setBusy(true);
+    try {
+      const done = await run(event);
+      if (done !== undefined) tell(done);
+    } catch (error) {
+      tellError(error);
+    } finally {
+      isRunning.current = false;
+      setBusy(false);
+    }
+  };
+  return [start, isBusy];
+}
