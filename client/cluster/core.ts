@@ -20,6 +20,7 @@ import { FlowMQError } from "../common/errors.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { KnownQueues } from "./known_queues.ts";
 import { clientLimits, type ClientSettings } from "../common/options.ts";
+import { resumeInspection } from "../common/warnings.ts";
 import { SessionPool } from "./session_pool.ts";
 import { Shards } from "./shards.ts";
 
@@ -156,6 +157,7 @@ export class ClientCore {
       // First, as the sweep may end the last wait of a client that is being closed, which clears the timer.
       this.#scheduleSweep();
       const nowMs = this.nowMs;
+      resumeInspection();
       this.cluster.sweep(nowMs);
       for (const part of [...this.parts]) part.sweep(nowMs);
       this.sessions.sweep(this.cluster.closed);

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { showValue } from "../../runtime/realms.ts";
 import type { QueueInfo } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import { inTime, sleep } from "../../runtime/waiting.ts";
@@ -206,7 +207,9 @@ export class Consumer<Value = unknown>
   batches(countMax: number): AsyncGenerator<ConsumerBatch<Value>, undefined, undefined> {
     if (!Number.isSafeInteger(countMax) || countMax < 1) {
       throw new RangeError(
-        `Cannot take batches of a size that is not a whole number from 1: current value is ${countMax}`,
+        `Cannot take batches of a size that is not a whole number from 1: current value is ${
+          showValue(countMax)
+        }`,
       );
     }
     return this.#batches(countMax);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isDate } from "../../runtime/realms.ts";
+import { isDate, showValue } from "../../runtime/realms.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
@@ -42,7 +42,9 @@ export async function replayQueue(
   const asked = isDate(since) ? since.getTime() : since;
   if (!Number.isFinite(asked)) {
     throw new TypeError(
-      `Cannot replay since a time that is neither a Date nor a number: current value is ${since}`,
+      `Cannot replay since a time that is neither a Date nor a number: current value is ${
+        showValue(since)
+      }`,
     );
   }
   const sinceMs = Math.max(0, Math.ceil(asked));

@@ -50,7 +50,6 @@ import {
 } from "./message_properties.ts";
 import { checkFieldNames, checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs } from "../common/options.ts";
-import { resumeInspection } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { MessageBody } from "../typed/message_body.ts";
@@ -209,7 +208,6 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   sweep(nowMs: number): void {
-    resumeInspection();
     // The line is in order of arrival. Each message may have a time-out of its own, so look at all of them.
     if (this.#waiting.some((one) => one.deadlineMs <= nowMs)) {
       const late = this.#waiting.filter((one) => one.deadlineMs <= nowMs);
