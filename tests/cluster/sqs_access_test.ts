@@ -280,3 +280,26 @@ Deno.test("signed forms are served at any path, and queue URLs follow the Forwar
   const url = `${node.url}/${node.url}/000000000000/orders`;
   assertStringIncludes(await postSigned(url, someKey, "sqs", "PurgeQueue"), "<PurgeQueueResponse");
 });
+
+Deno.test("presigned URLs work without X-Amz-Expires, and one of over 7 days is logged once", async () => {
+  const warnings: string[] = [];
+  const ignore = () => {};
+  const warn = (message: string) => void warnings.push(message);
+  await using node = await HttpNode.start({}, {
+    log: { debug: ignore, info: ignore, warn, error: warn },
+  });
+  await using client = await connect(node.cluster.server());
+  const key = keyOf(await client.users.add("ann", ["admin"], { sqs: true }));
+  const signer = new AwsClient({ ...key, service: "sqs", region: "eu-central-1", retries: 0 });
+  const list = async (query: string) => {
+    const url = `${node.url}/?Action=ListQueues${query}`;
+    const response = await signer.fetch(url, { aws: { signQuery: true } });
+    assertStringIncludes(await response.text(), "<ListQueuesResult>");
+  };
+  await list("");
+  await list("&X-Amz-Expires=604800");
+  assertEquals(warnings, []);
+  for (let i = 0; i < 2; i++) await list("&X-Amz-Expires=604801");
+  assertEquals(warnings.length, 1);
+  assertMatch(warnings[0]!, /more than the 7 days/);
+});
