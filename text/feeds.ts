@@ -15,7 +15,7 @@ const HEADER = "header.";
 
 /**
  * Reads queues with commas between them. Conditions follow a question mark, as in an address. A name with special
- * characters is written as there, too: `%2C` is a comma.
+ * characters is written as there, too: `%2C` is a comma. A plus sign is not a space.
  */
 export function parseFeeds(text: string): readonly TypedFeed[] {
   return text.split(",").filter((part) => part.trim() !== "").map((part) => parseFeed(part.trim()));
@@ -25,7 +25,7 @@ function parseFeed(text: string): TypedFeed {
   const [name = "", conditions = ""] = text.split(/\?(.*)/s);
   const headers: Record<string, string> = {};
   let key: string | undefined;
-  for (const [field, value] of new URLSearchParams(conditions)) {
+  for (const [field, value] of new URLSearchParams(conditions.replaceAll("+", "%2B"))) {
     if (field === "key") key = value;
     else if (field.startsWith(HEADER)) headers[field.slice(HEADER.length)] = value;
     else throw new SyntaxError(`it takes key=TEXT and header.NAME=TEXT behind the ?, not ${field}`);
@@ -61,6 +61,7 @@ export function writeFeeds(feeds: readonly TypedFeed[]): string {
     const conditions = new URLSearchParams(key === undefined ? {} : { key });
     for (const [name, value] of Object.entries(headers)) conditions.set(HEADER + name, value);
     const name = queue.replaceAll(/[%,?]/g, encodeURIComponent);
-    return conditions.size === 0 ? name : `${name}?${conditions}`;
+    const query = `${conditions}`.replaceAll("+", "%20").replaceAll("%2B", "+");
+    return conditions.size === 0 ? name : `${name}?${query}`;
   }).join(",");
 }

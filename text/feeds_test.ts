@@ -14,3 +14,10 @@ Deno.test("feeds that cannot be read are refused with what to write", () => {
   assertThrows(() => parseFeeds("100%"), SyntaxError, 'in "100%", write %25 for a percent sign');
   assertThrows(() => parseFeeds("mails?colour=red"), SyntaxError, "not colour");
 });
+
+Deno.test("a plus sign in a feed is not a space", () => {
+  const text = "sms?key=+49*&header.type=a%20b+json";
+  const feeds = [{ queue: "sms", key: "+49*", headers: { type: "a b+json" } }];
+  assertEquals(parseFeeds(text), feeds);
+  assertEquals(writeFeeds(feeds), text);
+});

@@ -56,6 +56,8 @@ export interface CommandAnswer {
   readonly refused?: string;
   /** After a transfer: the last id that the target has taken. */
   readonly takenId?: number;
+  /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
+  readonly grownTo?: number;
   /** After a copy of users: the revision that the shard has now. */
   readonly revision?: number;
   /** How far a partition has come that moves into the shard. */
@@ -64,6 +66,11 @@ export interface CommandAnswer {
   readonly isFounder?: boolean;
   /** Of the session of a named producer: how far it is in each partition. */
   readonly producers?: readonly ProducerPosition[];
+}
+
+/** What became of a transfer. */
+export interface TransferAnswer extends Pick<CommandAnswer, "grownTo"> {
+  readonly takenId: number;
 }
 
 /** How far a partition has come that moves into a shard: see the reply of that name. */
@@ -96,8 +103,8 @@ export interface ClusterClient {
    * @throws {Error} If it was refused, or its fate is unknown, as with all that follow: each can be repeated.
    */
   submit(shardId: number, command: CommandFrom<"node">): Promise<void>;
-  /** Proposes a transfer in the shard of its partition. Returns the last id that the partition has taken. */
-  transfer(shardId: number, command: Uint8Array): Promise<number>;
+  /** Proposes a transfer in the shard of its partition. */
+  transfer(shardId: number, command: Uint8Array): Promise<TransferAnswer>;
   /** Brings something of a partition into its new shard. Returns how far it has come. */
   arrive(shardId: number, command: Uint8Array): Promise<Arriving>;
   /**
@@ -143,12 +150,12 @@ export class InternalClient implements ClientLink, ClusterClient {
     await this.#propose(shardId, encodeCommand(command));
   }
 
-  async transfer(shardId: number, command: Uint8Array): Promise<number> {
-    const { takenId } = await this.#propose(shardId, command);
+  async transfer(shardId: number, command: Uint8Array): Promise<TransferAnswer> {
+    const { takenId, grownTo } = await this.#propose(shardId, command);
     if (takenId === undefined) {
       throw new Error(`Shard ${shardId} took a transfer for another command`);
     }
-    return takenId;
+    return grownTo === undefined ? { takenId } : { takenId, grownTo };
   }
 
   async arrive(shardId: number, command: Uint8Array): Promise<Arriving> {

@@ -7,13 +7,18 @@
  *
  * Every step may happen twice: a new leader asks the new shard how far the partition has come, and goes on.
  *
+ * Messages that the partition has put into the outbox stay in this shard. They get a moment to arrive before the partition
+ * opens in its new shard, so that later ones do not overtake them.
+ *
  * For a while all nodes have the messages of a partition twice. So it stays where it is until all their disks have room
  * for that.
  *
  * @module
  */
 
-import type { PartitionMove, PartitionView } from "../../queue/mod.ts";
+import type { PartitionMove, PartitionView, TransferLane } from "../../queue/mod.ts";
+import type { Clock } from "../../runtime/runtime.ts";
+import { sleep } from "../../runtime/waiting.ts";
 import { encodeArriveState, type MoveProgress } from "../../wire/mod.ts";
 import type { ClusterClient } from "../cluster/internal_client.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -27,6 +32,10 @@ const ROUND_COUNT_MAX = 4_096;
 
 /** About how many bytes a message takes on the disk besides what it has in it. */
 const RECORD_BYTES = 32;
+
+/** How long a move waits for the outbox, and how often it checks, in milliseconds. */
+const OUTBOX_WAIT_MS = 2_000;
+const OUTBOX_POLL_MS = 5;
 
 /** The keeper of one shard. A task is the id of a partition. */
 export class MoveKeeper extends Keeper<number> {
@@ -105,6 +114,9 @@ class Move {
   readonly beganMs: number;
   readonly #shard: RunningShard;
   readonly #client: ClusterClient;
+  readonly #clock: Clock;
+  /** Lanes of the outbox that did not clear in time. The move does not wait for them again. */
+  readonly #stuck = new WeakSet<TransferLane>();
   readonly #checkRoom: () => void;
   readonly #goesOn: () => void;
   readonly #term: AbortSignal;
@@ -124,6 +136,7 @@ class Move {
     this.partitionId = partitionId;
     this.#shard = shard;
     this.#client = client;
+    this.#clock = clock;
     this.beganMs = clock.monotonic();
     this.#checkRoom = checkRoom;
     this.#goesOn = goesOn;
@@ -169,6 +182,8 @@ class Move {
     this.#copiedTo = 0;
     const { queueName, isClosed } = this.#move;
     if (!isClosed) {
+      // Finds the stuck lanes while the partition is still in use.
+      await this.#awaitOutbox();
       do this.#checkRoom(); while (!await this.#copy());
       // An empty one has not shown yet that the new shard takes it.
       if (this.#copiedTo === 0) await this.#knock();
@@ -176,6 +191,7 @@ class Move {
     }
     const { revision, shard } = this.#move;
     while (!await this.#copy());
+    await this.#awaitOutbox();
     await this.#copyState();
     const moved = { partitionId, revision, shard };
     await this.#client.submit(0, { kind: "partitionMoved", queueName, ...moved });
@@ -187,6 +203,23 @@ class Move {
     const { move } = this;
     if (move === undefined) throw new Error(`Partition ${this.partitionId} does not move any more`);
     return move;
+  }
+
+  /** Waits until the transfers that are in the outbox now have arrived, except those for this partition. */
+  async #awaitOutbox(): Promise<void> {
+    const { queueName, number } = this.#shard.machine.identity(this.partitionId)!;
+    const { newestId } = this.#shard.machine.outbox;
+    const deadlineMs = this.#clock.monotonic() + OUTBOX_WAIT_MS;
+    const isPending = (lane: TransferLane) =>
+      lane.transfers.keys().next().value! <= newestId && !this.#stuck.has(lane) &&
+      (lane.target.queue !== queueName || lane.target.partition !== number);
+    while (this.#shard.machine.outbox.lanes.some(isPending)) {
+      if (this.#clock.monotonic() < deadlineMs) {
+        await sleep(this.#clock, OUTBOX_POLL_MS, this.#term);
+      } else {this.#shard.machine.outbox.lanes.filter(isPending).forEach((one) =>
+          this.#stuck.add(one)
+        );}
+    }
   }
 
   /** Copies some of the messages that have not arrived. Returns whether these were all. */

@@ -4,7 +4,7 @@
  * For each partition that messages wait for, the keeper reads the next ones out of the log, and proposes them in the
  * shard of that partition, wherever that is led. Once they are stored there, it takes them out of the outbox. One batch
  * at a time goes to a partition, so that transfers arrive in the order of their ids, and the target can tell by the last
- * id which of them it has.
+ * id which of them it has. If the target queue has grown meanwhile, transfers follow their keys (`key_routing.ts`).
  *
  * A missing queue is made for dead letters. Otherwise it has been deleted since the messages were published, and they are
  * dropped.
@@ -14,6 +14,7 @@
 
 import {
   deadLetterQueueOf,
+  declarationOf,
   hasFeature,
   isReplyQueue,
   type QueueInfo,
@@ -28,6 +29,7 @@ import {
   commandPartitionId,
   commandTimestampMs,
   deathNoteOf,
+  decodeCommand,
   decodeMessage,
   encodeHeaders,
   encodeMessageOptions,
@@ -46,16 +48,23 @@ import type { LogFields } from "../common/logger.ts";
 import type { LogDates } from "../common/running_shard.ts";
 import { replyQueueFor } from "./dead_requests.ts";
 import { Keeper } from "./keeper.ts";
+import { KeyRouting } from "./key_routing.ts";
+import { sleep } from "../../runtime/waiting.ts";
 
 /** Where a partition is. */
 interface Place {
   readonly partitionId: number;
   readonly shard: number;
+  /** The partition count of its queue. */
+  readonly partitions: number;
 }
 
 /** The most messages and bytes in one transfer. */
 const BATCH_COUNT_MAX = 256;
 const BATCH_BYTES_MAX = 1 << 20;
+
+const BEHIND_MISROUTED =
+  "The queue has grown, and earlier messages for its older partitions go first";
 
 /** How many queues are remembered. */
 const QUEUES_MAX = 1_000;
@@ -66,6 +75,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
   protected override readonly tasksMax = 32;
   protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
   readonly #queues = new Map<string, QueueInfo>();
+  readonly #routing = new KeyRouting(this.shard);
 
   /** Why messages do not get to a partition; `undefined` if no attempt has failed. */
   obstacleTo(target: TransferTarget): string | undefined {
@@ -106,8 +116,15 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
       );
       return client.submit(this.shard.id, { kind: "transferDone", ids });
     }
-    const { ids, replyQueues, command } = this.#read(transfers, place.partitionId);
-    const takenId = await client.transfer(place.shard, command);
+    const first = transfers.values().take(BATCH_COUNT_MAX).toArray();
+    const lastId = this.#routing.sendableTo(target, place.partitions, first.at(-1)!.id);
+    if (lastId === undefined) return await sleep(this.host.clock, 0, term);
+    const batch = first.filter(({ id }) => id <= lastId);
+    if (batch.length === 0) throw new Error(BEHIND_MISROUTED);
+    const { newestId } = this.shard.machine.outbox;
+    const { ids, replyQueues, command } = this.#read(batch, place.partitionId);
+    const { takenId, grownTo } = await client.transfer(place.shard, command);
+    if (grownTo !== undefined) return await this.#reroute(target, grownTo, newestId, term);
     const done = ids.filter((id) => id <= takenId && !replyQueues.has(id));
     if (done.length > 0) await client.submit(this.shard.id, { kind: "transferDone", ids: done });
     const answers = [...replyQueues].filter(([id]) => id <= takenId);
@@ -116,9 +133,51 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
     }));
   }
 
+  /**
+   * Moves the transfers whose keys have left a partition to other lanes. The partition has stored nothing of its lane, and
+   * will never store these.
+   *
+   * @param newestId Later transfers may be for another queue of the same name.
+   */
+  async #reroute(
+    { queue, partition: from }: TransferTarget,
+    partitions: number,
+    newestId: number,
+    term: AbortSignal,
+  ): Promise<void> {
+    const { client } = this.host;
+    const lane = this.shard.machine.outbox.lane({ queue, partition: from });
+    if (term.aborted || lane === undefined) return;
+    const known = lane.transfers.values().filter(({ id }) => id <= newestId);
+    const moves = Array.from(this.#routing.misrouted(known, partitions), async ([to, ids]) => {
+      const place = await this.#placeOf({ queue, partition: to });
+      if (place === undefined) throw new Error(`Queue ${JSON.stringify(queue)} was deleted`);
+      const { takenId } = await client.transfer(place.shard, this.#probe(place));
+      await client.submit(this.shard.id, {
+        kind: "rerouteTransfers",
+        queue,
+        from,
+        to,
+        ids,
+        takenId,
+      });
+    });
+    // The lane stays busy until all have ended. One partition without a leader does not hold up the others.
+    const failure = (await Promise.allSettled(moves)).find((one) => one.status === "rejected");
+    if (failure !== undefined) throw failure.reason;
+  }
+
+  /** A transfer that returns the last id that a partition has stored. Id 0 always counts as a repeat. */
+  #probe({ partitionId }: Place): Uint8Array {
+    const messages = new PublishBatch(new PublishArena());
+    messages.add("");
+    const head = { partitionId, sourceShard: this.shard.id, firstId: 0, lastId: 0 };
+    return encodeTransfer(head, messages);
+  }
+
   /** Reads the first messages of a lane out of the log. */
   #read(
-    transfers: ReadonlyMap<number, Transfer>,
+    transfers: readonly Transfer[],
     partitionId: number,
   ): { ids: number[]; replyQueues: Map<number, string>; command: Uint8Array } {
     const messages = new PublishBatch(new PublishArena());
@@ -129,9 +188,9 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
     const mayAnswer = hasFeature(this.shard.machine.level, "replies");
     let entry: Entry | undefined;
     let comesBack = false;
-    for (const transfer of transfers.values()) {
+    for (const transfer of transfers) {
       const { id, entryIndex, position } = transfer;
-      if (ids.length === BATCH_COUNT_MAX || messages.bytes >= BATCH_BYTES_MAX) break;
+      if (messages.bytes >= BATCH_BYTES_MAX) break;
       if (ids.length === 0) comesBack = isReturn(transfer);
       else if (comesBack !== isReturn(transfer)) break;
       if (entry?.index !== entryIndex) entry = this.shard.entry(entryIndex);
@@ -214,7 +273,9 @@ export function addTransferred(
 ): void {
   if (as === "redrive") return addRedriven(messages, data, { start, end });
   const isAsItWas = death === undefined && replayOf === undefined;
-  if (isAsItWas && as !== "copy") return void messages.addRecord(data.subarray(start, end));
+  if (isAsItWas && as !== "copy") {
+    return void messages.addRecord(data.subarray(start, end), scheduledUniqueTime(data));
+  }
   const { key, headers: given, options: all, body } = decodeMessage(data, start, end);
   const headers = isReplyQueue(target.queue) ? given : withoutRequestNote(given);
   // The time to live was how long somebody waited for the answer. Without that, a redriven letter would soon expire.
@@ -246,6 +307,14 @@ export function addTransferred(
   }
 }
 
+/** The `uniqueUntil` of a scheduled message, which is stored outside its record. */
+function scheduledUniqueTime(data: Uint8Array): { uniqueUntil: "delivery" } | undefined {
+  if (data[0] !== declarationOf("fireSchedule").code) return undefined;
+  const command = decodeCommand(data);
+  const uniqueUntil = command.kind === "fireSchedule" && command.details?.at(0).uniqueUntil;
+  return uniqueUntil ? { uniqueUntil } : undefined;
+}
+
 /** Adds a dead letter as it was before it died. */
 function addRedriven(
   messages: PublishBatch,
@@ -265,7 +334,8 @@ function addRedriven(
 
 function placeIn(queue: QueueInfo | undefined, partition: number): Place | undefined {
   const found = queue?.partitions.find(({ number }) => number === partition);
-  return found === undefined ? undefined : { partitionId: found.id, shard: found.shard };
+  if (found === undefined) return undefined;
+  return { partitionId: found.id, shard: found.shard, partitions: queue!.partitions.length };
 }
 
 /** Dead letters are kept, however often they are delivered. */

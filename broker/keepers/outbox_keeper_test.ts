@@ -20,7 +20,7 @@ import {
   PublishBatch,
 } from "../../wire/mod.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
-import type { ClusterClient } from "../cluster/internal_client.ts";
+import type { ClusterClient, TransferAnswer } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { addTransferred, OutboxKeeper } from "./outbox_keeper.ts";
 
@@ -123,7 +123,7 @@ class Rig {
     return Promise.resolve();
   }
 
-  #transfer(shard: number, bytes: Uint8Array): Promise<number> {
+  #transfer(shard: number, bytes: Uint8Array): Promise<TransferAnswer> {
     const command = decodeCommand(bytes);
     if (command.kind !== "transfer") throw new Error(command.kind);
     const isBack = (bytes[36]! & 8) !== 0;
@@ -138,7 +138,7 @@ class Rig {
       this.requests.push(message.headers["flowmq-request-id"]);
     }
     if (this.answersLost-- > 0) return Promise.reject(new Error("The connection was lost"));
-    return Promise.resolve(reply.takenId);
+    return Promise.resolve(reply);
   }
 
   applyAtTarget(command: Parameters<ShardMachine["apply"]>[1]) {

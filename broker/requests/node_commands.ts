@@ -67,7 +67,9 @@ function answerOf(reply: Reply): CommandAnswer {
     return { arriving };
   }
   if (reply.kind === "founding") return { isFounder: reply.isFounder };
-  return reply.kind === "transferred" ? { takenId: reply.takenId } : {};
+  if (reply.kind !== "transferred") return {};
+  const { takenId, grownTo } = reply;
+  return grownTo === undefined ? { takenId } : { takenId, grownTo };
 }
 
 /** Says when clients last consumed from partitions of a shard that this node leads. */

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { hasFeature } from "../../queue/mod.ts";
 import {
   type CommandOf,
   FEATURES,
@@ -82,6 +83,7 @@ export function listSchedules(
     call.answer({
       kind: "scheduleList",
       schedules: machine.schedules.list(partitionId).map(infoOf),
+      ...(hasFeature(machine.level, "keyRouting") ? { routesKeys: true } : {}),
     });
   });
 }

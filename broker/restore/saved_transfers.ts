@@ -20,8 +20,10 @@ import {
   encodeTransfer,
   type MessageBounds,
   messageBoundsIn,
+  nextPartitionOfKey,
   PublishArena,
   PublishBatch,
+  readMessageDetails,
 } from "../../wire/mod.ts";
 import { addTransferred, isReturn } from "../keepers/outbox_keeper.ts";
 import type { SavedEntry, SavedShard } from "./saved_shard.ts";
@@ -32,6 +34,9 @@ export interface SavedTransfer {
   readonly transfer: Transfer;
 }
 
+/** Rerouted messages are numbered as if they came from this shard, so that no mark makes them count as repeats. */
+const REROUTED = 0xffff;
+
 /** See the module comment. */
 export class SavedTransfers {
   readonly #shards: readonly SavedShard[];
@@ -40,12 +45,14 @@ export class SavedTransfers {
   readonly #entries: readonly ReadonlySet<number>[];
   /** By shard: the last transfer that is known. */
   readonly #newestIds: number[];
+  #reroutedId = 0;
 
   /** Has everything in the shards come to rest but these transfers. */
   constructor(shards: readonly SavedShard[], transfers: Iterable<SavedTransfer>) {
     this.#shards = shards;
     this.#newestIds = shards.map(({ machine }) => machine.outbox.newestId);
-    const saved = [...transfers];
+    // Lanes of a queue that has grown can end in the same partition.
+    const saved = [...transfers].sort((a, b) => a.transfer.id - b.transfer.id);
     for (const shard of shards) shard.rest();
     this.#transfers = [...saved, ...this.#newTransfers()];
     const entries = shards.map(() => new Set<number>());
@@ -84,8 +91,7 @@ export class SavedTransfers {
   #deliver(sourceShard: number, transfer: Transfer): void {
     const { target, id, entryIndex, position } = transfer;
     const queue = this.#find(target.queue);
-    const place = queue?.partitions[target.partition];
-    if (queue === undefined || place === undefined) return;
+    if (queue?.partitions[target.partition] === undefined) return;
     const messages = new PublishBatch(new PublishArena());
     const source = this.#shards[sourceShard]!;
     const { data } = source.entry(entryIndex);
@@ -93,14 +99,22 @@ export class SavedTransfers {
     messageBoundsIn(data, position, bounds);
     addTransferred(messages, source, transfer, data, bounds);
     const comesBack = isReturn(transfer);
-    const head = { partitionId: place.id, sourceShard, firstId: id, lastId: id, comesBack };
-    const shard = this.#shards[place.shard]!;
-    shard.ensurePartition(queue, place.id);
-    const command = encodeTransfer(head, messages);
-    if (shard.propose(command).kind !== "refused") return;
-    // The queue is full, which must not cost a message.
-    shard.liftLimits(place.id);
-    shard.propose(command);
+    let from = { sourceShard, firstId: id, lastId: id };
+    for (let { partition } = target;;) {
+      const place = queue.partitions[partition]!;
+      const shard = this.#shards[place.shard]!;
+      shard.ensurePartition(queue, place.id);
+      const command = encodeTransfer({ partitionId: place.id, ...from, comesBack }, messages);
+      let reply = shard.propose(command);
+      if (reply.kind === "refused") {
+        // The queue is full, which must not cost a message.
+        shard.liftLimits(place.id);
+        reply = shard.propose(command);
+      }
+      if (reply.kind !== "transferred" || reply.grownTo === undefined) return;
+      partition = nextPartitionOfKey(readMessageDetails(data, bounds.start).key!, partition);
+      from = { sourceShard: REROUTED, firstId: ++this.#reroutedId, lastId: this.#reroutedId };
+    }
   }
 
   #find(name: string): QueueInfo | undefined {

@@ -27,6 +27,15 @@ export class CatalogModel {
   readonly queues: QueueModel[] = [];
   #nextQueueId = 1;
   #nextPartitionId = 1;
+  readonly #shard: { readonly level: number };
+
+  constructor(shard: { readonly level: number }) {
+    this.#shard = shard;
+  }
+
+  #passesOn({ deadLetterQueue }: QueueSettings): boolean {
+    return this.#shard.level >= 3 && deadLetterQueue !== "";
+  }
 
   create(command: CommandOf<"createQueue">): ModelReply {
     const { name, shardCount, acceptExisting } = command;
@@ -42,7 +51,9 @@ export class CatalogModel {
       this.#prepareForDead(existing.settings, shardCount);
       return { kind: "queue", queue: existing, created: false };
     }
-    if (this.#hasDying(name)) settings = { ...settings, forDeadLetters: true };
+    if (this.#hasDying(name) && !this.#passesOn(settings)) {
+      settings = { ...settings, forDeadLetters: true };
+    }
     if (!this.#mayHave(name, settings)) return refused("settingsInvalid");
     const partitions = this.#place(0, settings.partitions, shardCount);
     const info: QueueInfo = {
@@ -68,7 +79,9 @@ export class CatalogModel {
     if (info === undefined) {
       const settings = queueSettings({ forDeadLetters: true });
       this.create({ kind: "createQueue", name, settings, shardCount, acceptExisting: true });
-    } else if (info.state !== "deleting" && !info.settings.forDeadLetters) {
+    } else if (
+      info.state !== "deleting" && !info.settings.forDeadLetters && !this.#passesOn(info.settings)
+    ) {
       revise(this.#find(name)!, { settings: { ...info.settings, forDeadLetters: true } });
     }
   }
@@ -81,19 +94,18 @@ export class CatalogModel {
     }
   }
 
-  /** Where messages get to from a queue, in any number of steps. */
-  #reachedFrom(name: string, own: QueueSettings): string[] {
-    const nextOf = (queue: string, settings = queueSettings()) => {
-      const isForDead = settings.forDeadLetters || queue.endsWith(".dead");
-      const dead = isForDead ? [] : [settings.deadLetterQueue || `${queue}.dead`];
-      return [...settings.feeds.map((feed) => feed.queue), ...dead];
+  /** Whether messages would come back to a queue in a way that is not allowed: only dead letters may. */
+  #hasLoop(name: string, own: QueueSettings): boolean {
+    const follow = (queue: string, path: readonly string[], isBad: boolean): boolean => {
+      if (path.length > 0 && queue === name) return isBad;
+      if (path.includes(`${isBad} ${queue}`)) return false;
+      const settings = queue === name ? own : this.#find(queue)?.info.settings ?? queueSettings();
+      const longer = [...path, `${isBad} ${queue}`];
+      if (settings.feeds.some((feed) => follow(feed.queue, longer, true))) return true;
+      if (settings.forDeadLetters || queue.endsWith(".dead")) return false;
+      return follow(settings.deadLetterQueue || `${queue}.dead`, longer, isBad);
     };
-    let reached = nextOf(name, own);
-    for (let steps = 0; steps < 10; steps++) {
-      const further = reached.flatMap((one) => nextOf(one, this.#find(one)?.info.settings));
-      reached = [...new Set([...reached, ...further])];
-    }
-    return reached;
+    return follow(name, [], this.#shard.level < 3);
   }
 
   #hasDying(name: string): boolean {
@@ -102,8 +114,11 @@ export class CatalogModel {
 
   #mayHave(name: string, settings: QueueSettings): boolean {
     const { deadLetterQueue, forDeadLetters } = settings;
-    if (this.#reachedFrom(name, settings).includes(name)) return false;
+    if (this.#hasLoop(name, settings)) return false;
     if (deadLetterQueue === "") return forDeadLetters || !this.#hasDying(name);
+    if (this.#passesOn(settings)) {
+      return deadLetterQueue !== name && !forDeadLetters && !name.endsWith(".dead");
+    }
     const isForDead = forDeadLetters || name.endsWith(".dead") || this.#hasDying(name);
     const further = this.#find(deadLetterQueue)?.info.settings.deadLetterQueue ?? "";
     return deadLetterQueue !== name && !isForDead && further === "";
@@ -117,6 +132,10 @@ export class CatalogModel {
     const is = known + queue.added.length;
     const { partitions = is, changeTags = {}, ...others }: GivenSettings = command.settings;
     const wanted = { ...queue.info.settings, ...others };
+    const isRelinked = wanted.deadLetterQueue !== queue.info.settings.deadLetterQueue;
+    if (this.#shard.level >= 3 && isRelinked && others.forDeadLetters === undefined) {
+      wanted.forDeadLetters = wanted.deadLetterQueue === "" && this.#hasDying(command.name);
+    }
     const tags = Object.entries({ ...wanted.tags, ...changeTags })
       .filter((entry): entry is [string, string] => entry[1] !== null).sort();
     const settings = { ...wanted, tags: Object.fromEntries(tags) };

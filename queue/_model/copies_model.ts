@@ -13,6 +13,27 @@ import type { TransferTarget } from "../format/transfer.ts";
 export class CopiesModel {
   /** In the order in which something began to wait. */
   lanes: { readonly target: TransferTarget; readonly messages: ModelMessage[] }[] = [];
+  /** By queue: the waiting messages that were routed before it grew. */
+  readonly #outdated = new Map<string, ModelMessage[]>();
+
+  /** A queue has more partitions than before. */
+  grown(queue: string): void {
+    const lanes = this.lanes.filter(({ target }) => target.queue === queue);
+    this.#outdated.set(queue, lanes.flatMap(({ messages }) => messages));
+  }
+
+  #isOutdated({ queue }: TransferTarget, message: ModelMessage): boolean {
+    return this.#outdated.get(queue)?.includes(message) ?? false;
+  }
+
+  /** Sends a copy, unless an earlier one may have its key and waits for an older partition. */
+  #send(message: ModelMessage, to: TransferTarget, outbox: OutboxModel): boolean {
+    const isBehind = this.lanes.some(({ target, messages }) =>
+      target.queue === to.queue && target.partition < to.partition &&
+      messages.some((one) => one.offset < message.offset && this.#isOutdated(target, one))
+    );
+    return !isBehind && send(message, to, outbox);
+  }
 
   /** Sends a message to all queues that it is for, once to each. Returns how many these are. */
   copy(
@@ -37,7 +58,9 @@ export class CopiesModel {
       const target = { queue, partition: own ?? message.offset % partitions };
       const lane = this.lanes.find((one) => isSame(one.target, target));
       if (lane !== undefined) lane.messages.push(message);
-      else if (!send(message, target, outbox)) this.lanes.push({ target, messages: [message] });
+      else if (!this.#send(message, target, outbox)) {
+        this.lanes.push({ target, messages: [message] });
+      }
     }
     return partitionsOf.size;
   }
@@ -45,7 +68,12 @@ export class CopiesModel {
   /** There may be more room in the outbox. */
   sendOn(outbox: OutboxModel): void {
     for (const { target, messages } of this.lanes) {
-      while (messages.length > 0 && send(messages[0]!, target, outbox)) messages.shift();
+      const isFullAbove = outbox.transfers.some(({ target: other }) =>
+        other.queue === target.queue && other.partition > target.partition &&
+        !outbox.takesFor(other)
+      );
+      if (isFullAbove && this.#isOutdated(target, messages[0]!)) continue;
+      while (messages.length > 0 && this.#send(messages[0]!, target, outbox)) messages.shift();
     }
     this.lanes = this.lanes.filter(({ messages }) => messages.length > 0);
   }

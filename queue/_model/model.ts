@@ -12,6 +12,7 @@
  * @module
  */
 
+import type { MessageKeys } from "../format/feeds.ts";
 import type {
   Command,
   CommandMeta,
@@ -39,7 +40,7 @@ export class Model implements ModelShard {
   /** In the order in which they came. */
   readonly partitions: PartitionModel[] = [];
   readonly sessions = new SessionListModel(this, this.partitions);
-  readonly catalog = new CatalogModel();
+  readonly catalog: CatalogModel = new CatalogModel(this);
   readonly access = new AccessModel();
   readonly schedules = new ScheduleListModel();
   readonly redrives = new RedriveListModel();
@@ -162,6 +163,11 @@ export class Model implements ModelShard {
         return this.#transfer(meta, command);
       case "transferDone":
         this.outbox.done(command.ids);
+        for (const { copies } of byId(this.partitions)) copies.sendOn(this.outbox);
+        return { kind: "ok" };
+      case "rerouteTransfers":
+        if (this.level < 3) return refused("overloaded");
+        this.outbox.reroute(command);
         for (const { copies } of byId(this.partitions)) copies.sendOn(this.outbox);
         return { kind: "ok" };
       case "answerRequest":
@@ -360,6 +366,12 @@ export class Model implements ModelShard {
       command,
     );
     if (verdict.kind === "fire" && command.kind === "fireSchedule") {
+      const home = this.#movedTo(partition, 0, command.labels);
+      const target = { queue: partition.queueName, partition: home ?? 0 };
+      if (home !== undefined && this.outbox.takesFor(target)) {
+        this.outbox.put({ target, entryIndex: this.index, position: 0 });
+        return { kind: "ok" };
+      }
       return partition.store(meta, 1, command.bytes, command.details, 0, command.labels);
     }
     return verdict as ModelReply;
@@ -452,11 +464,26 @@ export class Model implements ModelShard {
     if (partition === undefined) return refused("partitionNotFound");
     const takenId = partition.taken.get(sourceShard) ?? 0;
     if (firstId <= takenId) return { kind: "transferred", takenId };
+    const homes = Array.from(
+      { length: count },
+      (_, at) => this.#movedTo(partition, at, command.keys),
+    );
+    if (homes.some((home) => home !== undefined)) {
+      return { kind: "transferred", takenId, grownTo: partition.settings.partitions };
+    }
     if (partition.isFull) return refused("queueFull");
     const { details, labels } = command;
     const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels);
     partition.taken.set(sourceShard, lastId);
     return { kind: "transferred", takenId: lastId, firstOffset };
+  }
+
+  /** The partition of a message whose key was once in this one, and is in a newer one now. */
+  #movedTo(partition: PartitionModel, position: number, keys?: MessageKeys): number | undefined {
+    const { number, settings, isForDead } = partition;
+    if (this.level < 3 || isForDead) return undefined;
+    const home = keys?.partitionOf(position, settings.partitions) ?? number;
+    return home > number && keys?.partitionOf(position, number + 1) === number ? home : undefined;
   }
 
   #partition(id: number): PartitionModel | undefined {

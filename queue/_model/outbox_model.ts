@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { CommandOf } from "../format/commands.ts";
 import type { Transfer, TransferTarget } from "../format/transfer.ts";
 
 /** Everything that a shard sends. */
@@ -50,6 +51,20 @@ export class OutboxModel {
     this.done([id]);
     const { id: _, ...letter } = transfer;
     this.put({ ...letter, target: { queue, partition: 0 } });
+  }
+
+  /** Keys have moved to another partition. A transfer that would count as a repeat there goes to the end. */
+  reroute({ queue, from, to, ids, takenId }: CommandOf<"rerouteTransfers">): void {
+    for (const id of ids) {
+      const at = this.transfers.findIndex(({ id: own, target }) =>
+        own === id && target.queue === queue && target.partition === from
+      );
+      if (at < 0) continue;
+      this.transfers[at] = { ...this.transfers[at]!, target: { queue, partition: to } };
+      if (id > takenId) continue;
+      const { id: _, ...transfer } = this.transfers.splice(at, 1)[0]!;
+      this.put(transfer);
+    }
   }
 
   done(ids: readonly number[]): void {

@@ -435,6 +435,12 @@ export class PartitionModel {
       const average = Math.ceil(this.#bytesPublished / this.messages.length);
       for (const one of this.messages) one.bytes = average;
     }
+    for (const [at, { queue }] of this.#shard.level >= 3 ? settings.feeds.entries() : []) {
+      const before = this.feedPartitions[
+        this.settings.feeds.findIndex((one) => one.queue === queue)
+      ];
+      if ((feedPartitions[at] ?? 0) > (before ?? 0)) this.copies.grown(queue);
+    }
     const { rate } = this.dispatcher;
     Object.assign(this, { settings, paused, revision, growingFrom, feedPartitions });
     if (this.dispatcher.rate !== rate) this.dispatcher.forgetRate();

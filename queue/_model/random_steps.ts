@@ -248,6 +248,15 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 1,
     arbitrary: fc.record({
+      kind: fc.constant("rerouteTransfers" as const),
+      which: fc.nat(4),
+      takenId: fc.nat(12),
+      passMs,
+    }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({
       kind: fc.constant("answerRequest" as const),
       which: fc.nat(4),
       passMs,

@@ -71,6 +71,7 @@ export type Step =
   }
   /** The keeper takes something out of the outbox. */
   | { kind: "transferDone"; count: number; passMs: number }
+  | { kind: "rerouteTransfers"; which: number; takenId: number; passMs: number }
   | { kind: "answerRequest"; which: number; passMs: number }
   | {
     kind: "ofSession";
@@ -228,6 +229,14 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
       const { kind, partitionId, sinceMs, indexBack } = step;
       return { kind, partitionId, sinceMs, untilIndex: Math.max(0, index - indexBack) };
     }
+    case "rerouteTransfers": {
+      const { kind, which, takenId } = step;
+      const { transfers } = model.outbox;
+      const { queue, partition: from } = transfers[which]?.target ??
+        { queue: "next", partition: 0 };
+      const ids = transfers.slice(which).map(({ id }) => id);
+      return { kind, queue, from, to: from + 1, ids, takenId };
+    }
     case "answerRequest": {
       const id = model.outbox.transfers[step.which]?.id ?? 1;
       return { kind: "answerRequest", id, queue: "answers" };
@@ -322,11 +331,15 @@ function wordsAbout(
 /** Gives a command what each of its messages asks for. */
 export function publishDetails(
   details: readonly MessageDetails[] | undefined,
-): { details?: PublishDetails; labels: MessageLabels } {
+): { details?: PublishDetails; labels: MessageLabels; keys?: MessageLabels } {
   const labels = labelsOf(details ?? []);
   if (details === undefined) return { labels };
   const hasOptions = details.some(({ key: _, ...options }) => Object.keys(options).length > 0);
-  return { details: { hasOptions, at: (position) => details[position] ?? {} }, labels };
+  return {
+    details: { hasOptions, at: (position) => details[position] ?? {} },
+    labels,
+    keys: labels,
+  };
 }
 
 /** Messages with a priority have a header. */

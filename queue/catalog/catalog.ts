@@ -69,13 +69,16 @@ export class Catalog {
     revise: (...wanted) => this.#revise(...wanted),
   });
   readonly #counts: PartitionCounts;
-  readonly #links = new QueueLinks((name) => this.find(name));
+  readonly #shard: { readonly level: number };
+  readonly #links: QueueLinks;
   #nextQueueId = 1;
   #nextPartitionId = 1;
   /** The info of all queues, sorted by name, from when somebody first asks for them. */
   #sorted: QueueInfo[] | undefined;
 
-  constructor(limits: MachineLimits) {
+  constructor(limits: MachineLimits, shard: { readonly level: number } = { level: 0 }) {
+    this.#shard = shard;
+    this.#links = new QueueLinks((name) => this.find(name), shard);
     this.#limits = limits;
     this.#counts = new PartitionCounts(limits.partitionsPerShard);
   }
@@ -165,7 +168,10 @@ export class Catalog {
     if (queue === undefined) {
       const settings = SHARED_DEAD_SETTINGS;
       this.create({ kind: "createQueue", name, settings, shardCount, acceptExisting: true });
-    } else if (queue.info.state !== "deleting" && !queue.info.settings.forDeadLetters) {
+    } else if (
+      queue.info.state !== "deleting" && !queue.info.settings.forDeadLetters &&
+      !this.#links.passesOn(queue.info.settings)
+    ) {
       const settings = sharedSettings({ ...queue.info.settings, forDeadLetters: true });
       this.#revise(queue, { settings });
     }
@@ -178,7 +184,7 @@ export class Catalog {
     const { info } = queue;
     // Partitions that are being created count: it is fine to ask for them again.
     const is = { ...info.settings, partitions: countOf(queue) };
-    const wanted = sharedSettings({ ...is, ...settings });
+    const wanted = sharedSettings(this.#links.edited(name, is, settings));
     const problem = queueSettingsProblem(settings) ?? editProblem(is, wanted) ??
       this.#links.problem(name, wanted);
     if (problem !== undefined) return refused("settingsInvalid", problem);
@@ -258,7 +264,11 @@ export class Catalog {
       return refused("invalidArgument", "A queue was deleted while it was being restored");
     }
     const shadows = staged.filter((queue) => this.#restorations.isShadow(queue));
-    const problem = replacementProblem(this.list(), shadows.map(({ info }) => info));
+    const problem = replacementProblem(
+      this.list(),
+      shadows.map(({ info }) => info),
+      this.#shard.level,
+    );
     if (problem !== undefined) return refused("settingsInvalid", problem);
     for (const queue of shadows) this.#swapIn(queue);
     for (const queue of staged) {

@@ -2,12 +2,14 @@
  * Which queues send messages to which others, by their settings: dead letters (`deadLetterQueue`), and copies of what is
  * published (`feeds`).
  *
- * Messages never go round in circles. Nothing dies in a queue for dead letters, and it has none for its own. And a copy
- * never comes back to a queue that it came from, also not as a dead letter.
+ * A queue that receives dead letters is marked `forDeadLetters`, and nothing is dead-lettered there, unless it names a
+ * dead-letter queue of its own. Then it stays an ordinary queue, so dead letters can form chains and retry loops. A loop
+ * must not contain a feed, because every round would add a copy.
  *
  * @module
  */
 
+import { FEATURE_LEVEL, hasFeature } from "../format/feature_level.ts";
 import type { QueueInfo } from "../format/queue_info.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../format/queue_name.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
@@ -44,11 +46,22 @@ const NOBODY: ReadonlySet<string> = new Set();
 /** The queues that name others in their settings. */
 export class QueueLinks {
   readonly #find: (queue: string) => QueueInfo | undefined;
+  readonly #shard: { readonly level: number };
   readonly #dying = new Senders();
   readonly #feeding = new Senders();
 
-  constructor(find: (queue: string) => QueueInfo | undefined) {
+  constructor(find: (queue: string) => QueueInfo | undefined, shard: { readonly level: number }) {
     this.#find = find;
+    this.#shard = shard;
+  }
+
+  get #allowsChains(): boolean {
+    return hasFeature(this.#shard.level, "deadLetterChains");
+  }
+
+  /** Whether a queue with these settings passes dead letters on, rather than keeps them. */
+  passesOn({ deadLetterQueue }: QueueSettings): boolean {
+    return deadLetterQueue !== "" && this.#allowsChains;
   }
 
   /** Whether some queue names this one as that for its dead letters. */
@@ -56,9 +69,18 @@ export class QueueLinks {
     return this.#dying.to(queue).size > 0;
   }
 
-  /** Marks the settings of a queue as `forDeadLetters` if another queue sends its dead letters there. */
+  /** Marks the settings of a queue as `forDeadLetters` if it keeps the dead letters of another queue. */
   asTarget(queue: string, settings: QueueSettings): QueueSettings {
-    return this.takesDeadLetters(queue) ? { ...settings, forDeadLetters: true } : settings;
+    const keeps = this.takesDeadLetters(queue) && !this.passesOn(settings);
+    return keeps ? { ...settings, forDeadLetters: true } : settings;
+  }
+
+  /** Applies an edit. `forDeadLetters` follows a change of the dead-letter queue, unless the edit sets it. */
+  edited(queue: string, before: QueueSettings, edit: Partial<QueueSettings>): QueueSettings {
+    const settings = { ...before, ...edit };
+    const follows = this.#allowsChains && edit.forDeadLetters === undefined &&
+      settings.deadLetterQueue !== before.deadLetterQueue;
+    return follows ? this.asTarget(queue, { ...settings, forDeadLetters: false }) : settings;
   }
 
   /** The queues that feed this one, by name. */
@@ -93,28 +115,37 @@ export class QueueLinks {
       return `Queue ${name} is for dead letters: nothing dies there that another queue could take`;
     }
     const further = this.#find(target)?.settings.deadLetterQueue ?? "";
-    if (further !== "") {
+    if (further !== "" && !this.#allowsChains) {
       return `Queue ${JSON.stringify(target)} cannot take dead letters, as its own go to queue ` +
-        JSON.stringify(further);
+        `${JSON.stringify(further)}. Dead-letter chains need FlowMQ 0.4.0 on all nodes`;
     }
     const [dying] = this.#dying.to(queue);
-    if (dying !== undefined && !settings.forDeadLetters) {
+    if (dying !== undefined && !settings.forDeadLetters && !this.passesOn(settings)) {
       return `Queue ${name} has to be for dead letters, as it takes those of queue ` +
         JSON.stringify(dying);
     }
-    const back = receiversOf(queue, settings).find((next) => this.#leadsTo(queue, next));
+    const fed = fedBy(settings);
+    const back = receiversOf(queue, settings)
+      .find((next) => this.#leadsTo(queue, next, this.#allowsChains && !fed.includes(next)));
     if (back === undefined) return undefined;
     return `Queue ${name} cannot send messages to queue ${JSON.stringify(back)}, as they would ` +
       "come back to it";
   }
 
-  /** Whether messages of a queue get to another one, by whatever way. */
-  #leadsTo(end: string, queue: string): boolean {
-    const seen = new Set([queue]);
-    // Also those that are found on the way.
-    for (const name of seen) {
+  /** Whether messages of a queue get to `end`: by any path, or with `needsFeed` by one that contains a feed. */
+  #leadsTo(end: string, queue: string, needsFeed: boolean): boolean {
+    const unfed = new Set(needsFeed ? [queue] : []);
+    const reached = new Set(needsFeed ? [] : [queue]);
+    // Both loops also visit the queues that they add.
+    for (const name of unfed) {
+      if (name === end) continue;
+      const settings = this.#find(name)?.settings ?? USUAL;
+      for (const next of fedBy(settings)) reached.add(next);
+      if (!isDeadLetterQueue(name, settings)) unfed.add(deadLetterQueueOf(name, settings));
+    }
+    for (const name of reached) {
       if (name === end) return true;
-      for (const next of receiversOf(name, this.#find(name)?.settings ?? USUAL)) seen.add(next);
+      for (const next of receiversOf(name, this.#find(name)?.settings ?? USUAL)) reached.add(next);
     }
     return false;
   }
@@ -127,9 +158,10 @@ export class QueueLinks {
 export function replacementProblem(
   current: readonly QueueInfo[],
   restored: readonly QueueInfo[],
+  level = FEATURE_LEVEL,
 ): string | undefined {
   const queues = new Map([...current, ...restored].map((queue) => [queue.name, queue]));
-  const links = new QueueLinks((name) => queues.get(name));
+  const links = new QueueLinks((name) => queues.get(name), { level });
   for (const { name, settings } of queues.values()) links.follow(name, undefined, settings);
   for (const { name, settings } of restored) {
     const problem = links.problem(name, links.asTarget(name, settings));

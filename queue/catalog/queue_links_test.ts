@@ -1,12 +1,14 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { Catalog, snapshotOfQueue } from "./catalog.ts";
+import { FEATURES } from "../format/feature_level.ts";
 import { resolveLimits } from "../format/limits.ts";
 import type { Reply } from "../format/replies.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 
 /** A catalog, and what is asked of it. */
 class Rig {
-  catalog = new Catalog(resolveLimits({}));
+  readonly shard = { level: FEATURES.deadLetterChains - 1 };
+  catalog = new Catalog(resolveLimits({}), this.shard);
 
   create(name: string, settings: Partial<QueueSettings> = {}, acceptExisting = false): Reply {
     return this.catalog.create({
@@ -74,7 +76,7 @@ Deno.test("a queue for dead letters that was deleted is one again, whoever makes
   }
 });
 
-Deno.test("dead letters do not go round in circles", () => {
+Deno.test("dead-letter chains are rejected until all nodes support them", () => {
   const rig = new Rig();
   rig.create("mail", { deadLetterQueue: "morgue" });
   assertMatch(problemOf(rig.edit("mail", { deadLetterQueue: "mail" })), /cannot take its own/);
@@ -127,4 +129,34 @@ Deno.test("copies do not go round in circles, also not as dead letters", () => {
   assertEquals(rig.create("a.dead", to("alarms")).kind, "queue");
   // Both go the same way in the end, which is no circle.
   assertEquals(rig.edit("a", { feeds: [{ queue: "b" }, { queue: "c" }] }).kind, "queue");
+});
+
+Deno.test("a queue with its own dead-letter queue passes dead letters on, in any order of setup", () => {
+  const rig = new Rig();
+  rig.shard.level = FEATURES.deadLetterChains;
+  const marked = () => ["a", "b", "c", "d"].filter((name) => rig.isForDead(name));
+  rig.create("b", { deadLetterQueue: "c" });
+  assertEquals(rig.create("a", { deadLetterQueue: "b" }).kind, "queue");
+  assertEquals(marked(), ["c"]);
+  assertEquals(rig.edit("c", { deadLetterQueue: "d" }).kind, "queue");
+  assertEquals(marked(), ["d"]);
+  // The end of a chain keeps its dead letters again.
+  assertEquals(rig.edit("b", { deadLetterQueue: "" }).kind, "queue");
+  assertEquals(marked(), ["b", "d"]);
+  const both = { deadLetterQueue: "c", forDeadLetters: true };
+  assertMatch(problemOf(rig.edit("b", both)), /nothing dies there/);
+  assertMatch(problemOf(rig.edit("a", { deadLetterQueue: "a" })), /cannot take its own/);
+});
+
+Deno.test("dead letters may form a retry loop, but no loop may contain a feed", () => {
+  const rig = new Rig();
+  rig.shard.level = FEATURES.deadLetterChains;
+  const to = (queue: string) => ({ feeds: [{ queue }] });
+  rig.create("jobs", { deadLetterQueue: "wait" });
+  assertEquals(rig.edit("wait", { deadLetterQueue: "jobs" }).kind, "queue");
+  assertEquals([rig.isForDead("jobs"), rig.isForDead("wait")], [false, false]);
+  assertMatch(problemOf(rig.edit("jobs", to("wait"))), /come back/);
+  assertEquals(rig.edit("wait", to("audit")).kind, "queue");
+  assertMatch(problemOf(rig.create("audit", { deadLetterQueue: "jobs" })), /come back/);
+  assertMatch(problemOf(rig.create("audit", to("jobs"))), /come back/);
 });

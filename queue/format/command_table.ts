@@ -114,6 +114,21 @@ export const COMMANDS = {
   transfer: { code: 21, from: ["node"] },
   /** Messages of this shard's outbox have arrived. Idempotent. */
   transferDone: { code: 22, from: ["node"], fields: { ids: "uints" } },
+  /** A partition has rejected transfers of this shard's outbox, as their keys have moved to another one. Idempotent. */
+  rerouteTransfers: {
+    code: 120,
+    from: ["node"],
+    level: FEATURES.keyRouting,
+    fields: {
+      queue: "text",
+      /** The numbers of the two partitions. */
+      from: "uint",
+      to: "uint",
+      ids: "uints",
+      /** The highest id that `to` has stored from this shard. */
+      takenId: "uint",
+    },
+  },
   /** A dead letter of this shard's outbox has arrived that was a request: it goes on to who has asked. Idempotent. */
   answerRequest: {
     code: 67,

@@ -8,7 +8,7 @@
  */
 
 import type { COMMANDS, FieldTypes, Sender } from "./command_table.ts";
-import type { MessageLabels } from "./feeds.ts";
+import type { MessageKeys, MessageLabels } from "./feeds.ts";
 import type { SnapshotPart } from "./machine_snapshot.ts";
 import type { TransferTarget } from "./transfer.ts";
 
@@ -151,6 +151,8 @@ export interface TransferCommand {
   readonly details?: PublishDetails;
   /** Their keys and headers. Absent where they come back to a queue: they are not copied again. */
   readonly labels?: MessageLabels;
+  /** The partitions of their keys; absent where `details` is. */
+  readonly keys?: MessageKeys;
 }
 
 /**

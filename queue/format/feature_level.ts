@@ -82,6 +82,10 @@ export const FEATURES = {
   backupTimes: 3,
   /** The digest of an `Idempotency-Key` covers more than the message's body (`http/api/idempotency.ts`). */
   idempotencyDigests: 3,
+  /** Transfers and schedules follow a key that has moved to a newer partition (`admission.ts`). */
+  keyRouting: 3,
+  /** A queue that receives dead letters can have a dead-letter queue of its own (`queue_links.ts`). */
+  deadLetterChains: 3,
   /** A rate limit allows no burst, unless `rateBurst` is set (`key_limits.ts`). */
   strictRates: 3,
   /** A changed TTL or delay can apply to existing messages, and a purge can end deduplication windows (`partition.ts`). */

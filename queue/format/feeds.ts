@@ -25,6 +25,9 @@ export interface MessageLabels {
   partitionOf(position: number, partitions: number): number | undefined;
 }
 
+/** The part of the labels that routing needs. */
+export type MessageKeys = Pick<MessageLabels, "partitionOf">;
+
 /** How many other queues one queue may feed. */
 const FEEDS_MAX = 32;
 

@@ -414,6 +414,8 @@ export interface OffsetRuns {
 export interface CopiesPart extends OffsetRuns {
   readonly queue: string;
   readonly partition: number;
+  /** See `WaitingCopies`. */
+  readonly grownAt?: number;
 }
 
 /** Texts by which messages are unique. Some of the messages have ended. */

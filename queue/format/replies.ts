@@ -142,6 +142,8 @@ export type Reply =
     readonly takenId: number;
     /** Where the first of the messages is now; absent where they were here before. */
     readonly firstOffset?: number;
+    /** Nothing was stored, because a key has moved to a newer partition: the partition count of the queue. */
+    readonly grownTo?: number;
   }
   /** How far a partition has come that moves here. */
   | {

@@ -15,6 +15,7 @@
 
 import type { AccessTable } from "../tables/access.ts";
 import { copyUsers, removeUser, restoreUsers, setUser } from "./access_commands.ts";
+import { earlyRefusal, type PublishToCome } from "./admission.ts";
 import { raiseLevel, setCalendar } from "./calendar.ts";
 import type { Catalog } from "../catalog/catalog.ts";
 import type { Command, CommandMeta } from "../format/commands.ts";
@@ -34,15 +35,19 @@ import type { LastBackups, SnapshotPart } from "../format/machine_snapshot.ts";
 import { type Alive, aliveIn } from "../partition/alive.ts";
 import type { PartitionFlow } from "../partition/message_view.ts";
 import type { Outbox } from "../tables/outbox.ts";
-import { answerRequest, settleAndPublish, transfer, transferDone } from "./outbox_commands.ts";
+import {
+  answerRequest,
+  rerouteTransfers,
+  settleAndPublish,
+  transfer,
+  transferDone,
+} from "./outbox_commands.ts";
 import { arriveMessages, arriveState, closePartition, leavePartition } from "./move_commands.ts";
 import {
   createPartition,
   deletePartition,
-  earlyRefusal,
   inheritTexts,
   publish,
-  type PublishToCome,
   purgePartition,
   receive,
   removeMessage,
@@ -496,6 +501,8 @@ export class ShardMachine {
         return transfer(tables, meta, command);
       case "transferDone":
         return transferDone(tables, command);
+      case "rerouteTransfers":
+        return rerouteTransfers(tables, command);
       case "answerRequest":
         return answerRequest(tables, command);
       case "startRedrive":

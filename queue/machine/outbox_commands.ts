@@ -14,7 +14,7 @@ import {
   type TransferCommand,
 } from "../format/commands.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
-import { queueFull } from "./partition_commands.ts";
+import { hasMovedKey, queueFull } from "./admission.ts";
 import { queueNameProblem } from "../format/queue_name.ts";
 import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
@@ -90,6 +90,9 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
   const takenId = tables.transferMarks.get(partitionId, sourceShard);
   // If only some are new, nothing is stored: the keeper learns which ones, and sends those.
   if (firstId <= takenId) return { kind: "transferred", takenId };
+  if (hasMovedKey(tables, partition, count, command.keys)) {
+    return { kind: "transferred", takenId, grownTo: partition.identity.settings.partitions };
+  }
   if (partition.isFull) return queueFull(partition.identity);
   const { index, term } = meta;
   const firstOffset = partition.publish(
@@ -110,6 +113,22 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
 /** Removes transfers that have arrived from the outbox. */
 export function transferDone(tables: ShardTables, command: CommandOf<"transferDone">): Reply {
   for (const id of command.ids) tables.outbox.done(id);
+  tables.sendCopies();
+  return OK;
+}
+
+/** Sends transfers to the partition that their keys have moved to. */
+export function rerouteTransfers(
+  tables: ShardTables,
+  { queue, from, to, ids, takenId }: CommandOf<"rerouteTransfers">,
+): Reply {
+  if (!hasFeature(tables.level, "keyRouting")) {
+    return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
+  }
+  if (!isIntegerIn(to, from + 1, QUEUE_SETTINGS.partitions.max - 1)) {
+    return refused("invalidArgument", `Keys do not move from partition ${from} to ${to}`);
+  }
+  tables.outbox.reroute({ queue, partition: from }, to, ids, takenId);
   tables.sendCopies();
   return OK;
 }

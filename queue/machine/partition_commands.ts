@@ -5,20 +5,13 @@
  * @module
  */
 
-import type {
-  CommandMeta,
-  CommandOf,
-  PublishCommand,
-  PublishDetails,
-  SettleCommand,
-} from "../format/commands.ts";
+import { publishRefusal } from "./admission.ts";
+import type { CommandMeta, CommandOf, PublishCommand, SettleCommand } from "../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { entriesOf } from "../messages/remembered_texts.ts";
-import type { Partition } from "../partition/partition.ts";
 import { extrasOf } from "../catalog/extras.ts";
 import type { RememberedBatch } from "../sessions/producer_window.ts";
-import type { PartitionIdentity } from "../format/queue_info.ts";
 import {
   limitReached,
   OK,
@@ -82,9 +75,8 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     return partitionNotFound(partitionId);
   }
   // A refusal from here on uses up no sequence numbers: the batch may come again, here or elsewhere.
-  const problem = misplaced(partition, command);
-  if (problem !== undefined) return problem;
-  if (partition.isFull) return queueFull(partition.identity);
+  const refusal = publishRefusal(partition, command);
+  if (refusal !== undefined) return refusal;
   const { index, term, timestampMs: publishedAtMs } = meta;
   const firstOffset = partition.publish(
     count,
@@ -350,89 +342,6 @@ function repeated(answer: RememberedBatch, count: number, partitionId: number): 
           unreachable(answer.reason);
       }
   }
-}
-
-/** A publish before it is in the log. */
-export type PublishToCome = Omit<PublishCommand, "kind" | "bytes" | "details"> & {
-  readonly details?: PublishDetails | undefined;
-};
-
-/**
- * Refuses a publish that would be refused at this moment, as its partition is full, or does not
- * take unique messages yet. A repeat of an earlier publish is never refused.
- */
-export function earlyRefusal(
-  tables: ShardTables,
-  command: PublishToCome,
-): Reply | undefined {
-  const { sessionId, partitionId, baseSequence, count } = command;
-  // A quiet partition has room.
-  const partition = tables.partitions.findBusy(partitionId);
-  if (partition === undefined || !(partition.isFull || partition.growth?.isNew)) return undefined;
-  // A batch for the wrong partition has to be refused in the log.
-  if (knewFewer(partition, command)) return undefined;
-  const refusal = misplaced(partition, command) ??
-    (partition.isFull ? queueFull(partition.identity) : undefined);
-  if (refusal === undefined) return undefined;
-  const verdict = tables.publishers.window(sessionId, partitionId)?.judge(baseSequence, count);
-  const isNew = verdict === undefined || verdict.kind === "next" || verdict.kind === "gap";
-  return isNew ? refusal : undefined;
-}
-
-/** Refuses messages for a full partition. */
-export function queueFull({ queueName, settings }: PartitionIdentity): Reply {
-  const { maxMessages, maxBytes } = settings;
-  const limits = [
-    ...(maxMessages > 0 ? [`${maxMessages} messages`] : []),
-    ...(maxBytes > 0 ? [`${maxBytes} bytes`] : []),
-  ];
-  return refused(
-    "queueFull",
-    `Queue "${queueName}" is full: ${limits.join(" and ")} are the most allowed`,
-  );
-}
-
-/** Whether the publisher chose the partition without knowing all partitions of the queue. */
-function knewFewer(
-  { identity }: Partition,
-  { partitionCount = 0 }: Pick<PublishCommand, "partitionCount">,
-): boolean {
-  return partitionCount > 0 && partitionCount < identity.settings.partitions;
-}
-
-/** Refuses messages that belong to another partition by now, or may have their like in another one. */
-function misplaced(
-  partition: Partition,
-  command: Pick<PublishToCome, "count" | "partitionCount" | "details">,
-): Reply | undefined {
-  const { identity: { queueName, settings: { partitions } }, growth } = partition;
-  if (knewFewer(partition, command)) {
-    return refused(
-      "queueGrown",
-      `Queue "${queueName}" has ${partitions} partitions by now, not ${command.partitionCount}`,
-    );
-  }
-  if (!growth?.isNew) return undefined;
-  const what = `Queue "${queueName}" is getting more partitions: messages that are unique`;
-  if (asksToBeUnique(command, false)) {
-    const until = "those are gone that were published before";
-    return refused("queueGrowing", `${what} by something wait until ${until}`);
-  }
-  if (growth.knowsTexts || !asksToBeUnique(command, true)) return undefined;
-  return refused("queueGrowing", `${what} for a time wait until it knows the texts of others`);
-}
-
-/** Whether some message is unique as long as it is alive, or for a time. */
-function asksToBeUnique(
-  { count, details }: Pick<PublishToCome, "count" | "details">,
-  forTime: boolean,
-): boolean {
-  if (details === undefined || !details.hasOptions) return false;
-  for (let position = 0; position < count; position++) {
-    const { unique, uniqueForMs } = details.at(position);
-    if (unique !== undefined && (uniqueForMs !== undefined) === forTime) return true;
-  }
-  return false;
 }
 
 function sequenceGap(baseSequence: number, nextSequence: number): Reply {

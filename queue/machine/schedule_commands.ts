@@ -8,6 +8,7 @@
  * @module
  */
 
+import { hasMovedKey } from "./admission.ts";
 import type { CommandMeta, CommandOf, FireScheduleCommand } from "../format/commands.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { nameProblem, utf8Length } from "../format/queue_name.ts";
@@ -149,8 +150,17 @@ export function fireSchedule(
   }
   const { index, term, timestampMs: publishedAtMs } = meta;
   const { labels } = command;
-  const firstOffset = partition.publish(1, bytes, index, term, details, tables.nowMs, 0, labels);
   tables.schedules.put({ ...schedule, nextMs, lastMs: dueMs, fired: schedule.fired + 1 });
+  if (hasMovedKey(tables, partition, 1, labels)) {
+    const { queueName: queue, settings: { partitions } } = partition.identity;
+    const target = { queue, partition: labels!.partitionOf(0, partitions)! };
+    // If that partition has taken nothing for long, the message is stored here rather than dropped.
+    if (tables.outbox.roomFor(target) > 0) {
+      tables.outbox.post(target, index, 0);
+      return OK;
+    }
+  }
+  const firstOffset = partition.publish(1, bytes, index, term, details, tables.nowMs, 0, labels);
   tables.touch(partition);
   const { repeats } = partition;
   const receipt = { firstOffset, count: 1, index, term, publishedAtMs, duplicate: false };

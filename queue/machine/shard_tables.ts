@@ -116,7 +116,7 @@ export class ShardTables {
     this.outbox = new Outbox(limits.outboxTransfers);
     this.historyRoom = new HistoryRoom(limits.historyBytes);
     this.textRoom = new TextRoom(limits.rememberedBytes);
-    this.catalog = shard === 0 ? new Catalog(limits) : undefined;
+    this.catalog = shard === 0 ? new Catalog(limits, this) : undefined;
     this.shardNumbers = shard === 0 ? new ShardNumbers() : undefined;
     this.members = shard === 0 ? new MemberTable() : undefined;
   }

@@ -10,9 +10,13 @@
  *       └──▶ waiting ──▶ outbox ──▶ …
  * ```
  *
+ * When a target queue grows, a copy that waits for one partition may have the key of a later copy for a newer partition.
+ * The later one then enters the outbox after it, and the outbox keeps that order.
+ *
  * @module
  */
 
+import { hasFeature } from "../format/feature_level.ts";
 import type { Feed, MessageLabels } from "../format/feeds.ts";
 import { invariant } from "../structures/invariant.ts";
 import { matches } from "../tables/access.ts";
@@ -35,16 +39,20 @@ interface Fed {
 export interface WaitingCopies {
   readonly target: TransferTarget;
   readonly offsets: OffsetSet;
+  /** The offsets below this one were routed before the target queue last grew. Absent if none of them waits. */
+  grownAt?: number;
 }
 
 /** The copies that one partition makes. */
 export class Copies {
-  readonly #outbox: Pick<Outbox, "copy">;
+  readonly #outbox: Pick<Outbox, "copy" | "isFullAbove">;
   #fed: readonly Fed[] = [];
   /** By partition that they go to, in the order in which these had to begin to wait. */
   readonly #waiting = new Map<string, WaitingCopies>();
+  /** The ones with `grownAt`. */
+  readonly #outdated = new Set<WaitingCopies>();
 
-  constructor(outbox: Pick<Outbox, "copy">) {
+  constructor(outbox: Pick<Outbox, "copy" | "isFullAbove">) {
     this.#outbox = outbox;
   }
 
@@ -64,7 +72,11 @@ export class Copies {
   }
 
   /** Follows the settings of its queue, and what the catalog knows of the others. A missing queue gets nothing. */
-  follow({ settings: { feeds }, feedPartitions = [] }: PartitionIdentity): void {
+  follow(
+    { settings: { feeds }, feedPartitions = [] }: PartitionIdentity,
+    nextOffset: number,
+    level: number,
+  ): void {
     const fed = new Map<string, Fed>();
     for (const [at, feed] of feeds.entries()) {
       const { queue } = feed;
@@ -73,6 +85,13 @@ export class Copies {
       const known = fed.get(queue);
       if (known === undefined) fed.set(queue, { queue, partitions, feeds: [feed] });
       else known.feeds.push(feed);
+    }
+    for (const waiting of hasFeature(level, "keyRouting") ? this.#waiting.values() : []) {
+      const { queue } = waiting.target;
+      const before = this.#fed.find((one) => one.queue === queue)?.partitions ?? 0;
+      if ((fed.get(queue)?.partitions ?? 0) <= before) continue;
+      waiting.grownAt = nextOffset;
+      this.#outdated.add(waiting);
     }
     this.#fed = [...fed.values()];
   }
@@ -93,7 +112,9 @@ export class Copies {
       const lane = laneKey(target);
       const waiting = this.#waiting.get(lane);
       if (waiting !== undefined) waiting.offsets.add(offset);
-      else if (!this.#outbox.copy(target, entryIndex, position)) {
+      else if (
+        offset >= this.#barrierOf(target) || !this.#outbox.copy(target, entryIndex, position)
+      ) {
         const offsets = new OffsetSet();
         offsets.add(offset);
         this.#waiting.set(lane, { target, offsets });
@@ -104,14 +125,33 @@ export class Copies {
 
   /** Sends on what waits, as far as there is room. */
   sendOn(placeOf: (offset: number) => Pick<MessagePlace, "entryIndex" | "position">): void {
-    for (const [lane, { target, offsets }] of this.#waiting) {
-      while (offsets.size > 0) {
+    for (const [lane, waiting] of this.#waiting) {
+      const { target, offsets, grownAt } = waiting;
+      // Rerouting makes room in this lane, so outdated copies would otherwise pile up in a full one.
+      if (grownAt !== undefined && this.#outbox.isFullAbove(target)) continue;
+      const barrier = this.#barrierOf(target);
+      while (offsets.size > 0 && offsets.lowest < barrier) {
         const { entryIndex, position } = placeOf(offsets.lowest);
         if (!this.#outbox.copy(target, entryIndex, position)) break;
         offsets.delete(offsets.lowest);
       }
+      if (grownAt !== undefined && (offsets.size === 0 || offsets.lowest >= grownAt)) {
+        delete waiting.grownAt;
+        this.#outdated.delete(waiting);
+      }
       if (offsets.size === 0) this.#waiting.delete(lane);
     }
+  }
+
+  /** The lowest waiting offset whose key may have moved to a partition since it was routed; `Infinity` for none. */
+  #barrierOf({ queue, partition }: TransferTarget): number {
+    let barrier = Infinity;
+    if (this.#outdated.size === 0) return barrier;
+    for (const { target, offsets } of this.#outdated) {
+      if (target.queue !== queue || target.partition >= partition) continue;
+      barrier = Math.min(barrier, offsets.lowest);
+    }
+    return barrier;
   }
 
   /** How many wait. A message counts for each partition that it goes to. */
@@ -138,16 +178,20 @@ export class Copies {
   capture(): readonly WaitingCopies[] {
     return Array.from(
       this.#waiting.values(),
-      ({ target, offsets }) => ({ target, offsets: offsets.capture() }),
+      (waiting) => ({ ...waiting, offsets: waiting.offsets.capture() }),
     );
   }
 
   /** Takes over a part of a snapshot. */
-  restore({ queue, partition, ...runs }: CopiesPart): void {
+  restore({ queue, partition, grownAt, ...runs }: CopiesPart): void {
     const target = { queue, partition };
-    const waiting = this.#waiting.get(laneKey(target)) ?? { target, offsets: new OffsetSet() };
+    const waiting: WaitingCopies = this.#waiting.get(laneKey(target)) ??
+      { target, offsets: new OffsetSet() };
     this.#waiting.set(laneKey(target), waiting);
     waiting.offsets.restore(runs);
+    if (grownAt === undefined) return;
+    waiting.grownAt = grownAt;
+    this.#outdated.add(waiting);
   }
 
   /** Checks what must hold between two commands. */

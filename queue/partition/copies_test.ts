@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import { carry } from "../_model/carrier.ts";
 import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { LiveEntries } from "../messages/live_entries.ts";
+import { ShardMachine } from "../machine/machine.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
@@ -209,4 +210,24 @@ Deno.test("a transfer says that a dead letter comes back when all nodes can read
     const [transfer] = shard.machine.outbox.lane(target)!.transfers.values();
     assertEquals(transfer!.as, level < 2 ? undefined : "return");
   }
+});
+
+Deno.test("copies for a new partition wait for the earlier ones of older partitions, also after a restart", () => {
+  const settings = { feeds: [{ queue: "mails" }] };
+  // The outbox takes two copies for a partition.
+  const shard = new Shard({ outboxTransfers: 200 }).create(settings);
+  shard.publish("a", "a", "a", "a", "a", "a");
+  const update = { partitionId: P, revision: 1, settings: queueSettings(settings), paused: false };
+  shard.apply({ kind: "updatePartition", ...update, feedPartitions: [2] });
+  shard.publish("a");
+  const partitions = () => shard.sent.map((copy) => copy.split(" ")[0]);
+  assertEquals(partitions(), ["mails/0", "mails/0"]);
+  shard.machine = ShardMachine.restore(
+    { shard: 0, limits: { outboxTransfers: 200 } },
+    shard.machine.capture().parts(),
+  );
+  shard.arrive();
+  assertEquals(partitions(), ["mails/0", "mails/0"]);
+  shard.arrive();
+  assertEquals(partitions(), ["mails/0", "mails/0", "mails/1"]);
 });

@@ -46,7 +46,7 @@ export interface PartitionShard {
   readonly calendarAheadMs: number;
   readonly historyRoom: HistoryRoom;
   readonly textRoom: TextRoom;
-  readonly outbox: Pick<Outbox, "bury" | "revive" | "copy">;
+  readonly outbox: Pick<Outbox, "bury" | "revive" | "copy" | "isFullAbove">;
   readonly sessions: { get(id: number): Pick<Session, "clientName" | "consumer"> | undefined };
   readonly tally: Tally;
 }
@@ -59,7 +59,7 @@ export const NO_SHARD: PartitionShard = {
   calendarAheadMs: 0,
   historyRoom: new HistoryRoom(0),
   textRoom: new TextRoom(Infinity),
-  outbox: { bury: () => true, revive: () => false, copy: () => true },
+  outbox: { bury: () => true, revive: () => false, copy: () => true, isFullAbove: () => false },
   sessions: new Map(),
   tally: UNREAD,
 };

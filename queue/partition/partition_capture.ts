@@ -155,8 +155,10 @@ export function* partsOfPartition(state: PartitionState): Generator<SnapshotPart
   }
   for (const runs of delayed.dated.runs(PART_RUNS_MAX)) yield { kind: "dated", ...runs };
   if (state.history !== undefined) yield* partsOfHistory(state.history);
-  for (const { target, offsets } of state.copies) {
-    for (const runs of offsets.runs(PART_RUNS_MAX)) yield { kind: "copies", ...target, ...runs };
+  for (const { target, offsets, ...growth } of state.copies) {
+    for (const runs of offsets.runs(PART_RUNS_MAX)) {
+      yield { kind: "copies", ...target, ...growth, ...runs };
+    }
   }
 }
 

@@ -68,7 +68,7 @@ export class Retention {
     if (historyMs > 0) this.beginHistory();
     if (feeds.length > 0) this.beginCopies();
     this.#history?.setWindow(historyMs);
-    this.#copies?.follow(identity);
+    this.#copies?.follow(identity, this.#messages.nextOffset, this.#shard.level);
     this.#endWhatIsOver();
   }
 

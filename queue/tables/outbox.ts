@@ -15,8 +15,8 @@
  *
  * The target remembers, for each partition, the highest id that it has taken from each shard
  * (`transfer_marks.ts`). Messages up to that mark are not stored again. So every step may happen twice,
- * under different leaders. For that, the target of a transfer, a queue and the number of a partition, must
- * never change.
+ * under different leaders. For that, the target of a transfer changes only after that target has rejected it for
+ * good, because its key has moved (`reroute`).
  *
  * @module
  */
@@ -73,7 +73,7 @@ export class Outbox {
   }
 
   /** The transfers by partition. */
-  get lanes(): IterableIterator<TransferLane> {
+  get lanes(): IteratorObject<TransferLane> {
     return this.#lanes.values();
   }
 
@@ -168,6 +168,39 @@ export class Outbox {
     if (transfer === undefined) return;
     this.done(id);
     this.#add({ ...transfer, id: this.#nextId++, target });
+  }
+
+  /**
+   * Moves transfers to the lane of another partition. They keep their ids, and so their order, unless that partition has
+   * stored a higher id (`takenId`) and would discard them as repeats. Only a keeper of an older version, or a recovery from
+   * a lost majority, causes that. Transfers that are no longer in the lane of `from` are skipped.
+   */
+  reroute(from: TransferTarget, partition: number, ids: readonly number[], takenId: number): void {
+    const target = { queue: from.queue, partition };
+    const source = this.#lanes.get(laneKey(from));
+    const moved: Transfer[] = [];
+    for (const id of ids) {
+      const transfer = source?.transfers.get(id);
+      if (transfer === undefined) continue;
+      source!.transfers.delete(id);
+      if (id <= takenId) this.#transfers.delete(id);
+      const rerouted = { ...transfer, id: id <= takenId ? this.#nextId++ : id, target };
+      this.#transfers.set(rerouted.id, rerouted);
+      moved.push(rerouted);
+    }
+    if (moved.length === 0) return;
+    if (source!.transfers.size === 0) this.#lanes.delete(laneKey(from));
+    const all = [...this.lane(target)?.transfers.values() ?? [], ...moved]
+      .sort((a, b) => a.id - b.id);
+    const transfers = new Map(all.map((transfer) => [transfer.id, transfer]));
+    this.#lanes.set(laneKey(target), { target, transfers });
+  }
+
+  /** Whether a partition with a higher number than the target has no room for more copies. */
+  isFullAbove({ queue, partition }: TransferTarget): boolean {
+    return this.lanes.some(({ target }) =>
+      target.queue === queue && target.partition > partition && this.roomFor(target) === 0
+    );
   }
 
   /** Removes a transfer that has arrived, unless that was done before. */

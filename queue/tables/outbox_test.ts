@@ -297,3 +297,17 @@ Deno.test("Outbox.copy() leaves room for others, however many partitions take no
   assert(fill("first") > 0);
   outbox.checkInvariants();
 });
+
+Deno.test("rerouted transfers keep their order, and get new ids rather than count as repeats", () => {
+  const outbox = new Outbox(100);
+  const lane = (partition: number) => ({ queue: "mail", partition });
+  const entriesIn = (partition: number) =>
+    Array.from(outbox.lane(lane(partition))?.transfers.values() ?? [], (one) => one.entryIndex);
+  for (const [at, partition] of [0, 2, 0, 0, 2].entries()) outbox.post(lane(partition), at + 1, 0);
+  // The second call is a repeat.
+  for (let i = 0; i < 2; i++) outbox.reroute(lane(0), 2, [3], 0);
+  assertEquals([entriesIn(0), entriesIn(2)], [[1, 4], [2, 3, 5]]);
+  outbox.reroute(lane(0), 2, [1, 4], 2);
+  assertEquals([entriesIn(0), entriesIn(2), outbox.newestId], [[], [2, 3, 4, 5, 1], 6]);
+  outbox.checkInvariants();
+});

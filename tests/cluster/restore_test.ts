@@ -7,6 +7,7 @@ import { coreOf } from "../../client/client.ts";
 import { Restoration } from "../../client/manage/restoration.ts";
 import { type Client, RequestTimeoutError } from "../../mod.ts";
 import { LiveEntries, ShardMachine } from "../../queue/mod.ts";
+import { partitionOfKey } from "../../wire/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
@@ -158,6 +159,47 @@ Deno.test("what was on its way to another queue when a backup was made is there 
   assertEquals(await bodies("bills"), ["bill for d", "bill for e"]);
   assertEquals(await bodies("audit"), ["bill for d", "bill for e"]);
   assertEquals(await bodies("jobs"), []);
+});
+
+Deno.test("transfers in a backup follow their keys if the target has grown", async () => {
+  const { cluster, inside } = await startNode(1);
+  await using old = cluster;
+  await using from = await old.connect();
+  const keys = Array.from({ length: 8 }, (_, i) => `key-${i}`);
+  const keyed = (body: string) => keys.map((key) => ({ body, key }));
+  await from.createQueue("jobs", { historyMs: HOUR });
+  const jobs = from.queue("jobs");
+  await jobs.publishBatch([...keyed("replayed"), ...keyed("redriven")]);
+  for await (const job of jobs.consume({ drain: true })) {
+    await (job.text() === "replayed" ? job.ack() : job.reject());
+  }
+  await until("all are dead", async () => (await from.queue("jobs.dead").info()).ready === 8);
+  await from.editQueue("jobs", { maxMessages: 1 });
+  await jobs.publish("full");
+  await from.createQueue("events", { feeds: [{ queue: "jobs" }], feedsOnly: true });
+  // The full partition rejects this batch, and never sees the keys behind it.
+  await from.queue("events").publishBatch(Array.from({ length: 256 }, () => ({ body: "plain" })));
+  const waiting = (count: number) =>
+    until("they wait", async () => (await jobs.incoming()).count === 256 + count);
+  await jobs.replay({ since: 0 });
+  await waiting(8);
+  await jobs.startRedrive();
+  await waiting(16);
+  await from.editQueue("jobs", { partitions: 4 });
+  await from.queue("events").publishBatch(keyed("copied"));
+  await waiting(24);
+
+  await using other = await TestCluster.start(1, { shards: 2 });
+  await using to = await other.connect();
+  await restoreInto(to, backupOf(inside));
+  const all = await Array.fromAsync(to.queue("jobs").peek());
+  assertEquals(all.length, 1 + 256 + 24);
+  for (const key of keys) {
+    assertEquals(
+      all.filter((one) => one.key === key).map((one) => [one.text(), one.partition]),
+      ["replayed", "redriven", "copied"].map((body) => [body, partitionOfKey(key, 4)]),
+    );
+  }
 });
 
 Deno.test("a copy beside the original has its own dead letters, schedules and producers", async () => {

@@ -383,12 +383,10 @@ Deno.test("a RedrivePolicy names the queue for dead letters", async () => {
   };
   const Attributes = { RedrivePolicy: JSON.stringify(back) };
   await sqs(url, "SetQueueAttributes", { QueueUrl: deadUrl, Attributes });
-  const chain = await askJson(url, "SetQueueAttributes", {
-    QueueUrl,
-    Attributes: { RedrivePolicy },
-  });
-  assertEquals(chain.body["__type"], "com.amazonaws.sqs#InvalidParameterValueException");
-  assertStringIncludes(`${chain.body["message"]}`, 'its own go to queue "orders"');
+  // Two queues may form a retry loop.
+  await sqs(url, "SetQueueAttributes", { QueueUrl, Attributes: { RedrivePolicy } });
+  assertEquals((await attributesOf(url, deadUrl))["RedrivePolicy"], Attributes.RedrivePolicy);
+  assertEquals(await sqs(url, "ListDeadLetterSourceQueues", sources), { queueUrls: [QueueUrl] });
 });
 
 Deno.test("queues of SQS have tags and a policy", async () => {

@@ -35,8 +35,8 @@ export const FEEDS_MUTANTS: readonly Mutant[] = [
     breaks: "what is replayed, or was a dead letter, is not copied again",
     edits: [{
       file: "wire/commands/transfer_codec.ts",
-      find: "    ...(comesBack ? {} : { labels: new CommandLabels(bytes) }),\n",
-      replace: "    labels: new CommandLabels(bytes),\n",
+      find: "    ...(comesBack ? {} : { labels }),\n",
+      replace: "    labels,\n",
     }],
     foundBy: "cluster",
   },
@@ -45,8 +45,8 @@ export const FEEDS_MUTANTS: readonly Mutant[] = [
     breaks: "copies that wait go on when there is room for them",
     edits: [{
       file: "queue/machine/outbox_commands.ts",
-      find: "  tables.sendCopies();\n",
-      replace: "",
+      find: "tables.outbox.done(id);\n  tables.sendCopies();\n",
+      replace: "tables.outbox.done(id);\n",
     }],
     foundBy: "model",
     why: "the outbox of a simulated cluster has room for all copies",

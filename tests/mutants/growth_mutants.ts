@@ -21,7 +21,7 @@ export const GROWTH_MUTANTS: readonly Mutant[] = [
     name: "takes-what-knew-fewer-partitions",
     breaks: "behind the change of an old partition no message of a key comes that has moved",
     edits: [{
-      file: "queue/machine/partition_commands.ts",
+      file: "queue/machine/admission.ts",
       find: "return partitionCount > 0 && partitionCount < identity.settings.partitions;",
       replace: "return false;",
     }],

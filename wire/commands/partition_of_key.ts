@@ -43,11 +43,30 @@ export function partitionOfHash(hash: number, partitionCount: number): number {
   let partition = 0;
   for (;;) {
     mixed = mix(mixed);
-    // The numbers are below 2^43 and the quotient is below 2^10, so doubles are exact enough.
-    const next = Math.floor((partition + 1) * 0x1_0000_0000 / (mixed + 1));
+    const next = jump(partition, mixed);
     if (next >= partitionCount) return partition;
     partition = next;
   }
+}
+
+/**
+ * The partition that a key moves to when it leaves `partition`, once the queue is large enough to have it. `Infinity` if
+ * the key belongs to `partition` at no partition count.
+ */
+export function nextPartitionOfKey(key: string, partition: number): number {
+  let mixed = fnv1a(key);
+  for (let at = 0; at <= partition;) {
+    mixed = mix(mixed);
+    const next = jump(at, mixed);
+    if (at === partition) return next;
+    at = next;
+  }
+  return Infinity;
+}
+
+function jump(partition: number, mixed: number): number {
+  // The numbers are below 2^43 and the quotient is below 2^10, so doubles are exact enough.
+  return Math.floor((partition + 1) * 0x1_0000_0000 / (mixed + 1));
 }
 
 /** Goes from a u32 to the next one that looks random. */

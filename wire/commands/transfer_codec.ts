@@ -185,7 +185,7 @@ export function messageBoundsIn(
 
 /** A transfer, before its messages are laid out. */
 export type TransferHead =
-  & Omit<TransferCommand, "kind" | "count" | "bytes" | "details" | "labels">
+  & Omit<TransferCommand, "kind" | "count" | "bytes" | "details" | "labels" | "keys">
   & {
     /** Whether the messages come back to a queue. It takes feature level 2. @default {false} */
     readonly comesBack?: boolean;
@@ -224,6 +224,7 @@ export function decodeTransfer(bytes: Uint8Array): TransferCommand {
     throw new MalformedFrameError(`Cannot read a transfer of ${bytes.length} bytes`);
   }
   const details = publishDetails(bytes);
+  const labels = new CommandLabels(bytes);
   const comesBack = (readU32(bytes, featuresOffset) & comesBackFeature) !== 0;
   return {
     kind: "transfer",
@@ -233,8 +234,8 @@ export function decodeTransfer(bytes: Uint8Array): TransferCommand {
     lastId: readU64(bytes, commandHeaderBytes),
     count: publishCount(bytes),
     bytes: publishAreaBytes(bytes),
-    ...(details === undefined ? {} : { details }),
-    ...(comesBack ? {} : { labels: new CommandLabels(bytes) }),
+    ...(details === undefined ? {} : { details, keys: labels }),
+    ...(comesBack ? {} : { labels }),
   };
 }
 

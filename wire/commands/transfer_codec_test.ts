@@ -74,7 +74,8 @@ Deno.test("a transfer is read as it was written, and holds its messages like a p
   batch.addRecord(batchOf("two").area);
   const transfer = { partitionId: 9, sourceShard: 65_535, firstId: 2 ** 34, lastId: 2 ** 34 + 8 };
   const command = encodeTransfer(transfer, batch);
-  const { details, labels, ...decoded } = decodeCommand(command) as TransferCommand;
+  const { details, labels, keys, ...decoded } = decodeCommand(command) as TransferCommand;
+  assertEquals(keys?.partitionOf(1, 7), partitionOfKey("k", 7));
   assertEquals(decoded, { kind: "transfer", ...transfer, count: 2, bytes: batch.bytes });
   assertEquals([details?.at(0), details?.at(1)], [{ key: "k" }, { key: "k" }]);
   assertEquals(textsIn(command, 2), ["one", "two"]);

@@ -92,5 +92,9 @@ export const scheduleReplies = {
     /** The id of another schedule that does just the same. */
     "sameAs?": text,
   }],
-  scheduleList: [192, { schedules: [scheduleInfo] }],
+  scheduleList: [192, {
+    schedules: [scheduleInfo],
+    /** Whether scheduled messages go to the partitions of their keys. Older versions use the first one. */
+    "routesKeys?": boolean,
+  }],
 } as const;

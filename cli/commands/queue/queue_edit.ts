@@ -15,6 +15,7 @@ import {
   editFlags,
   givenSettings,
 } from "../../messages/queue_settings.ts";
+import { missingFeedsNote } from "../../messages/missing_feeds.ts";
 
 export const queueEdit = clusterCommand({
   name: "queue edit",
@@ -46,11 +47,14 @@ export const queueEdit = clusterCommand({
     if (Object.keys(given).length === 0) {
       throw new UsageError("there is nothing to change: name a setting, such as --lease 1m");
     }
-    const { settings, partitions } = await ask((client) => client.editQueue(name!, given));
+    const [{ settings, partitions }, missing] = await ask(async (client) => {
+      const queue = await client.editQueue(name!, given);
+      return [queue, await missingFeedsNote(client, queue.settings)] as const;
+    });
     return {
       json: { name, settings, partitions },
       text: `queue ${name} has now: ${describeSettings(settings)}`,
-      notes: [backoffNote(settings)],
+      notes: [backoffNote(settings), missing],
     };
   },
 });

@@ -25,6 +25,7 @@ import {
   queueJson,
   trafficLine,
 } from "../../messages/queue_report.ts";
+import { missingFeedsNote } from "../../messages/missing_feeds.ts";
 import { describeSettings } from "../../messages/queue_settings.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 
@@ -54,20 +55,24 @@ export const queueInfo = clusterCommand({
   },
 
   async answer({ positionals: [name] }, ask, { stdout: { paint } }) {
-    const [report, activity, storage, incoming, dying, deadQueue] = await ask(async (client) => {
-      const queue = client.queue(name!);
-      const place = await deadLetterPlaceBy(client, name!);
-      return Promise.all([
-        queue.info(),
-        queue.activity(),
-        queue.storage(),
-        queue.incoming({ limit: 0 }),
-        place.queue === name
-          ? NOTHING
-          : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
-        place.queue,
-      ]);
-    });
+    const [report, activity, storage, incoming, dying, deadQueue, missing] = await ask(
+      async (client) => {
+        const queue = client.queue(name!);
+        const place = await deadLetterPlaceBy(client, name!);
+        const info = queue.info();
+        return Promise.all([
+          info,
+          queue.activity(),
+          queue.storage(),
+          queue.incoming({ limit: 0 }),
+          place.queue === name
+            ? NOTHING
+            : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
+          place.queue,
+          info.then(({ settings }) => missingFeedsNote(client, settings)),
+        ]);
+      },
+    );
     const onTheWay = ({ count, obstacle }: IncomingReport) =>
       count === 0 ? undefined : { count, obstacle };
     return {
@@ -95,6 +100,7 @@ export const queueInfo = clusterCommand({
         "",
         ...diskTable(storage, paint),
       ],
+      notes: [missing],
     };
   },
 });

@@ -9,7 +9,12 @@
  * @module
  */
 
-import { DEFAULT_LIMITS, type Transfer, type TransferTarget } from "../../../queue/mod.ts";
+import {
+  type CommandOf,
+  DEFAULT_LIMITS,
+  type Transfer,
+  type TransferTarget,
+} from "../../../queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { isFleeting } from "./copies_model.ts";
 import { type KnownDeath, nameOfDead, nameOfReplay, originOfDeath } from "./message_name.ts";
@@ -199,6 +204,19 @@ export class OutboxModel {
     if (origin === undefined) return;
     this.done(entry, [id]);
     this.#leaving.set(origin, { ...traveller as Traveller, target: { queue, partition: 0 } });
+  }
+
+  /** Messages follow their keys to another partition. No later transfer may have overtaken them there. */
+  reroute(entry: Entry, { queue, from, to, ids, takenId }: CommandOf<"rerouteTransfers">): void {
+    for (const id of ids) {
+      const traveller = this.#waiting.get(id);
+      if (traveller?.target.queue !== queue || traveller.target.partition !== from) continue;
+      if (this.#arrived.has(id)) this.#host.violated("a message moves once", entry, traveller.name);
+      if (id <= takenId && !isFleeting(queue)) {
+        this.#host.violated("nothing overtakes a rerouted transfer", entry, traveller.name);
+      }
+      this.#waiting.set(id, { ...traveller, target: { queue, partition: to } });
+    }
   }
 
   /** Messages leave the outbox. */

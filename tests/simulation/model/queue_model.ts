@@ -269,6 +269,9 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.outbox.done(entry, command.ids);
       case "moveDeadLetters":
         return this.#moveDeadLetters(entry, command, reply);
+      case "rerouteTransfers":
+        this.count("queue: transfers rerouted", command.ids.length);
+        return this.outbox.reroute(entry, command);
       case "answerRequest":
         return this.outbox.answer(entry, command.id, command.queue);
       case "openSession":
@@ -614,6 +617,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     const { firstOffset } = reply;
     const { sourceShard, firstId, lastId } = command;
     const partition = this.partition(entry, command.partitionId);
+    if (reply.grownTo !== undefined) return this.count("queue: transfers rejected for a moved key");
     if (firstOffset === undefined) return this.count("queue: transfers repeated");
     const messages = readMessages(entry, partition.settings, this, command.count);
     const names = messages.map(({ id }) => id);

@@ -1,0 +1,93 @@
+/**
+ * Keeps transfers in key order when their target queue has grown since they entered the outbox.
+ *
+ * A transfer is **misrouted** if its key has moved from its target to a newer partition. The target rejects it, and the
+ * keeper reroutes it, one growth step of its key at a time. Until then, no later transfer goes to a partition with a higher
+ * number: the misrouted one could end up there.
+ *
+ * @module
+ */
+
+import type { Transfer, TransferLane, TransferTarget } from "../../queue/mod.ts";
+import type { Entry } from "../../raft/mod.ts";
+import {
+  type MessageBounds,
+  messageBoundsIn,
+  nextPartitionOfKey,
+  readMessageDetails,
+} from "../../wire/mod.ts";
+import type { RunningShard } from "../common/running_shard.ts";
+
+/** The most keys that one call reads from the log. */
+const READS_MAX = 1_024;
+
+/** With `partitions` partitions, no transfer of a lane below `nextId` is misrouted. */
+interface Scan {
+  readonly partitions: number;
+  nextId: number;
+}
+
+/** Finds the misrouted transfers in the outbox of a shard. */
+export class KeyRouting {
+  readonly #shard: Pick<RunningShard, "machine" | "entry">;
+  /** A lane that receives rerouted transfers is a new object, so it is scanned again. */
+  readonly #scans = new WeakMap<TransferLane, Scan>();
+
+  constructor(shard: Pick<RunningShard, "machine" | "entry">) {
+    this.#shard = shard;
+  }
+
+  /**
+   * The highest id, up to `lastId`, that may go to a partition without overtaking a misrouted transfer. Returns
+   * `undefined` if there are more keys to read: call it again.
+   *
+   * @param partitions The partition count of the queue. It may be outdated, as long as it includes the target.
+   */
+  sendableTo(target: TransferTarget, partitions: number, lastId: number): number | undefined {
+    if (target.partition === 0) return lastId;
+    const nextPartition = this.#reader();
+    let reads = 0;
+    for (const lane of this.#shard.machine.outbox.lanes) {
+      if (lane.target.queue !== target.queue || lane.target.partition >= target.partition) continue;
+      let scan = this.#scans.get(lane);
+      if (scan?.partitions !== partitions) this.#scans.set(lane, scan = { partitions, nextId: 0 });
+      if (scan.nextId > lastId) continue;
+      for (const transfer of lane.transfers.values()) {
+        if (transfer.id < scan.nextId) continue;
+        scan.nextId = transfer.id;
+        if (transfer.id > lastId) break;
+        if (++reads > READS_MAX + target.partition) return undefined;
+        if (nextPartition(transfer) < partitions) {
+          lastId = transfer.id - 1;
+          break;
+        }
+        scan.nextId++;
+      }
+    }
+    return lastId;
+  }
+
+  /** The ids of the first misrouted transfers, by the partition that their keys moved to next. */
+  misrouted(transfers: IteratorObject<Transfer>, partitions: number): Map<number, number[]> {
+    const nextPartition = this.#reader();
+    const ids = new Map<number, number[]>();
+    for (const transfer of transfers.take(READS_MAX)) {
+      const partition = nextPartition(transfer);
+      if (partition >= partitions) continue;
+      if (ids.get(partition)?.push(transfer.id) === undefined) ids.set(partition, [transfer.id]);
+    }
+    return ids;
+  }
+
+  /** Returns a function that finds where the key of a transfer moves next; `Infinity` for nowhere. */
+  #reader(): (transfer: Transfer) => number {
+    const bounds: MessageBounds = { start: 0, end: 0 };
+    let entry: Entry | undefined;
+    return ({ target, entryIndex, position }) => {
+      if (entry?.index !== entryIndex) entry = this.#shard.entry(entryIndex);
+      messageBoundsIn(entry.data, position, bounds);
+      const { key } = readMessageDetails(entry.data, bounds.start);
+      return key === undefined ? Infinity : nextPartitionOfKey(key, target.partition);
+    };
+  }
+}

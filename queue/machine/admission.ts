@@ -1,0 +1,124 @@
+/**
+ * Whether a partition admits messages. Every source of messages enters a partition by one of three commands: `publish`,
+ * `transfer` or `fireSchedule`. `docs/design/admission.md` has the rules for each source.
+ *
+ * All three follow one rule for keys: once a partition knows that a key has moved to a newer partition, it stores no more
+ * messages of that key. The sender routes them again.
+ *
+ * @module
+ */
+
+import type { PublishCommand, PublishDetails } from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
+import type { MessageKeys } from "../format/feeds.ts";
+import type { PartitionIdentity } from "../format/queue_info.ts";
+import { refused, type Reply } from "../format/replies.ts";
+import type { Partition } from "../partition/partition.ts";
+import type { ShardTables } from "./shard_tables.ts";
+
+/** A publish before it is in the log. */
+export type PublishToCome = Omit<PublishCommand, "kind" | "bytes" | "details"> & {
+  readonly details?: PublishDetails | undefined;
+};
+
+/** Why a partition rejects a publish; `undefined` if it admits it. */
+export function publishRefusal(partition: Partition, command: PublishToCome): Reply | undefined {
+  return misplaced(partition, command) ??
+    (partition.isFull ? queueFull(partition.identity) : undefined);
+}
+
+/**
+ * Refuses a publish that would be refused at this moment, as its partition is full, or does not
+ * take unique messages yet. A repeat of an earlier publish is never refused.
+ */
+export function earlyRefusal(tables: ShardTables, command: PublishToCome): Reply | undefined {
+  const { sessionId, partitionId, baseSequence, count } = command;
+  // A quiet partition has room.
+  const partition = tables.partitions.findBusy(partitionId);
+  if (partition === undefined || !(partition.isFull || partition.growth?.isNew)) return undefined;
+  // A batch for the wrong partition has to be refused in the log.
+  if (knewFewer(partition, command)) return undefined;
+  const refusal = publishRefusal(partition, command);
+  if (refusal === undefined) return undefined;
+  const verdict = tables.publishers.window(sessionId, partitionId)?.judge(baseSequence, count);
+  const isNew = verdict === undefined || verdict.kind === "next" || verdict.kind === "gap";
+  return isNew ? refusal : undefined;
+}
+
+/**
+ * Whether one of `count` messages has a key that has moved from this partition to a newer one. A publish states the
+ * partition count of its sender instead, so that its keys need not be read.
+ *
+ * Dead letters are all kept in the first partition of a dead-letter queue, whatever their keys.
+ */
+export function hasMovedKey(
+  { level }: ShardTables,
+  { identity: { number, settings: { partitions } }, isForDead }: Partition,
+  count: number,
+  keys: MessageKeys | undefined,
+): boolean {
+  if (keys === undefined || number === partitions - 1 || isForDead) return false;
+  if (!hasFeature(level, "keyRouting")) return false;
+  for (let position = 0; position < count; position++) {
+    const home = keys.partitionOf(position, partitions) ?? number;
+    // A named producer may put any key into any partition. Such a key was never at home here, and has not moved.
+    if (home > number && keys.partitionOf(position, number + 1) === number) return true;
+  }
+  return false;
+}
+
+/** Refuses messages for a full partition. */
+export function queueFull({ queueName, settings }: PartitionIdentity): Reply {
+  const { maxMessages, maxBytes } = settings;
+  const limits = [
+    ...(maxMessages > 0 ? [`${maxMessages} messages`] : []),
+    ...(maxBytes > 0 ? [`${maxBytes} bytes`] : []),
+  ];
+  return refused(
+    "queueFull",
+    `Queue "${queueName}" is full: ${limits.join(" and ")} are the most allowed`,
+  );
+}
+
+/** Whether the publisher chose the partition without knowing all partitions of the queue. */
+function knewFewer(
+  { identity }: Partition,
+  { partitionCount = 0 }: Pick<PublishCommand, "partitionCount">,
+): boolean {
+  return partitionCount > 0 && partitionCount < identity.settings.partitions;
+}
+
+/** Refuses messages that belong to another partition by now, or may have their like in another one. */
+function misplaced(
+  partition: Partition,
+  command: Pick<PublishToCome, "count" | "partitionCount" | "details">,
+): Reply | undefined {
+  const { identity: { queueName, settings: { partitions } }, growth } = partition;
+  if (knewFewer(partition, command)) {
+    return refused(
+      "queueGrown",
+      `Queue "${queueName}" has ${partitions} partitions by now, not ${command.partitionCount}`,
+    );
+  }
+  if (!growth?.isNew) return undefined;
+  const what = `Queue "${queueName}" is getting more partitions: messages that are unique`;
+  if (asksToBeUnique(command, false)) {
+    const until = "those are gone that were published before";
+    return refused("queueGrowing", `${what} by something wait until ${until}`);
+  }
+  if (growth.knowsTexts || !asksToBeUnique(command, true)) return undefined;
+  return refused("queueGrowing", `${what} for a time wait until it knows the texts of others`);
+}
+
+/** Whether some message is unique as long as it is alive, or for a time. */
+function asksToBeUnique(
+  { count, details }: Pick<PublishToCome, "count" | "details">,
+  forTime: boolean,
+): boolean {
+  if (details === undefined || !details.hasOptions) return false;
+  for (let position = 0; position < count; position++) {
+    const { unique, uniqueForMs } = details.at(position);
+    if (unique !== undefined && (uniqueForMs !== undefined) === forTime) return true;
+  }
+  return false;
+}

@@ -1,0 +1,231 @@
+/**
+ * Key order for each source of messages while the target queue grows or the source moves, and dead-letter chains.
+ *
+ * @module
+ */
+
+import { assertEquals, assertMatch } from "@std/assert";
+import { flowmq } from "../../cli/_testing.ts";
+import type { Client } from "../../mod.ts";
+import { partitionOfKey } from "../../wire/mod.ts";
+import { until } from "../waiting.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+const KEYS = 12;
+
+/** Messages with the numbers from `from` up to `end` as their bodies. */
+function numbered(from: number, end: number): { body: string; key: string }[] {
+  return Array.from({ length: end - from }, (_, at) => {
+    return { body: `${from + at}`, key: `key-${(from + at) % KEYS}` };
+  });
+}
+
+/** Consumes `count` numbered messages, and checks that each key has all of its messages once and in order. */
+async function assertKeyOrder(client: Client, queue: string, count: number): Promise<void> {
+  const seen = new Map<string, number[]>();
+  const acks: Promise<unknown>[] = [];
+  await using consumer = client.queue(queue).consume({ prefetch: 2_000 });
+  for (let left = count; left > 0;) {
+    const { value: delivery } = await consumer.next();
+    acks.push(delivery!.ack());
+    const { key } = delivery!;
+    if (key === undefined) continue;
+    seen.set(key, [...seen.get(key) ?? [], Number(delivery!.text())]);
+    left--;
+  }
+  await Promise.all(acks);
+  for (const [key, numbers] of seen) {
+    const expected = numbered(0, count).filter((one) => one.key === key);
+    assertEquals(numbers, expected.map(({ body }) => Number(body)), key);
+  }
+  const target = client.queue(queue);
+  await until("the outbox is empty", async () => (await target.incoming()).count === 0);
+  assertEquals((await target.info()).ready, 0);
+}
+
+/** Checks that `count` messages arrive, each in the partition of its key. */
+async function assertAtHome(client: Client, name: string, count: number): Promise<void> {
+  const queue = client.queue(name);
+  await until("all have arrived", async () => (await queue.info()).ready >= count);
+  const { partitions } = await queue.info();
+  for await (const { key, partition } of queue.peek()) {
+    assertEquals(partition, partitionOfKey(key!, partitions.length), key);
+  }
+}
+
+/** Creates a queue that is full, so that transfers to it wait. */
+async function createFull(client: Client, name: string): Promise<void> {
+  await client.createQueue(name, { maxMessages: 1 });
+  await client.queue(name).publish("blocker");
+}
+
+/** Gives a full queue four partitions, and then room. */
+async function growAndUnblock(client: Client, name: string): Promise<void> {
+  await client.editQueue(name, { partitions: 4 });
+  await client.removeMessage(`${name}/0/0`);
+  await client.editQueue(name, { maxMessages: 0 });
+}
+
+Deno.test("fan-out copies keep key order while their target grows with a backlog", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 3 });
+  await using client = await cluster.connect();
+  await client.createQueue("ledger", { maxMessages: 300 });
+  await client.createQueue("events", { feeds: [{ queue: "ledger" }], feedsOnly: true });
+  // More than the outbox takes for one partition: the rest waits in the source.
+  await client.queue("events").publishBatch(numbered(0, 2_500));
+  await client.editQueue("ledger", { partitions: 5 });
+  await client.queue("events").publishBatch(numbered(2_500, 3_000));
+  await client.editQueue("ledger", { maxMessages: 0 });
+  await assertKeyOrder(client, "ledger", 3_000);
+});
+
+Deno.test("acks that publish keep key order while their target grows", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 3 });
+  await using client = await cluster.connect();
+  await createFull(client, "next");
+  const forward = async (messages: readonly { body: string }[]) => {
+    await using worker = await cluster.connect();
+    await worker.queue("jobs").publish("job");
+    await using consumer = worker.queue("jobs").consume();
+    const publish = messages.map((message) => ({ queue: "next", ...message }));
+    await (await consumer.next()).value!.ack({ publish });
+  };
+  // A whole batch without keys goes first, so the full partition never sees the keys that move.
+  await forward(Array.from({ length: 256 }, () => ({ body: "" })));
+  await forward(numbered(0, 100));
+  await client.editQueue("next", { partitions: 4 });
+  await forward(numbered(100, 200));
+  const { partitions } = await client.queue("next").info();
+  assertEquals(partitions.map(({ published }) => published), [1, 0, 0, 0]);
+  await growAndUnblock(client, "next");
+  await assertKeyOrder(client, "next", 200);
+});
+
+Deno.test("replayed messages go to the partition that their key has now", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("orders", { historyMs: 60_000 });
+  await client.queue("orders").publishBatch(numbered(0, 60));
+  await assertKeyOrder(client, "orders", 60);
+  await client.editQueue("orders", { partitions: 6 });
+  await client.queue("orders").replay({ since: 0 });
+  await assertAtHome(client, "orders", 60);
+  await assertKeyOrder(client, "orders", 60);
+});
+
+Deno.test("redriven and chained dead letters follow their keys when the target grows", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await createFull(client, "chained");
+  await client.editQueue("chained", { deadLetterQueue: "morgue" });
+  await createFull(client, "redriven");
+  for (const [name, deadLetterQueue] of [["a", "chained"], ["b", "morgue"]] as const) {
+    await client.createQueue(name, { deadLetterQueue });
+    await client.queue(name).publishBatch(numbered(0, 24));
+    for await (const delivery of client.queue(name).consume({ drain: true })) {
+      await delivery.reject();
+    }
+  }
+  await until("all are dead", async () => (await client.queue("morgue").info()).ready === 24);
+  await client.queue("morgue").startRedrive({ to: "redriven" });
+  for (const name of ["chained", "redriven"]) {
+    await until("all wait", async () => (await client.queue(name).incoming()).count === 24);
+    await growAndUnblock(client, name);
+    await assertAtHome(client, name, 24);
+    await assertKeyOrder(client, name, 24);
+  }
+});
+
+Deno.test("a schedule with a key follows its key, and keeps its deduplication", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("accounts");
+  const queue = client.queue("accounts");
+  const { key } = numbered(0, KEYS).find(({ key }) => partitionOfKey(key, 4) > 0)!;
+  const options = { everyMs: 1_000, body: "", key, unique: "u", uniqueUntil: "delivery" } as const;
+  await queue.schedules.ensure("interest", options);
+  await queue.schedules.pause("interest");
+  await client.editQueue("accounts", { partitions: 4 });
+  await queue.purge();
+  await queue.schedules.resume("interest");
+  await using consumer = queue.consume();
+  // The second one is stored while the first is still leased.
+  const deliveries = [(await consumer.next()).value!, (await consumer.next()).value!];
+  for (const { partition } of deliveries) assertEquals(partition, partitionOfKey(key, 4));
+});
+
+Deno.test("a named producer stays in its partition when the queue grows, and waits while that is full", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await createFull(client, "lines");
+  await using producer = await client.queue("lines").producer("importer");
+  const stored = Promise.all(
+    numbered(0, KEYS).map(({ body, key }) => producer.publish(body, { key })),
+  );
+  await client.editQueue("lines", { partitions: 4 });
+  assertEquals((await client.queue("lines").info()).published, 1);
+  await growAndUnblock(client, "lines");
+  assertEquals((await stored).map((receipt) => receipt!.partition), Array(KEYS).fill(0));
+});
+
+Deno.test("dead letters with the same deduplication key are all stored", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  await using client = await cluster.connect();
+  const jobs = client.queue("jobs");
+  for (const body of ["first", "second"]) {
+    await jobs.publish(body, { unique: "u" });
+    await using consumer = jobs.consume();
+    await (await consumer.next()).value!.reject();
+  }
+  await until("both are dead", async () => (await jobs.deadLetters()).length === 2);
+});
+
+Deno.test("fan-out copies keep key order while their source moves with a backlog", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 3 });
+  await using client = await cluster.connect();
+  await client.createQueue("ledger");
+  const { partitions } = await client.createQueue("events", { feeds: [{ queue: "ledger" }] });
+  const events = client.queue("events");
+  let count = 0;
+  let isMoving = true;
+  const move = events.move({ shards: [(partitions[0]!.shard + 1) % 3] })
+    .finally(() => isMoving = false);
+  while (isMoving && count < 8_000) await events.publishBatch(numbered(count, count += 1_000));
+  await move;
+  await events.publishBatch(numbered(count, count += 100));
+  await assertKeyOrder(client, "ledger", count);
+});
+
+Deno.test("dead letters pass through a chain, and return through a retry loop", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("a", { deadLetterQueue: "b" });
+  await client.ensureQueue("b", { deadLetterQueue: "c" });
+  await client.queue("a").publish("chained");
+  for (const name of ["a", "b"]) {
+    await using consumer = client.queue(name).consume();
+    await (await consumer.next()).value!.reject();
+  }
+  await using last = client.queue("c").consume();
+  assertEquals((await last.next()).value!.headers["flowmq-dead-queue"], "b");
+
+  await client.createQueue("jobs", { deadLetterQueue: "wait" });
+  await client.ensureQueue("wait", { deadLetterQueue: "jobs", ttlMs: 50, deadLetterExpired: true });
+  await client.queue("jobs").publish("retried");
+  await using consumer = client.queue("jobs").consume();
+  for (let round = 0; round < 2; round++) await (await consumer.next()).value!.reject();
+  const { value: retried } = await consumer.next();
+  assertEquals([retried!.text(), retried!.headers["flowmq-dead-queue"]], ["retried", "wait"]);
+  await retried!.ack();
+  assertEquals((await client.queue("jobs").info()).published, 3);
+});
+
+Deno.test("the command line warns of a fan-out target that does not exist", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  const run = async (...words: string[]) =>
+    (await flowmq(["queue", ...words, "--server", cluster.server()])).stderr.join("\n");
+  assertMatch(await run("add", "orders", "--feeds", "mails"), /target not found: "mails"/);
+  assertMatch(await run("info", "orders"), /target not found: "mails"/);
+  await run("add", "mails");
+  assertMatch(await run("edit", "orders", "--feeds", "mails,sms"), /target not found: "sms"\./);
+});
