@@ -59,10 +59,10 @@ export type {
   QueueReport,
 } from "./manage/queue_report.ts";
 export type { ScheduleOptions } from "./manage/schedule_options.ts";
-export { type AddedSchedule, Schedules } from "./manage/schedules.ts";
+export { type AddedSchedule, type EnsureScheduleOptions, Schedules } from "./manage/schedules.ts";
 export type { IncomingMessage, IncomingOptions, IncomingReport } from "./manage/incoming.ts";
-export type { LeftDeadLetter, RedriveOptions, RedriveReport } from "./manage/redrive.ts";
-export type { StartRedriveOptions } from "./manage/redrives.ts";
+export type { RedriveOptions, StartRedriveOptions } from "./manage/redrive.ts";
+export type { LeftDeadLetter, RedriveReport } from "./manage/redrive_tally.ts";
 export type { MovedPartition, MoveOptions } from "./manage/move_queue.ts";
 export { PeekedMessage, type PeekOptions } from "./manage/peek.ts";
 export type { LeaseSettle, SettleResult } from "./receive/lease_settler.ts";

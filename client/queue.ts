@@ -8,12 +8,10 @@ import type { Receipt } from "./publish/completions.ts";
 import type { ConsumeOptions } from "./consume/consume_options.ts";
 import { Consumer } from "./consume/consumer.ts";
 import type { MessageToQueue } from "./consume/delivery.ts";
-import type { DeadLetterPlace } from "./manage/dead_letter_place.ts";
 import {
   type DeadLetter,
   type DeadLettersOptions,
   listDeadLetters,
-  placeOfDead,
   purgeDeadLetters,
 } from "./manage/dead_letters.ts";
 import { incomingMessages, type IncomingOptions, type IncomingReport } from "./manage/incoming.ts";
@@ -29,7 +27,7 @@ import type { NamedProducer, ProducerOptions } from "./publish/named_producer.ts
 import { messageWriter } from "./publish/message_writer.ts";
 import { openProducer } from "./publish/open_producer.ts";
 import { checkOptionNames } from "./common/option_names.ts";
-import { waitOf, type WaitOptions } from "./common/options.ts";
+import type { WaitOptions } from "./common/options.ts";
 import { type PeekedMessage, peekOptionNames, type PeekOptions, peekQueue } from "./manage/peek.ts";
 import { type PurgeOptions, purgeQueue } from "./manage/purge_queue.ts";
 import type { PublishMessageOptions, PublishOptions } from "./publish/publisher.ts";
@@ -46,13 +44,15 @@ import { receiveFitting } from "./receive/fitting_messages.ts";
 import type { LeaseSettle, SettleResult } from "./receive/lease_settler.ts";
 import type { LeasedMessage } from "./receive/leased_message.ts";
 import type { ReceiveOptions } from "./receive/receiver.ts";
-import { redriveDeadLetters, type RedriveOptions, type RedriveReport } from "./manage/redrive.ts";
 import {
-  cancelRedrive,
-  listRedrives,
-  startRedrive,
+  cancelQueueRedrive,
+  listQueueRedrives,
+  redriveDeadLetters,
+  type RedriveOptions,
+  startQueueRedrive,
   type StartRedriveOptions,
-} from "./manage/redrives.ts";
+} from "./manage/redrive.ts";
+import type { RedriveReport } from "./manage/redrive_tally.ts";
 import { type ReplayOptions, replayQueue, type ReplayReport } from "./manage/replay.ts";
 import { Schedules } from "./manage/schedules.ts";
 import type { RequestOptions } from "./request/requester.ts";
@@ -393,6 +393,8 @@ export class Queue<
    * dead-letter queue and goes back in one step, whatever fails meanwhile. A dead letter that cannot go back
    * stays, and holds up no other: its queue may be deleted or full, or it does not say where it was.
    *
+   * The cluster runs the redrive, and this call waits for it. Aborting `signal` cancels it; closing the client does not.
+   *
    * @param options Which, how many, and where to.
    * @returns How many are on their way back, and which stay, each with the reason.
    * @throws {TypeError} when one of `ids` is no id of a message.
@@ -428,9 +430,9 @@ export class Queue<
   /**
    * Has the cluster bring the dead letters back that there are now, each to the queue that it was in. That goes on by
    * itself, whatever becomes of this client or of a node. {@linkcode redrives} tells how far it is. A dead letter whose
-   * queue is deleted stays. While a queue is full, the redrive waits. There is one at a time for a queue of dead letters.
+   * queue is deleted stays. While a queue is full, the redrive waits. Only one background redrive of a queue runs at a time.
    *
-   * @param options Where to, and how fast.
+   * @param options Which, where to, and how fast.
    * @returns The redrive, which has begun.
    * @throws {QueueNotFoundError} when there is no queue `to`, or no message has died yet.
    * @throws {FlowMQError} with code `redriveRunning` when the dead letters are being brought back already.
@@ -441,17 +443,17 @@ export class Queue<
    * ```
    */
   async startRedrive(options: StartRedriveOptions = {}): Promise<RedriveInfo> {
-    return await startRedrive(this.#host.core, await this.#placeOfDead(options), options);
+    return await startQueueRedrive(this.#host.core, this.name, options);
   }
 
   /**
-   * Lists what {@linkcode startRedrive} has begun: the one that goes on, and the last ten that have ended.
+   * Lists the running redrives, and the last ten background redrives that have ended.
    *
    * @param options How long to wait.
    * @returns The redrives, the oldest first.
    */
   async redrives(options: WaitOptions = {}): Promise<readonly RedriveInfo[]> {
-    return await listRedrives(this.#host.core, await this.#placeOfDead(options), options);
+    return await listQueueRedrives(this.#host.core, this.name, options);
   }
 
   /**
@@ -463,7 +465,7 @@ export class Queue<
    * @throws {FlowMQError} with code `redriveNotFound` when there is none of that id.
    */
   async cancelRedrive(id: string, options: WaitOptions = {}): Promise<RedriveInfo> {
-    return await cancelRedrive(this.#host.core, await this.#placeOfDead(options), id, options);
+    return await cancelQueueRedrive(this.#host.core, this.name, id, options);
   }
 
   /**
@@ -617,9 +619,5 @@ export class Queue<
    */
   async storage(options: WaitOptions = {}): Promise<PartitionStorageReport[]> {
     return await queueStorage(this.#host.core, this.name, options);
-  }
-
-  #placeOfDead(options: WaitOptions): Promise<DeadLetterPlace> {
-    return placeOfDead(this.#host.core, this.name, waitOf(options));
   }
 }

@@ -116,6 +116,7 @@ export const PERMISSIONS: {
   listSchedules: ["partition", ...VERBS],
 
   startRedrive: ["partition", "consume"],
+  startSelectiveRedrive: ["partition", "consume"],
   cancelRedrive: ["partition", "consume", "manage"],
   listRedrives: ["partition", "consume", "manage"],
 
@@ -232,13 +233,19 @@ export function denialOf(
     }
     if (!mayUse(queue)) return denied(user, verbs, queue);
   }
-  if (request.kind === "startRedrive") {
+  // An awaited redrive reports each letter that its user may not publish.
+  if (
+    request.kind === "startRedrive" || request.kind === "startSelectiveRedrive" && !request.awaited
+  ) {
     // Without a target, a redrive of one queue's dead letters would move none of them.
     const { queueName, settings } = machine.identity(request.partitionId)!;
     const home = settings.forDeadLetters ? undefined : originOfDead(queueName);
     const to = request.to ?? request.diedIn ?? (home === queueName ? undefined : home);
-    const isAllowed = to === undefined || access.allows(user, "publish", to);
-    return isAllowed ? undefined : denied(user, ["publish"], to);
+    if (to !== undefined) {
+      return access.allows(user, "publish", to) ? undefined : denied(user, ["publish"], to);
+    }
+    const canMoveAny = !settings.forDeadLetters || access.allowsSome(user, "publish");
+    return canMoveAny ? undefined : denied(user, ["publish"], "QUEUE");
   }
   if (request.kind !== "settleAndPublish") return undefined;
   const forbidden = decodeSettleAndPublish(request.command).targets

@@ -23,6 +23,7 @@ import {
   encodeRequest,
   ErrorCode,
   type Frame,
+  type PartitionCounts,
   type RequestOf,
 } from "../../wire/mod.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
@@ -123,6 +124,8 @@ export interface ClusterClient {
   lastUses(shardId: number, partitionIds: readonly number[]): Promise<readonly LastUse[]>;
   /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */
   findQueue(name: string): Promise<QueueInfo | undefined>;
+  /** Returns the counts of all partitions of a queue. */
+  queueStats(queue: QueueInfo): Promise<readonly PartitionCounts[]>;
 }
 
 /** How long a shard may take before the caller tries again, in milliseconds. */
@@ -200,6 +203,19 @@ export class InternalClient implements ClientLink, ClusterClient {
     if (reply.kind === "queueReply") return reply.queue;
     if (reply.kind === "error" && reply.code === ErrorCode.queueNotFound) return undefined;
     throw new Error(reply.kind === "error" ? reply.message : `The catalog answers ${reply.kind}`);
+  }
+
+  async queueStats({ name, partitions }: QueueInfo): Promise<readonly PartitionCounts[]> {
+    const counts: PartitionCounts[] = [];
+    for (const [shard, own] of Map.groupBy(partitions, ({ shard }) => shard)) {
+      const partitionIds = own.map(({ id }) => id);
+      const request = { kind: "queueStats", partitionIds } as const;
+      const frame = await this.#ask(shard, (id) => encodeRequest(request, shard, id));
+      const reply = decodeReply(frame.type, frame.payload);
+      if (reply.kind === "queueStatsReply") counts.push(...reply.partitions);
+    }
+    if (counts.length === partitions.length) return counts;
+    throw new Error(`Some partitions of queue ${JSON.stringify(name)} are not available`);
   }
 
   /**

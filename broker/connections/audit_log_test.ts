@@ -47,7 +47,7 @@ Deno.test("the permission table determines the audited requests", () => {
     commitRestoration createQueue deleteQueue drainNode editCluster editQueue emptyPartition
     endRestoration ensureSchedule finishUpgrade joinCluster moveQueue pauseSchedule purgePartition
     recordBackup removeMessage removeNode removeSchedule removeUser replay restoreQueue restoreUsers
-    resumeSchedule setUser setUserWithKey stageQueue startRedrive`;
+    resumeSchedule setUser setUserWithKey stageQueue startRedrive startSelectiveRedrive`;
   assertEquals(AUDITED_KINDS.toSorted(), expected.split(/\s+/));
 });
 

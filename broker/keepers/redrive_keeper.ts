@@ -1,56 +1,68 @@
 /**
- * Carries out redrives that go on by themselves: finds out where the next dead letters go, and has the machine send them
- * there (`queue/machine/redrive_commands.ts`).
+ * Runs redrives: selects the next dead letters, finds their targets, and proposes the move
+ * (`queue/machine/redrive_commands.ts`).
  *
- * A letter says in its headers which queue it died in, and its key chooses the partition there. One whose queue is gone
- * stays, and so does one that says nothing, that a consumer has, or whose queue the user who began may not publish to. If
- * the outbox has no room for a letter, as its queue is full, the redrive waits.
+ * A letter's headers name its original queue, and its key chooses the partition there. A letter stays if it has no origin,
+ * is leased, or its queue is deleted or forbidden to the user who started the redrive. While a queue is full, a background
+ * redrive waits; an awaited one waits for a second and then skips the letters for that queue.
  *
  * @module
  */
 
-import {
-  deadLetterQueueOf,
-  type LettersToQueue,
-  type QueueInfo,
-  type Redrive,
-} from "../../queue/mod.ts";
+import type { CommandOf, QueueInfo, Redrive, SkipCause, SkippedLetters } from "../../queue/mod.ts";
+import { queueNameProblem } from "../../queue/format/queue_name.ts";
 import type { Entry } from "../../raft/mod.ts";
 import {
+  belongsTo,
   deathNoteOf,
   decodeMessage,
+  encodeHeaders,
+  freeCapacity,
   type MessageBounds,
   messageBoundsIn,
+  messageContentBytes,
+  type MessageHeaders,
   partitionOfKey,
+  withoutDeathNote,
 } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Keeper } from "./keeper.ts";
 
-/** The most letters, and about the most bytes, that are looked at in one step. */
+/** The most letters, and about the most bytes, that are read in one step. */
 const STEP_COUNT_MAX = 256;
 const STEP_BYTES_MAX = 1 << 20;
 
-/** How many steps a limited redrive takes in a second, if it has enough to do. */
+/** How many steps a rate-limited redrive takes per second, if it has enough to do. */
 const STEPS_PER_SECOND = 10;
 
-/** A dead letter that has its turn. */
+/** How long an awaited redrive waits for consumers to free capacity in a full queue, in milliseconds. */
+const FULL_WAIT_MS = 1_000;
+
+/** A selected dead letter. */
 interface Letter {
   readonly offset: number;
   readonly key: string | undefined;
-  /** Where it goes; `undefined` where it stays. */
-  readonly queue: string | undefined;
+  /** Its size without the dead-letter headers. */
+  readonly bytes: number;
+  /** Its target queue, or why it has none. */
+  readonly target: string | SkipCause;
+  /** The ids of the redrive that name it. */
+  readonly ids: readonly string[];
 }
 
-/** The letters that have their turn, and how far they reach. */
-interface Turn {
-  readonly letters: readonly Letter[];
-  readonly nextOffset: number;
+/** A target queue, and how much this step may still add to it. */
+interface Target {
+  readonly info: QueueInfo;
+  messages: number;
+  bytes: number;
 }
 
 /** The keeper of one shard. */
 export class RedriveKeeper extends Keeper<Redrive> {
   protected override readonly failure = "Could not bring dead letters back yet";
   protected override readonly retries = { msMin: 50, msMax: 1_000, factor: 2 };
+  /** By awaited redrive and target queue: since when the queue has been full, in monotonic time. */
+  readonly #fullSince = new Map<string, Map<string, number>>();
 
   protected override *tasks(): Generator<Redrive> {
     const { machine, nowMs } = this.shard;
@@ -61,99 +73,174 @@ export class RedriveKeeper extends Keeper<Redrive> {
     }
   }
 
-  protected override keyOf({ partitionId }: Redrive): number {
-    return partitionId;
+  protected override keyOf({ partitionId, id }: Redrive): string {
+    return `${partitionId}/${id}`;
   }
 
   protected override fieldsOf({ id, partitionId }: Redrive): LogFields {
     return { queue: this.shard.machine.identity(partitionId)?.queueName, redrive: id };
   }
 
-  /** Sends some letters on their way. */
+  /** Moves the next letters. */
   protected override async carryOut(redrive: Redrive, term: AbortSignal): Promise<void> {
-    const { partitionId, id, nextOffset: fromOffset, to, ratePerSecond = Infinity } = redrive;
-    // The letters are read before anything else happens: then the log has them for sure.
-    const { letters, nextOffset } = this.#nextLetters(redrive);
-    const queues = await this.#find(letters, to);
+    const { partitionId, id, to, awaited, priority, limit = Infinity } = redrive;
+    // Read before the first await, while the log is certain to have the letters.
+    const { letters, endOffset } = this.#select(redrive);
+    const targets = await this.#findTargets(redrive, letters);
     if (term.aborted) return;
-    if (to !== undefined && queues.get(to) === undefined) {
+    if (to !== undefined && !awaited && !targets.has(to)) {
       const reason = `There is no queue ${JSON.stringify(to)} any more`;
       return await this.#propose({ kind: "failRedrive", partitionId, id, reason });
     }
-    const lanes = new Lanes(
-      Math.max(1, Math.floor(ratePerSecond / STEPS_PER_SECOND)),
+    const perStep = Math.max(1, Math.floor((redrive.ratePerSecond ?? Infinity) / STEPS_PER_SECOND));
+    const step = new Step(
+      Math.min(perStep, limit - redrive.moved),
       (queue, partition) => this.shard.machine.outbox.roomFor({ queue, partition }),
     );
-    let left = 0;
-    let reached = nextOffset;
-    for (const { offset, key, queue } of letters) {
-      const found = queue === undefined ? undefined : queues.get(queue);
-      if (found === undefined) {
-        left++;
-        continue;
-      }
-      const count = found.partitions.length;
-      const partition = key === undefined ? offset % count : partitionOfKey(key, count);
-      if (lanes.add(found.name, partition, offset)) continue;
-      if (lanes.isEmpty && left === 0) {
-        throw new Error(`Queue ${JSON.stringify(queue)} takes nothing more at the moment`);
-      }
-      reached = offset;
-      break;
+    const fullSince = this.#fullSinceOf(redrive);
+    const blocked = letters.find((letter) => !this.#add(step, letter, targets, awaited, fullSince));
+    if (blocked !== undefined && blocked === letters[0]) {
+      throw new Error(`Queue ${JSON.stringify(blocked.target)} takes nothing more at the moment`);
     }
-    const moves = { fromOffset, nextOffset: reached, left, letters: lanes.letters };
-    await this.#propose({ kind: "moveDeadLetters", partitionId, id, ...moves });
+    await this.#propose({
+      kind: "moveDeadLetters",
+      partitionId,
+      id,
+      fromOffset: redrive.nextOffset,
+      nextOffset: blocked?.offset ?? endOffset,
+      left: step.left,
+      letters: step.letters,
+      ...(priority === undefined ? {} : { priority }),
+      ...(awaited ? { skipped: step.skipped } : {}),
+      ...(redrive.ids === undefined ? {} : { ids: step.ids, idOffsets: step.idOffsets }),
+    });
   }
 
-  /** Reads the next letters out of the log. */
-  #nextLetters({ partitionId, nextOffset, endOffset, ...redrive }: Redrive): Turn {
-    const { machine } = this.shard;
-    const partition = machine.partition(partitionId)!;
-    const { queueName } = partition.identity;
+  /** Adds a letter to a step, as moved or skipped. Returns `false` if it has to wait for a later step. */
+  #add(
+    step: Step,
+    letter: Letter,
+    targets: ReadonlyMap<string, Target>,
+    awaited: boolean | undefined,
+    fullSince: Map<string, number>,
+  ): boolean {
+    const { offset, key, bytes, target: queue } = letter;
+    if (step.isFull && awaited) return false;
+    if (typeof queue !== "string") return step.skip(letter, queue);
+    const target = targets.get(queue);
+    if (target === undefined) return step.skip(letter, { cause: "queueNotFound", queue });
+    const { partitions, settings: { maxMessages, maxBytes, messageBytesMax } } = target.info;
+    if (awaited && messageBytesMax > 0 && bytes > messageBytesMax) {
+      return step.skip(letter, { cause: "tooLarge", queue, bytes, maxBytes: messageBytesMax });
+    }
+    if (target.messages <= 0 || target.bytes <= 0) {
+      const nowMs = this.host.clock.monotonic();
+      const sinceMs = fullSince.get(queue) ?? nowMs;
+      fullSince.set(queue, sinceMs);
+      if (nowMs - sinceMs < FULL_WAIT_MS) return false;
+      // The redrive does not wait for this queue again.
+      fullSince.set(queue, -Infinity);
+      return step.skip(letter, { cause: "queueFull", queue, maxMessages, maxBytes });
+    }
+    const count = partitions.length;
+    const partition = key === undefined ? offset % count : partitionOfKey(key, count);
+    if (!step.move(letter, queue, partition)) return false;
+    if (fullSince.get(queue) !== -Infinity) fullSince.delete(queue);
+    target.messages--;
+    target.bytes -= bytes;
+    return true;
+  }
+
+  #fullSinceOf(redrive: Redrive): Map<string, number> {
+    const running = new Set(Array.from(this.shard.machine.redrives.running, this.keyOf));
+    for (const key of this.#fullSince.keys()) if (!running.has(key)) this.#fullSince.delete(key);
+    const since = this.#fullSince.get(this.keyOf(redrive)) ?? new Map<string, number>();
+    this.#fullSince.set(this.keyOf(redrive), since);
+    return since;
+  }
+
+  /** Reads the next letters from the log. Returns the selected ones, and the offset up to which it has scanned. */
+  #select(redrive: Redrive): { letters: readonly Letter[]; endOffset: number } {
+    const { partitionId, endOffset, diedIn, deathReason, priority } = redrive;
+    const partition = this.shard.machine.partition(partitionId)!;
+    const { queueName, number: partitionNumber } = partition.identity;
     const seen = partition.look({
-      fromOffset: nextOffset,
+      fromOffset: redrive.nextOffset,
       messagesMax: STEP_COUNT_MAX,
       offsetsMax: Infinity,
+      ...(priority === undefined ? {} : { priority }),
     });
+    const wanted = redrive.ids && new Set(redrive.ids);
     const letters: Letter[] = [];
     const bounds: MessageBounds = { start: 0, end: 0 };
     let entry: Entry | undefined;
-    let bytes = 0;
+    let readBytes = 0;
     for (const { offset, state, entryIndex, position } of seen.messages) {
-      if (offset >= endOffset) return { letters, nextOffset: endOffset };
-      if (bytes >= STEP_BYTES_MAX) return { letters, nextOffset: offset };
+      if (offset >= endOffset) return { letters, endOffset };
+      if (readBytes >= STEP_BYTES_MAX) return { letters, endOffset: offset };
       if (entry?.index !== entryIndex) entry = this.shard.entry(entryIndex);
       messageBoundsIn(entry.data, position, bounds);
-      bytes += bounds.end - bounds.start;
+      readBytes += bounds.end - bounds.start;
       const { key, headers } = decodeMessage(entry.data, bounds.start, bounds.end);
-      const home = deathNoteOf(headers)?.queue;
-      if (!isMeant(home, redrive.diedIn, queueName)) continue;
-      const queue = redrive.to ?? home;
-      const mayGo = state !== "leased" && queue !== undefined && this.#mayPublish(redrive, queue);
-      letters.push({ offset, key, queue: mayGo ? queue : undefined });
+      const death = deathNoteOf(headers);
+      if (!belongsTo(diedIn, death, queueName)) continue;
+      if (deathReason !== undefined && death?.reason !== deathReason) continue;
+      let ids: string[] = [];
+      if (wanted !== undefined) {
+        // A leased letter is reported with the ids that were not found.
+        if (state === "leased") continue;
+        const original = death ? [`${death.queue}/${death.partition}/${death.offset}`] : [];
+        ids = [`${queueName}/${partitionNumber}/${offset}`, ...original]
+          .filter((id) => wanted.delete(id));
+        if (ids.length === 0) continue;
+      }
+      const bytes = messageContentBytes(entry.data, bounds.start, bounds.end) -
+        headerBytes(headers) + headerBytes(withoutDeathNote(headers));
+      const target = state === "leased" ? LEASED : this.#targetOf(redrive, death?.queue);
+      letters.push({ offset, key, bytes, target, ids });
     }
-    return { letters, nextOffset: Math.min(seen.nextOffset ?? endOffset, endOffset) };
+    return { letters, endOffset: Math.min(seen.nextOffset ?? endOffset, endOffset) };
   }
 
-  /** Whether the user who began a redrive may publish to a queue. */
-  #mayPublish({ user }: Pick<Redrive, "user">, queue: string): boolean {
+  #targetOf({ to, user }: Redrive, origin: string | undefined): string | SkipCause {
+    const queue = to ?? origin;
+    // Any publisher of a dead-letter queue can write any text in the header.
+    if (queue === undefined || queueNameProblem(queue) !== undefined) return { cause: "noOrigin" };
     const { access } = this.shard.machine;
-    return user === undefined || access.isOpen || access.allows(user, "publish", queue);
+    const isAllowed = user === undefined || access.isOpen || access.allows(user, "publish", queue);
+    return isAllowed ? queue : { cause: "denied", queue };
   }
 
-  /** Looks up the queues that letters go to. What was known of them before may be wrong by now. */
-  async #find(
+  /** Looks up the target queues that exist. They are not cached, because they may have changed since the last step. */
+  async #findTargets(
+    { to, awaited }: Redrive,
     letters: readonly Letter[],
-    to: string | undefined,
-  ): Promise<ReadonlyMap<string, QueueInfo | undefined>> {
-    const names = new Set([to, ...letters.map(({ queue }) => queue)]);
-    const found = Array.from(names, async (name) => {
-      return name === undefined ? [] : [[name, await this.host.client.findQueue(name)] as const];
-    });
-    return new Map((await Promise.all(found)).flat());
+  ): Promise<ReadonlyMap<string, Target>> {
+    const names = new Set([to, ...letters.map(({ target }) => target)]);
+    const targets = new Map<string, Target>();
+    await Promise.all(Array.from(names, async (name) => {
+      const info = typeof name === "string" ? await this.host.client.findQueue(name) : undefined;
+      if (info === undefined) return;
+      targets.set(info.name, { info, ...(awaited ? await this.#capacityOf(info) : UNLIMITED) });
+    }));
+    return targets;
   }
 
-  #propose(command: Parameters<typeof this.shard.proposeOwn>[0]): Promise<void> {
+  async #capacityOf(info: QueueInfo): Promise<{ messages: number; bytes: number }> {
+    const { name: queue, settings, partitions, growingFrom } = info;
+    const { maxMessages, maxBytes, overflow } = settings;
+    if (overflow !== "reject" || maxMessages === 0 && maxBytes === 0) return UNLIMITED;
+    // Counted first, so that a letter that arrives in between is counted twice instead of not at all.
+    const inTransit = partitions.reduce((sum, { number: partition }) => {
+      return sum + (this.shard.machine.outbox.lane({ queue, partition })?.transfers.size ?? 0);
+    }, 0);
+    const stats = await this.host.client.queueStats(info);
+    const { messages, bytes } = freeCapacity(settings, stats, growingFrom);
+    // The size of the letters in transit is unknown, so they have to arrive first.
+    return { messages: messages - inTransit, bytes: maxBytes > 0 && inTransit > 0 ? 0 : bytes };
+  }
+
+  #propose(command: CommandOf<"moveDeadLetters" | "failRedrive">): Promise<void> {
     return new Promise((resolve, reject) => {
       this.shard.proposeOwn(command, (outcome) => {
         if (outcome.kind !== "applied") return reject(new Error(outcome.kind));
@@ -165,44 +252,69 @@ export class RedriveKeeper extends Keeper<Redrive> {
   }
 }
 
-/** The letters of one step, by queue, as far as there is room for them. */
-class Lanes {
-  /** How many more may go. */
-  #left: number;
+const UNLIMITED = { messages: Infinity, bytes: Infinity } as const;
+const LEASED: SkipCause = { cause: "leased" };
+
+function headerBytes(headers: MessageHeaders): number {
+  return Object.keys(headers).length === 0 ? 0 : encodeHeaders(headers).length;
+}
+
+/** The contents of one `moveDeadLetters` command. */
+class Step {
+  /** The number of skipped letters. */
+  left = 0;
+  readonly ids: string[] = [];
+  readonly idOffsets: number[] = [];
+  /** How many more letters may be moved. */
+  #allowed: number;
   readonly #roomFor: (queue: string, partition: number) => number;
   readonly #rooms = new Map<string, number>();
-  readonly #queues = new Map<string, { offsets: number[]; partitions: number[] }>();
+  readonly #moved = new Map<string, { offsets: number[]; partitions: number[] }>();
+  readonly #skipped = new Map<string, SkipCause & { offsets: number[] }>();
 
   constructor(countMax: number, roomFor: (queue: string, partition: number) => number) {
-    this.#left = countMax;
+    this.#allowed = countMax;
     this.#roomFor = roomFor;
   }
 
-  get isEmpty(): boolean {
-    return this.#queues.size === 0;
+  get isFull(): boolean {
+    return this.#allowed === 0;
   }
 
-  get letters(): LettersToQueue[] {
-    return Array.from(this.#queues, ([queue, letters]) => ({ queue, ...letters }));
+  get letters(): CommandOf<"moveDeadLetters">["letters"] {
+    return Array.from(this.#moved, ([queue, letters]) => ({ queue, ...letters }));
   }
 
-  /** Adds a letter. Gives `false` where there is no room for it. */
-  add(queue: string, partition: number, offset: number): boolean {
+  get skipped(): SkippedLetters[] {
+    return [...this.#skipped.values()];
+  }
+
+  /** Returns `false` if the step or the outbox has no capacity for the letter. */
+  move(letter: Letter, queue: string, partition: number): boolean {
     const lane = `${partition}/${queue}`;
     const room = this.#rooms.get(lane) ?? this.#roomFor(queue, partition);
-    if (room <= 0 || this.#left === 0) return false;
-    this.#left--;
+    if (room <= 0 || this.isFull) return false;
+    this.#allowed--;
     this.#rooms.set(lane, room - 1);
-    let letters = this.#queues.get(queue);
-    if (letters === undefined) this.#queues.set(queue, letters = { offsets: [], partitions: [] });
-    letters.offsets.push(offset);
+    let letters = this.#moved.get(queue);
+    if (letters === undefined) this.#moved.set(queue, letters = { offsets: [], partitions: [] });
+    letters.offsets.push(letter.offset);
     letters.partitions.push(partition);
+    return this.#found(letter);
+  }
+
+  skip(letter: Letter, cause: SkipCause): true {
+    const key = JSON.stringify(cause);
+    let letters = this.#skipped.get(key);
+    if (letters === undefined) this.#skipped.set(key, letters = { ...cause, offsets: [] });
+    letters.offsets.push(letter.offset);
+    this.left++;
+    return this.#found(letter);
+  }
+
+  #found({ ids, offset }: Letter): true {
+    this.ids.push(...ids);
+    this.idOffsets.push(...ids.map(() => offset));
     return true;
   }
-}
-
-/** Whether a letter is one of those that are to go back, as `client/manage/dead_letter_place.ts` has it. */
-function isMeant(home: string | undefined, diedIn: string | undefined, place: string): boolean {
-  if (diedIn === undefined) return true;
-  return home === undefined ? deadLetterQueueOf(diedIn) === place : home === diedIn;
 }

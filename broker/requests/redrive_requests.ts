@@ -1,29 +1,42 @@
 /**
- * Serves the requests about redrives that go on by themselves, on the node that leads the shard of the dead letters.
+ * Serves the requests about redrives, on the node that leads the shard of the dead letters.
  *
  * @module
  */
 
-import type { CommandOf, Redrive, RedriveInfo } from "../../queue/mod.ts";
+import {
+  type CommandOf,
+  hasFeature,
+  type Redrive,
+  type RedriveDetails,
+  type RedriveInfo,
+} from "../../queue/mod.ts";
+import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import type { RequestOf } from "../../wire/mod.ts";
 import { refuseUnknown, type ShardCall } from "./shard_call.ts";
 import type { LogDates } from "../common/running_shard.ts";
-import { hasFeature } from "../../queue/mod.ts";
 
-export function startRedrive(call: ShardCall, request: RequestOf<"startRedrive">): void {
+export function startRedrive(
+  call: ShardCall,
+  request: RequestOf<"startRedrive" | "startSelectiveRedrive">,
+): void {
+  const { link, frame, shard } = call;
+  if (request.kind !== "startRedrive" && !hasFeature(shard.machine.level, "selectiveRedrives")) {
+    return refuseUnknown(link, frame, shard, "selectiveRedrives");
+  }
   // The letters go only where this user may publish. Nobody, if the cluster has no users.
-  const user = call.shard.permits.userOf(call.link);
-  propose(call, { ...request, ...(user === undefined ? {} : { user }) });
+  const user = shard.permits.userOf(link);
+  propose(call, { ...request, kind: "startRedrive", ...(user === undefined ? {} : { user }) });
 }
 
 export function cancelRedrive(call: ShardCall, request: RequestOf<"cancelRedrive">): void {
   propose(call, request);
 }
 
-/** Lists the redrives of a partition. */
+/** Lists the redrives of a partition. An awaited one is listed only while it runs, or by its id. */
 export function listRedrives(
   call: ShardCall,
-  { partitionId }: RequestOf<"listRedrives">,
+  { partitionId, id }: RequestOf<"listRedrives">,
 ): void {
   call.read(() => {
     const { shard } = call;
@@ -31,8 +44,14 @@ export function listRedrives(
       const message = `There is no partition ${partitionId} in this shard`;
       return call.refuse("partitionNotFound", message);
     }
-    const redrives = shard.machine.redrives.list(partitionId);
-    call.answer({ kind: "redriveList", redrives: redrives.map((one) => infoOf(one, shard)) });
+    const redrives = shard.machine.redrives.list(partitionId).filter((one) =>
+      id === undefined ? !one.awaited || one.state === "running" : one.id === id
+    );
+    call.answer({
+      kind: "redriveList",
+      redrives: redrives.map((one) => infoOf(one, shard)),
+      ...(id === undefined || redrives.length === 0 ? {} : { details: detailsOf(redrives[0]!) }),
+    });
   });
 }
 
@@ -47,18 +66,35 @@ function propose(call: ShardCall, command: CommandOf<"startRedrive" | "cancelRed
   });
 }
 
+function detailsOf(redrive: Redrive): RedriveDetails {
+  const { state, priority, nextOffset, endOffset, skipped = [] } = redrive;
+  const passes = priority === undefined ? 0 : COMMAND_BOUNDS.priorityMax - priority;
+  return {
+    scanned: passes * endOffset + nextOffset,
+    missingIds: missingIdsOf(redrive),
+    skipped: state === "running" ? [] : skipped,
+  };
+}
+
+/** At its limit a redrive stops searching, so the remaining ids may exist. */
+function missingIdsOf({ state, ids = [], moved, limit }: Redrive): readonly string[] {
+  return state === "done" && moved !== limit ? ids : [];
+}
+
 function infoOf(redrive: Redrive, shard: LogDates): RedriveInfo {
   const { id, state, to, diedIn, ratePerSecond, total, moved, left, reason } = redrive;
-  const { startedAtMs, endedAtMs } = redrive;
+  const { deathReason, limit, startedAtMs, endedAtMs } = redrive;
   return {
     id,
     state,
     ...(to === undefined ? {} : { to }),
     ...(diedIn === undefined ? {} : { diedIn }),
     ...(ratePerSecond === undefined ? {} : { ratePerSecond }),
+    ...(deathReason === undefined ? {} : { deathReason }),
+    ...(limit === undefined ? {} : { limit }),
     total,
     moved,
-    left,
+    left: left + missingIdsOf(redrive).length,
     startedAtMs: shard.dateOf(startedAtMs),
     ...(endedAtMs === undefined ? {} : { endedAtMs: shard.dateOf(endedAtMs) }),
     ...(reason === undefined ? {} : { reason }),

@@ -250,9 +250,10 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
   resumeSchedule,
   listSchedules,
 
-  // Redrives that go on by themselves.
+  // Redrives.
 
   startRedrive,
+  startSelectiveRedrive: startRedrive,
   cancelRedrive,
   listRedrives,
 

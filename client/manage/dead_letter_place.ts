@@ -5,7 +5,13 @@
  */
 
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
-import { deathNoteOf, ErrorCode, type MessageHeaders, type QueueSettings } from "../../wire/mod.ts";
+import {
+  belongsTo,
+  deathNoteOf,
+  ErrorCode,
+  type MessageHeaders,
+  type QueueSettings,
+} from "../../wire/mod.ts";
 import { hasCode, QueueNotFoundError } from "../common/errors.ts";
 
 /** Where the dead letters of a queue are, and which of the messages there they are. */
@@ -16,6 +22,25 @@ export interface DeadLetterPlace {
   readonly only?: string;
   /** Whether a message there is one of them. */
   has(message: { readonly headers: MessageHeaders }): boolean;
+  /** `NAME.dead`, if the queue now has another dead-letter queue and the former one still exists. */
+  readonly former?: DeadLetterPlace;
+}
+
+/**
+ * Runs an operation on each dead-letter queue of a queue, the former one first. The former one is left out if the user
+ * has no permission for it.
+ */
+export async function inEachPlace<T>(
+  place: DeadLetterPlace,
+  operation: (place: DeadLetterPlace) => Promise<T>,
+): Promise<T[]> {
+  const results: T[] = [];
+  try {
+    if (place.former !== undefined) results.push(await operation(place.former));
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
+  }
+  return [...results, await operation(place)];
 }
 
 /**
@@ -39,19 +64,18 @@ export async function deadLetterPlace(
   };
   const settings = await find(name);
   if (settings?.forDeadLetters) return { queue: name, has: () => true };
-  const queue = deadLetterQueueOf(name, settings);
-  const isOwn = queue === deadLetterQueueOf(name);
-  // What people publish to `NAME.dead` themselves belongs to NAME, and so does all else while no other queue uses it.
-  const isShared = !isOwn || (await find(queue))?.forDeadLetters === true;
-  if (!isShared) return { queue, has: () => true };
-  return {
+  const placeIn = (queue: string, isShared: boolean): DeadLetterPlace => ({
     queue,
-    only: name,
-    has({ headers }) {
-      const death = deathNoteOf(headers);
-      return death === undefined ? isOwn : death.queue === name;
-    },
-  };
+    ...(isShared ? { only: name } : {}),
+    has: ({ headers }) => !isShared || belongsTo(name, deathNoteOf(headers), queue),
+  });
+  const ownName = deadLetterQueueOf(name);
+  const ownSettings = await find(ownName);
+  // Everything in `NAME.dead` belongs to NAME while no other queue uses it.
+  const own = placeIn(ownName, ownSettings?.forDeadLetters === true);
+  const queue = deadLetterQueueOf(name, settings);
+  if (queue === ownName) return own;
+  return { ...placeIn(queue, true), ...(ownSettings === undefined ? {} : { former: own }) };
 }
 
 /** The same for whoever has only a client. */

@@ -10,10 +10,10 @@ import { hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positive, type WaitOptions } from "../common/options.ts";
 import { decodeText, valueOf } from "../consume/received_message.ts";
-import { type DeadLetterPlace, deadLetterPlace } from "./dead_letter_place.ts";
+import { type DeadLetterPlace, deadLetterPlace, inEachPlace } from "./dead_letter_place.ts";
 import { asPublished, type IncomingMessage } from "./incoming.ts";
 import { removeMessage } from "./message_by_id.ts";
-import { type PeekedMessage, peekQueue } from "./peek.ts";
+import { type PeekedMessage, type PeekOptions, peekQueue } from "./peek.ts";
 import { purgeQueue } from "./purge_queue.ts";
 
 /** A message in a dead-letter queue. `death` is `undefined` if it was published to that queue. */
@@ -101,10 +101,19 @@ export async function purgeDeadLetters(
   options: WaitOptions,
 ): Promise<number> {
   const place = await placeOfDead(core, queue, options);
+  const counts = await inEachPlace(place, (one) => purgePlace(core, one, options));
+  return counts.reduce((sum, count) => sum + count, 0);
+}
+
+async function purgePlace(
+  core: ClientCore,
+  place: DeadLetterPlace,
+  options: WaitOptions,
+): Promise<number> {
   if (place.only === undefined) return await ifThere(purgeQueue(core, place.queue, options), 0);
   let purged = 0;
   let removals: Promise<void>[] = [];
-  for await (const message of peekDeadLetters(core, place, options)) {
+  for await (const message of peekPlace(core, place, options)) {
     // A purge leaves what consumers hold.
     if (message.state === "leased") continue;
     removals.push(
@@ -123,13 +132,29 @@ export async function purgeDeadLetters(
   return purged;
 }
 
-async function* peekDeadLetters(
+/** Reads the dead letters of a queue, those in its former dead-letter queue first. For `hold`, see `peekQueue()`. */
+export async function* peekDeadLetters(
   core: ClientCore,
   place: DeadLetterPlace,
-  options: WaitOptions,
+  options: PeekOptions,
+  hold?: (bytes: number) => void,
 ): AsyncGenerator<PeekedMessage, void> {
   try {
-    for await (const message of peekQueue(core, place.queue, options)) {
+    if (place.former !== undefined) yield* peekPlace(core, place.former, options, hold);
+  } catch (error) {
+    if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
+  }
+  yield* peekPlace(core, place, options, hold);
+}
+
+async function* peekPlace(
+  core: ClientCore,
+  place: DeadLetterPlace,
+  options: PeekOptions,
+  hold?: (bytes: number) => void,
+): AsyncGenerator<PeekedMessage, void> {
+  try {
+    for await (const message of peekQueue(core, place.queue, options, hold)) {
       if (place.has(message)) yield message;
     }
   } catch (error) {

@@ -1,248 +1,293 @@
 /**
- * Brings dead letters back to the queues that they were in.
- *
- * Each goes back by an ack that publishes it to its old queue: one step. So if this is interrupted, each dead
- * letter was moved once or not at all. A dead letter that cannot go back stays, and holds up no other.
+ * Starts, awaits, lists and cancels redrives. The cluster runs them: see `queue/machine/redrive_commands.ts`.
  *
  * @module
  */
 
-import {
-  deathNoteOf,
-  ErrorCode,
-  isRetryable,
-  prefetchMax,
-  withoutDeathNote,
-} from "../../wire/mod.ts";
-import { inTime } from "../../runtime/waiting.ts";
-import { Consumer } from "../consume/consumer.ts";
+import type { RedriveDetails, RedriveInfo } from "../../queue/format/redrive.ts";
+import type { DeathReason } from "../../queue/format/transfer.ts";
+import { sleep } from "../../runtime/waiting.ts";
+import { DEATH_REASONS, ErrorCode, type PartitionInfo } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import type { DeadLetterPlace } from "./dead_letter_place.ts";
-import { ifThere, placeOfDead } from "./dead_letters.ts";
-import type { Delivery, MessageToQueue } from "../consume/delivery.ts";
-import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
+import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
-import { positive } from "../common/options.ts";
+import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
+import { randomId } from "../common/random_id.ts";
+import { type DeadLetterPlace, inEachPlace } from "./dead_letter_place.ts";
+import { ifThere, peekDeadLetters, placeOfDead } from "./dead_letters.ts";
+import { askFirstPartition } from "./first_partition.ts";
 import { queueReport } from "./queue_report.ts";
-import { QueueRoom } from "./queue_room.ts";
+import { redriveByConsuming } from "./redrive_fallback.ts";
+import { type RedriveReport, RedriveTally } from "./redrive_tally.ts";
 
-/** Settings of `Queue.redriveDeadLetters()` and `Queue.redrive()`. */
-export interface RedriveOptions {
-  /** The most to bring back: by priority, then the oldest first. @default {as many as there are when it begins} */
+/** Settings of `Queue.redriveDeadLetters()` and `Queue.redrive()`. `timeoutMs` limits the time without progress. */
+export interface RedriveOptions extends WaitOptions {
+  /** The maximum number to move: the highest priority first, then the oldest. @default {all that exist at the start} */
   readonly limit?: number | undefined;
-  /** Brings them all to this queue. @default {the queue that each was in} */
+  /** Moves them all to this queue. @default {the original queue of each} */
   readonly to?: string | undefined;
-  /** Only these, by the id that each had in its old queue, or has in the dead-letter queue. @default {all} */
+  /** Only these, by their ids in the original queue or in the dead-letter queue. @default {all} */
   readonly ids?: readonly string[] | undefined;
+  /** Only those that were dead-lettered for this reason. @default {all} */
+  readonly reason?: DeathReason | undefined;
 }
 
-const redriveOptionNames: OptionNames<RedriveOptions> = ["limit", "to", "ids"];
-
-/** A dead letter that could not be brought back. */
-export interface LeftDeadLetter {
-  /** Its id in the dead-letter queue, as in `mail.dead/0/17`; if it was not found, the id that you gave. */
-  readonly id: string;
-  /** Why it stays. */
-  readonly error: Error;
+/** Settings of `Queue.startRedrive()`. It takes up to 1,000 `ids`. */
+export interface StartRedriveOptions extends RedriveOptions {
+  /** A rate limit in messages per second: a whole number. @default {none} */
+  readonly ratePerSecond?: number | undefined;
 }
 
-/** What `Queue.redriveDeadLetters()` did. */
-export interface RedriveReport {
-  /** How many messages are on their way back. */
-  readonly moved: number;
-  /** The dead letters that stay. */
-  readonly left: readonly LeftDeadLetter[];
-}
+const optionNames: OptionNames<RedriveOptions> = [
+  "limit",
+  "to",
+  "ids",
+  "reason",
+  ...waitOptionNames,
+];
+const startOptionNames: OptionNames<StartRedriveOptions> = [...optionNames, "ratePerSecond"];
 
-/** So many dead letters are moved at the same time. */
-const UNDER_WAY_MAX = 1_000;
+/** The longest pause between two polls of a running redrive, and the timeout for cancelling one, in milliseconds. */
+const POLL_MS_MAX = 200;
+const CANCEL_MS = 1_000;
 
-/**
- * Brings dead letters of a queue back, or of all queues that have theirs in this one.
- *
- * @param stallMs Gives up after this long without progress. A large redrive may take longer in total.
- */
+/** A dead-letter queue. With `only`, just the letters of that queue are meant. */
+type Place = Pick<DeadLetterPlace, "queue" | "only">;
+
+/** Redrives the dead letters of a queue, and waits for the result. */
 export async function redriveDeadLetters(
   core: ClientCore,
   queue: string,
   options: RedriveOptions,
-  stallMs?: number,
 ): Promise<RedriveReport> {
-  checkOptionNames("redrive", options, redriveOptionNames, redriveOptionNames);
-  if (options.limit !== undefined && options.limit !== Infinity) positive("limit", options.limit);
-  const redrive = new Redrive(core, options);
-  const running = redrive.run(queue);
-  if (stallMs === undefined) return await running;
-  for (;;) {
-    const before = redrive.progress;
-    const report = await inTime(running, core.runtime.clock, stallMs, undefined);
-    if (report !== undefined) return report;
-    if (redrive.progress > before) continue;
-    const what = `redrive the dead letters of queue ${JSON.stringify(queue)}`;
-    const error = new RequestTimeoutError(what, stallMs, { maybeApplied: true });
-    redrive.abort(error);
+  checkOptionNames("redrive", options, optionNames, optionNames);
+  checkSelection(options);
+  const tally = new RedriveTally(options);
+  await inEachPlace(await placeOfDead(core, queue, waitOf(options)), async (place) => {
+    const dead = await ifThere(queueReport(core, place.queue, waitOf(options)), undefined);
+    if (dead === undefined) return;
+    const { partitions } = await core.queues.find(place.queue, waitOf(options));
+    try {
+      for (const { partition, ready, delayed, leased } of dead.partitions) {
+        if (ready + delayed + leased === 0) continue;
+        for (const ids of tally.idBatches()) {
+          if (tally.isDone) return;
+          await redrivePartition(core, place, partitions[partition]!, { ...options, ids }, tally);
+        }
+      }
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.unknownRequest)) throw error;
+      await redriveByConsuming(core, place, dead, options, tally);
+    }
+  });
+  return tally.report();
+}
+
+/** Starts an awaited redrive of one partition, and adds its result to the tally. */
+async function redrivePartition(
+  core: ClientCore,
+  place: Place,
+  { id: partitionId, number: partition, shard }: PartitionInfo,
+  options: RedriveOptions,
+  tally: RedriveTally,
+): Promise<void> {
+  const what = `redrive the dead letters in queue ${JSON.stringify(place.queue)}`;
+  const wait = waitOf(options);
+  const { timeoutMs = core.settings.requestTimeoutMs } = wait;
+  const name = { partitionId, id: randomId(core.runtime.random) };
+  const selection = selectionOf(place, { ...options, limit: tally.remaining });
+  const start = { kind: "startSelectiveRedrive", ...name, ...selection, awaited: true } as const;
+  let info: RedriveInfo | undefined;
+  let details: RedriveDetails | undefined;
+  let hasStarted = false;
+  try {
+    await core.shards.ask(what, start, wait, shard);
+    hasStarted = true;
+    let progress = -1;
+    let progressAtMs = core.nowMs;
+    for (let pauseMs = 2;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
+      await sleep(core.runtime.clock, pauseMs, wait.signal);
+      const poll = { kind: "listRedrives", ...name } as const;
+      ({ redrives: [info], details } = await core.shards.ask(what, poll, wait, shard));
+      if (info?.state !== "running" || details === undefined) break;
+      if (details.scanned + info.moved > progress) {
+        progress = details.scanned + info.moved;
+        progressAtMs = core.nowMs;
+      } else if (core.nowMs - progressAtMs >= timeoutMs) {
+        throw new RequestTimeoutError(what, timeoutMs, { maybeApplied: true });
+      }
+    }
+  } catch (error) {
+    if (hasStarted || wait.signal?.aborted) {
+      // If this fails too, the redrive runs to its end, which `maybeApplied` allows for.
+      const cancel = { kind: "cancelRedrive", ...name } as const;
+      await core.shards.ask(what, cancel, { timeoutMs: CANCEL_MS }, shard).catch(() => {});
+    }
     throw error;
   }
+  if (info?.state !== "done" || details === undefined) {
+    const outcome = info === undefined
+      ? "its result is no longer available"
+      : `it was ${info.state} after moving ${info.moved}`;
+    throw new FlowMQError(`Cannot ${what}: ${outcome}. Start it again to move the rest`, {
+      code: ErrorCode.redriveNotFound,
+      maybeApplied: true,
+    });
+  }
+  tally.moved += info.moved;
+  tally.unlisted += info.left - details.missingIds.length;
+  for (const { offsets, ...cause } of details.skipped) {
+    tally.unlisted -= offsets.length;
+    for (const offset of offsets) {
+      tally.skip(formatMessageId({ queue: place.queue, partition, offset }), cause);
+    }
+  }
+  const missing = new Set(details.missingIds);
+  for (const id of options.ids ?? []) if (!missing.has(id)) tally.find(id);
 }
 
-/** One redrive, from the first dead letter to the last. */
-class Redrive {
-  readonly #core: ClientCore;
-  readonly #to: string | undefined;
-  /** The ids that were asked for and not found yet; `undefined` for all dead letters. */
-  readonly #wanted: Set<string> | undefined;
-  readonly #limit: number;
-  readonly #rooms = new Map<string, QueueRoom>();
-  readonly #left: LeftDeadLetter[] = [];
-  readonly #moves = new Set<Promise<void>>();
-  #moved = 0;
-  #taken = 0;
-  /** Set when the cluster fails, so that no other dead letter can be moved either. */
-  #failure: { readonly reason: unknown } | undefined;
-  #place!: DeadLetterPlace;
-  #consumer: Consumer | undefined;
-  /** How many messages the consumer may hold of each partition. */
-  #allowed = 0;
-  readonly #kept = new Map<number, number>();
+/**
+ * Starts a background redrive of a queue's dead letters. It covers one dead-letter queue: the former one, if only that
+ * has letters of this queue.
+ */
+export async function startQueueRedrive(
+  core: ClientCore,
+  queue: string,
+  options: StartRedriveOptions,
+): Promise<RedriveInfo> {
+  const place = await placeOfDead(core, queue, waitOf(options));
+  const hasLetters = async (one: DeadLetterPlace): Promise<boolean> =>
+    !(await peekDeadLetters(core, one, waitOf(options)).next()).done;
+  const { former, ...current } = place;
+  const isFormer = former !== undefined && !await hasLetters(current) && await hasLetters(place);
+  return await startRedrive(core, isFormer ? former : current, options);
+}
 
-  constructor(core: ClientCore, { limit = Infinity, to, ids }: RedriveOptions) {
-    for (const id of ids ?? []) {
-      if (parseMessageId(id) !== undefined) continue;
-      throw new TypeError(
-        `Cannot bring ${JSON.stringify(id)} back as that is no id: it takes QUEUE/PARTITION/OFFSET`,
-      );
-    }
-    this.#core = core;
-    this.#limit = limit;
-    this.#to = to;
-    this.#wanted = ids && new Set(ids);
-  }
+/** Lists the redrives of a queue, in all its dead-letter queues. */
+export async function listQueueRedrives(
+  core: ClientCore,
+  queue: string,
+  options: WaitOptions,
+): Promise<readonly RedriveInfo[]> {
+  const place = await placeOfDead(core, queue, waitOf(options));
+  const lists = await inEachPlace(place, (one) => listRedrives(core, one, options));
+  return lists.flat().sort((a, b) => a.startedAtMs - b.startedAtMs);
+}
 
-  async run(queue: string): Promise<RedriveReport> {
-    this.#place = await placeOfDead(this.#core, queue);
-    const { queue: deadQueue } = this.#place;
-    const dead = await ifThere(queueReport(this.#core, deadQueue), undefined);
-    if (dead !== undefined && dead.ready > 0 && !this.#isDone) {
-      const prefetch = Math.min(this.#limit, UNDER_WAY_MAX);
-      this.#allowed = Math.max(1, Math.floor(prefetch / dead.partitions.length));
-      const consumer = new Consumer(this.#core, deadQueue, { drain: true, prefetch });
-      this.#consumer = consumer;
-      try {
-        for (let seen = 0; seen < dead.ready && !this.#isDone; seen++) {
-          const { value: delivery } = await consumer.next();
-          if (delivery === undefined) break;
-          await this.#take(delivery);
-        }
-      } finally {
-        await Promise.all(this.#moves);
-        await consumer.close();
-      }
-      if (this.#failure !== undefined) throw this.#failure.reason;
-    }
-    for (const id of this.#wanted ?? []) this.#left.push({ id, error: missingError(id) });
-    return { moved: this.#moved, left: this.#left };
-  }
-
-  /** Grows with each dead letter that is examined or moved. */
-  get progress(): number {
-    return this.#taken + this.#moved;
-  }
-
-  abort(reason: Error): void {
-    this.#failure ??= { reason };
-    this.#consumer?.stop();
-  }
-
-  get #isDone(): boolean {
-    return this.#failure !== undefined || this.#wanted?.size === 0 ||
-      this.#moved + this.#moves.size >= this.#limit;
-  }
-
-  async #take(delivery: Delivery): Promise<void> {
-    this.#taken++;
-    if (!this.#isWanted(delivery)) return this.#keep(delivery);
-    const target = this.#to ?? deathNoteOf(delivery.headers)?.queue;
-    const error = target === undefined
-      ? homelessError(delivery)
-      : await this.#roomIn(target).take(delivery.body.length);
-    if (error !== undefined) return this.#leave(delivery, error);
-    const move = delivery.ack({ publish: [movedMessage(delivery, target!)] }).then(
-      () => void this.#moved++,
-      (error) => this.#leave(delivery, error),
-    ).finally(() => this.#moves.delete(move));
-    this.#moves.add(move);
-  }
-
-  #isWanted({ id, headers }: Delivery): boolean {
-    if (!this.#place.has({ headers })) return false;
-    if (this.#wanted === undefined) return true;
-    const death = deathNoteOf(headers);
-    // A dead letter may be named by both of its ids: delete both.
-    const isById = this.#wanted.delete(id);
-    return death !== undefined && this.#wanted.delete(formatMessageId(death)) || isById;
-  }
-
-  #roomIn(queue: string): QueueRoom {
-    let room = this.#rooms.get(queue);
-    if (room === undefined) {
-      room = new QueueRoom(this.#core, queue, () => Promise.all(this.#moves));
-      this.#rooms.set(queue, room);
-    }
-    return room;
-  }
-
-  #leave(delivery: Delivery, error: Error): void {
-    if (isOfCluster(error)) return this.abort(error);
-    this.#left.push({ id: delivery.id, error });
-    this.#keep(delivery);
-  }
-
-  /**
-   * Holds a dead letter that stays until the end: given back, it would come again. The consumer needs room
-   * for others beside it.
-   */
-  #keep({ partition }: Delivery): void {
-    const kept = (this.#kept.get(partition) ?? 0) + 1;
-    this.#kept.set(partition, kept);
-    if (kept >= prefetchMax) this.#consumer!.stop();
-    if (kept * 2 < this.#allowed || this.#allowed >= prefetchMax) return;
-    this.#allowed = Math.min(this.#allowed * 2, prefetchMax);
-    this.#consumer!.allow(this.#allowed);
+/** Cancels a redrive of a queue, in whichever dead-letter queue it runs. */
+export async function cancelQueueRedrive(
+  core: ClientCore,
+  queue: string,
+  id: string,
+  options: WaitOptions,
+): Promise<RedriveInfo> {
+  const place = await placeOfDead(core, queue, waitOf(options));
+  try {
+    return await cancelRedrive(core, place, id, options);
+  } catch (error) {
+    const isMissing = hasCode(error, ErrorCode.redriveNotFound, ErrorCode.queueNotFound);
+    if (!isMissing || place.former === undefined) throw error;
+    return await cancelRedrive(core, place.former, id, options).catch((other) => {
+      throw hasCode(other, ErrorCode.permissionDenied) ? error : other;
+    });
   }
 }
 
-/** Whether the cluster fails, so that no other dead letter could be moved either. */
-function isOfCluster(error: unknown): boolean {
-  return error instanceof FlowMQError &&
-    (isRetryable(error.code) && error.code !== ErrorCode.queueFull ||
-      error.code === ErrorCode.requestTimeout || error.code === ErrorCode.clientClosed);
+/** Starts a background redrive in one dead-letter queue. */
+export async function startRedrive(
+  core: ClientCore,
+  place: Place,
+  options: StartRedriveOptions,
+): Promise<RedriveInfo> {
+  checkOptionNames("start a redrive", options, startOptionNames, startOptionNames);
+  checkSelection(options);
+  const { to, ratePerSecond, ids, reason, limit = Infinity } = options;
+  if (ratePerSecond !== undefined) positive("ratePerSecond", ratePerSecond);
+  const wait = waitOf(options);
+  // Otherwise it would fail at once.
+  if (to !== undefined) await core.queues.refresh(to, wait);
+  // Older nodes would ignore a selection in `startRedrive`, and move everything.
+  const isSelective = ids !== undefined || reason !== undefined || limit !== Infinity;
+  const request = {
+    kind: isSelective ? "startSelectiveRedrive" : "startRedrive",
+    // Makes retries idempotent.
+    id: randomId(core.runtime.random),
+    ...selectionOf(place, options),
+    ...(ratePerSecond === undefined ? {} : { ratePerSecond }),
+  } as const;
+  const what = `redrive the dead letters in queue ${JSON.stringify(place.queue)}`;
+  const { redrive } = await askFirstPartition<typeof request.kind>(
+    core,
+    place.queue,
+    what,
+    (partitionId) => ({ ...request, partitionId }),
+    wait,
+  );
+  return redrive;
 }
 
-function movedMessage(delivery: Delivery, queue: string): MessageToQueue {
-  const { key, headers, body, options: { priority } } = delivery;
-  const own = withoutDeathNote(headers);
-  const ttlMs = deathNoteOf(headers)?.ttlMs;
-  return {
+/** Lists the redrives of a queue's dead letters, the oldest first. */
+export async function listRedrives(
+  core: ClientCore,
+  { queue, only }: Place,
+  options: WaitOptions,
+): Promise<readonly RedriveInfo[]> {
+  const what = `list the redrives in queue ${JSON.stringify(queue)}`;
+  const list = askFirstPartition(
+    core,
     queue,
-    body,
-    create: false,
-    ...(key === undefined ? {} : { key }),
-    ...(Object.keys(own).length === 0 ? {} : { headers: own }),
-    ...(priority === undefined ? {} : { priority }),
-    ...(ttlMs === undefined ? {} : { ttlMs }),
+    what,
+    (partitionId) => ({ kind: "listRedrives", partitionId }),
+    options,
+  );
+  const { redrives } = await ifThere(list, { redrives: [] });
+  return redrives.filter(({ diedIn = only }) => only === undefined || diedIn === only);
+}
+
+/** Stops a redrive. Messages that it has moved stay where they are. */
+export async function cancelRedrive(
+  core: ClientCore,
+  { queue }: Place,
+  id: string,
+  options: WaitOptions,
+): Promise<RedriveInfo> {
+  const what = `cancel a redrive in queue ${JSON.stringify(queue)}`;
+  const { redrive } = await askFirstPartition(
+    core,
+    queue,
+    what,
+    (partitionId) => ({ kind: "cancelRedrive", partitionId, id }),
+    options,
+  );
+  return redrive;
+}
+
+function checkSelection({ limit = Infinity, ids = [], reason }: RedriveOptions): void {
+  if (limit !== Infinity) positive("limit", limit);
+  if (reason !== undefined && !DEATH_REASONS.includes(reason)) {
+    throw new TypeError(
+      `Cannot redrive by the reason ${JSON.stringify(reason)}: use ${DEATH_REASONS.join(", ")}`,
+    );
+  }
+  for (const id of ids) {
+    if (parseMessageId(id) !== undefined) continue;
+    throw new TypeError(
+      `Cannot bring ${JSON.stringify(id)} back as that is no id: it takes QUEUE/PARTITION/OFFSET`,
+    );
+  }
+}
+
+/** The fields of a request that select the letters and their target. */
+function selectionOf(
+  { only: diedIn }: Place,
+  { to, ids, reason: deathReason, limit = Infinity }: RedriveOptions,
+): Pick<RedriveInfo, "to" | "diedIn" | "deathReason" | "limit"> & { ids?: readonly string[] } {
+  return {
+    ...(to === undefined ? {} : { to }),
+    ...(diedIn === undefined ? {} : { diedIn }),
+    ...(ids === undefined ? {} : { ids }),
+    ...(deathReason === undefined ? {} : { deathReason }),
+    ...(limit === Infinity ? {} : { limit }),
   };
-}
-
-function homelessError({ id }: Delivery): TypeError {
-  return new TypeError(
-    `Cannot bring ${id} back as it does not say where it was: say where it is to go`,
-  );
-}
-
-function missingError(id: string): FlowMQError {
-  return new FlowMQError(
-    `Cannot bring ${id} back as no such dead letter waits: it is gone, or a consumer has it`,
-    { code: ErrorCode.messageNotFound },
-  );
 }

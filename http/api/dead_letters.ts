@@ -4,7 +4,6 @@
  * @module
  */
 
-import { peekQueue } from "../../client/manage/peek.ts";
 import {
   type Client,
   type DeathReason,
@@ -15,8 +14,8 @@ import {
 } from "../../client/mod.ts";
 import { coreOf } from "../../client/client.ts";
 import { hasCode } from "../../client/common/errors.ts";
-import { placeOfDead } from "../../client/manage/dead_letters.ts";
-import { redriveDeadLetters } from "../../client/manage/redrive.ts";
+import { peekDeadLetters, placeOfDead } from "../../client/manage/dead_letters.ts";
+import { DEATH_REASONS } from "../../wire/mod.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { asPublished } from "../../client/manage/incoming.ts";
 import { describeProblem } from "../common/problem.ts";
@@ -29,6 +28,26 @@ import { count, listOf, moment, named, object, text } from "./schemas.ts";
 
 const tag = "Dead letters";
 
+const deathReason = { type: "string", enum: [...DEATH_REASONS] } as const;
+
+/** The body fields that select dead letters and their target. */
+const selection = {
+  limit: {
+    type: "integer",
+    minimum: 1,
+    description: "The most to move: the highest priority first, then the oldest. Default: all.",
+  },
+  to: { type: "string", description: "Another queue to move them to." },
+  ids: {
+    type: "array",
+    items: text,
+    description: "Only these, by their ids in the original queue or in the dead-letter queue.",
+  },
+  reason: { ...deathReason, description: "Only those that were dead-lettered for this reason." },
+} as const;
+
+type Selection = { limit?: number; to?: string; ids?: string[]; reason?: DeathReason };
+
 const redrive = object({
   queue: text,
   id: text,
@@ -36,6 +55,8 @@ const redrive = object({
   "to?": text,
   "diedIn?": { ...text, description: "Only those go back that died in this queue." },
   "ratePerSecond?": count,
+  "deathReason?": deathReason,
+  "limit?": count,
   total: { ...count, description: "How many dead letters waited when it began." },
   moved: count,
   left: { ...count, description: "How many stay: they cannot go back, or a consumer had them." },
@@ -82,20 +103,14 @@ async function* deadLettersOf(
   wait: WaitOptions,
   hold: (bytes: number) => void,
 ): AsyncGenerator<{ letter: IncomingMessage; place: object }, void> {
-  const place = await placeOfDead(coreOf(client), queue, wait);
-  try {
-    for await (
-      const message of peekQueue(coreOf(client), place.queue, { pageSize, ...wait }, hold)
-    ) {
-      if (!place.has(message)) continue;
-      const letter = asPublished(message);
-      const { id, offset } = message;
-      if (reason === undefined || letter.death?.reason === reason) {
-        yield { letter, place: { id, offset } };
-      }
+  const core = coreOf(client);
+  const place = await placeOfDead(core, queue, wait);
+  for await (const message of peekDeadLetters(core, place, { pageSize, ...wait }, hold)) {
+    const letter = asPublished(message);
+    const { id, offset } = message;
+    if (reason === undefined || letter.death?.reason === reason) {
+      yield { letter, place: { id, offset } };
     }
-  } catch (error) {
-    if (!(error instanceof QueueNotFoundError)) throw error;
   }
 }
 
@@ -107,11 +122,7 @@ export const deadLetterOperations = [
     tag,
     summary: "The dead letters of a queue, the oldest first",
     query: {
-      reason: choice("Only those that died for this reason.", [
-        "maxDeliveries",
-        "rejected",
-        "expired",
-      ]),
+      reason: choice("Only those that died for this reason.", DEATH_REASONS),
       max,
       preview,
     },
@@ -137,37 +148,37 @@ export const deadLetterOperations = [
     json: {
       schema: {
         type: "object",
-        properties: {
-          limit: { type: "integer", minimum: 1, description: "Usual: as many as there are." },
-          to: { type: "string", description: "Another queue to bring them to." },
-          ids: {
-            type: "array",
-            items: text,
-            description: "Only these, by the ids that they had, or have among the dead letters.",
-          },
-        },
+        properties: selection,
         additionalProperties: false,
       },
-    } as JsonOf<{ limit?: number; to?: string; ids?: string[] }>,
+    } as JsonOf<Selection>,
     isBodyOptional: true,
     answers: {
       200: jsonAnswer(
         "How many are on their way, and which stay",
-        object({ moved: count, left: listOf(object({ id: text, error: named("Problem") })) }),
+        object({
+          moved: count,
+          left: listOf(object({ id: text, error: named("Problem") })),
+          "unlisted?": { ...count, description: "How many more stay than are listed." },
+        }),
       ),
     },
     async answer({ request, host, client, path, body, wait, warn }) {
       await requireQueue(client, path.queue, wait);
-      const core = coreOf(client);
-      const { moved, left } = await redriveDeadLetters(core, path.queue, body, wait.timeoutMs);
+      // No signal: the redrive continues if a proxy closes the connection.
+      const options = { ...body, timeoutMs: wait.timeoutMs };
+      const { moved, left, unlisted } = await client.queue(path.queue).redriveDeadLetters(options);
       if (left.length > 0) {
-        warn("partial-failure", `${left.length} dead letters were not moved: see "left"`);
+        warn(
+          "partial-failure",
+          `${left.length + (unlisted ?? 0)} dead letters were not moved: see "left"`,
+        );
       }
       const reasons = left.map(({ id, error }) => ({
         id,
         error: describeProblem(error, request, host.log),
       }));
-      return json({ moved, left: reasons });
+      return json({ moved, left: reasons, unlisted });
     },
   }),
   operation({
@@ -175,13 +186,13 @@ export const deadLetterOperations = [
     method: "POST",
     path: "/v1/queues/{queue}/redrives",
     tag,
-    summary: "Have the cluster bring all dead letters back, while nobody waits",
+    summary: "Start a redrive in the background",
     description: "It goes on whatever becomes of a node. While a queue is full, it waits.",
     json: {
       schema: {
         type: "object",
         properties: {
-          to: { type: "string", description: "Another queue to bring them to." },
+          ...selection,
           ratePerSecond: {
             type: "integer",
             minimum: 1,
@@ -190,7 +201,7 @@ export const deadLetterOperations = [
         },
         additionalProperties: false,
       },
-    } as JsonOf<{ to?: string; ratePerSecond?: number }>,
+    } as JsonOf<Selection & { ratePerSecond?: number }>,
     isBodyOptional: true,
     answers: { 201: jsonAnswer("It has begun", redrive) },
     async answer({ client, path, body, wait }) {
@@ -203,7 +214,7 @@ export const deadLetterOperations = [
     method: "GET",
     path: "/v1/queues/{queue}/redrives",
     tag,
-    summary: "The redrive that goes on, and the last ten that have ended",
+    summary: "The running redrives, and the last ten background redrives that have ended",
     answers: { 200: jsonAnswer("The oldest first", object({ redrives: listOf(redrive) })) },
     async answer({ client, path, wait }) {
       await requireQueue(client, path.queue, wait);

@@ -7,7 +7,7 @@
 import { coreOf } from "../../client/client.ts";
 import { ErrorCode, type RedriveInfo, type RedriveState } from "../../client/mod.ts";
 import { hasCode } from "../../client/common/errors.ts";
-import { cancelRedrive, listRedrives, startRedrive } from "../../client/manage/redrives.ts";
+import { cancelRedrive, listRedrives, startRedrive } from "../../client/manage/redrive.ts";
 import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 import type { Call, Operations } from "./protocol/call.ts";
 import { badValue, SqsError } from "./protocol/errors.ts";

@@ -5,6 +5,7 @@
  */
 
 import type { CommandOf } from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
 import type { Redrive } from "../format/redrive.ts";
 import { isWaiting } from "./message_model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
@@ -24,8 +25,8 @@ export class RedriveListModel {
     return this.all.filter((redrive) => redrive.partitionId === partitionId);
   }
 
-  running(partitionId: number): Redrive | undefined {
-    return this.of(partitionId).find(({ state }) => state === "running");
+  running(partitionId: number): Redrive[] {
+    return this.of(partitionId).filter(({ state }) => state === "running");
   }
 
   forgetPartition(partitionId: number): void {
@@ -38,16 +39,24 @@ export class RedriveListModel {
     const redrive = this.of(partitionId).find((one) => one.id === id);
     if (command.kind === "startRedrive") {
       if (shard.level < 2) return refused("overloaded");
-      if (!partition.isForDead) return refused("invalidArgument");
+      const isInChain = hasFeature(shard.level, "selectiveRedrives") &&
+        command.diedIn !== undefined &&
+        partition.settings.deadLetterQueue !== "";
+      if (!partition.isForDead && !isInChain) return refused("invalidArgument");
       if (redrive !== undefined) return { kind: "redrive", redrive };
-      if (this.running(partitionId) !== undefined) return refused("redriveRunning");
+      const rivals = this.running(partitionId).filter(({ awaited, diedIn = command.diedIn }) =>
+        !hasFeature(shard.level, "selectiveRedrives") ||
+        !awaited && !command.awaited && diedIn === (command.diedIn ?? diedIn)
+      );
+      if (rivals.length > 0) return refused("redriveRunning");
       const { kind: _, ...asked } = command;
       const begun: Redrive = {
         ...asked,
         ...(asked.ratePerSecond === undefined ? {} : { restsUntilMs: shard.nowMs }),
+        ...(asked.limit === undefined ? {} : { priority: 9 }),
         state: "running",
         startedAtMs: shard.nowMs,
-        total: partition.messages.filter(isWaiting).length,
+        total: Math.min(partition.messages.filter(isWaiting).length, asked.limit ?? Infinity),
         moved: 0,
         left: 0,
         nextOffset: 0,
@@ -63,7 +72,8 @@ export class RedriveListModel {
     if (command.kind === "failRedrive") {
       return this.#put({ ...end, state: "failed", reason: command.reason });
     }
-    const isLate = command.fromOffset !== redrive.nextOffset || restsUntilMs > shard.nowMs;
+    const isLate = command.fromOffset !== redrive.nextOffset || restsUntilMs > shard.nowMs ||
+      command.priority !== redrive.priority;
     if (isLate) return { kind: "redrive", redrive };
     let moved = 0;
     let nextOffset = command.nextOffset;
@@ -72,7 +82,7 @@ export class RedriveListModel {
         const message = partition.messages[offset]!;
         const target = { queue, partition: partitions[at]! };
         if (!shard.outbox.takesFor(target)) nextOffset = Math.min(nextOffset, offset);
-        else if (isWaiting(message)) {
+        else if (isWaiting(message) && redrive.moved + moved !== redrive.limit) {
           const { entryIndex, position } = message;
           partition.takeOut(message);
           shard.outbox.put({ target, entryIndex, position, as: "redrive" });
@@ -81,8 +91,14 @@ export class RedriveListModel {
       }
     }
     const left = redrive.left + (nextOffset === command.nextOffset ? command.left : 0);
-    const progress = { moved: redrive.moved + moved, left, nextOffset };
-    if (nextOffset === redrive.endOffset) return this.#put({ ...end, ...progress, state: "done" });
+    const isScanned = nextOffset === redrive.endOffset;
+    const place = isScanned && redrive.priority
+      ? { priority: redrive.priority - 1, nextOffset: 0 }
+      : { nextOffset };
+    const progress = { moved: redrive.moved + moved, left, ...place };
+    if (isScanned && !redrive.priority || progress.moved === redrive.limit) {
+      return this.#put({ ...end, ...progress, state: "done" });
+    }
     const restMs = Math.ceil(moved * 1_000 / (redrive.ratePerSecond ?? Infinity));
     const rests = restMs === 0 ? restsUntilMs : Math.max(restsUntilMs, shard.nowMs - 200) + restMs;
     return this.#put({
@@ -92,14 +108,16 @@ export class RedriveListModel {
     });
   }
 
-  /** Ten that have ended are remembered. */
+  /** Keeps the last 10 background redrives that have ended, and the last 64 awaited ones. */
   #put(redrive: Redrive): ModelReply {
     const { partitionId, id } = redrive;
     const isThere = this.all.some((one) => one.partitionId === partitionId && one.id === id);
     this.all = isThere
       ? this.all.map((one) => one.partitionId === partitionId && one.id === id ? redrive : one)
       : [...this.all, redrive];
-    const old = this.of(partitionId).filter(({ state }) => state !== "running").slice(0, -10);
+    const old = this.of(partitionId)
+      .filter(({ state, awaited }) => state !== "running" && awaited === redrive.awaited)
+      .sort((a, b) => a.endedAtMs! - b.endedAtMs!).slice(0, redrive.awaited ? -64 : -10);
     this.all = this.all.filter((one) => !old.includes(one));
     return { kind: "redrive", redrive };
   }

@@ -15,6 +15,11 @@ export interface RedriveStep {
   readonly id: string;
   readonly what: "start" | "cancel" | "fail" | "move";
   readonly ratePerSecond: number | undefined;
+  readonly selection: {
+    readonly limit?: number;
+    readonly awaited?: true;
+    readonly diedIn?: string;
+  };
   /** How many offsets the keeper goes on, and from how far behind. */
   readonly count: number;
   readonly behind: number;
@@ -27,6 +32,9 @@ export const redriveStep: fc.Arbitrary<RedriveStep> = fc.record({
   id: fc.constantFrom("x", "y", "z"),
   what: fc.constantFrom("start", "start", "move", "move", "move", "move", "cancel", "fail"),
   ratePerSecond: fc.constantFrom(undefined, undefined, 20),
+  selection: fc.constantFrom({}, {}, { limit: 2 }, { awaited: true as const }, { diedIn: "a" }, {
+    diedIn: "b",
+  }),
   count: fc.nat(6),
   behind: fc.constantFrom(0, 0, 0, 1),
   passMs: fc.constantFrom(0, 0, 20, 400),
@@ -38,10 +46,11 @@ export function redriveCommand(step: RedriveStep, { redrives }: Model): Command 
   if (what === "start") {
     const { id } = step;
     const rate = ratePerSecond === undefined ? {} : { ratePerSecond };
-    return { kind: "startRedrive", partitionId, id, ...rate };
+    return { kind: "startRedrive", partitionId, id, ...rate, ...step.selection };
   }
   // Mostly the one that goes on.
-  const running = redrives.running(partitionId);
+  const all = redrives.running(partitionId);
+  const running = all.find(({ id }) => id === step.id) ?? all[0];
   const { id } = running ?? step;
   if (what === "cancel") return { kind: "cancelRedrive", partitionId, id };
   if (what === "fail") return { kind: "failRedrive", partitionId, id, reason: "gone" };
@@ -53,5 +62,7 @@ export function redriveCommand(step: RedriveStep, { redrives }: Model): Command 
     const own = offsets.filter((offset) => offset % 3 === at);
     return { queue, offsets: own, partitions: own.map((offset) => offset % 2) };
   });
-  return { kind: "moveDeadLetters", partitionId, id, fromOffset, nextOffset, left: 1, letters };
+  const { priority } = running;
+  const place = { fromOffset, nextOffset, ...(priority === undefined ? {} : { priority }) };
+  return { kind: "moveDeadLetters", partitionId, id, ...place, left: 1, letters };
 }

@@ -13,7 +13,8 @@ import type { CommandKind, PartitionAction } from "./commands.ts";
 import type { ListedNode } from "./member_list.ts";
 import type { RememberedSnapshot } from "./machine_snapshot.ts";
 import type { ScheduledMessage, ScheduleTiming } from "./schedule.ts";
-import type { LettersToQueue } from "./redrive.ts";
+import type { LettersToQueue, SkippedLetters } from "./redrive.ts";
+import type { DeathReason } from "./transfer.ts";
 import type { QueueSettings } from "./settings.ts";
 import { FEATURES } from "./feature_level.ts";
 
@@ -41,6 +42,8 @@ export interface FieldTypes {
   readonly nodes: readonly ListedNode[];
   readonly rememberedTexts: RememberedSnapshot;
   readonly letters: readonly LettersToQueue[];
+  readonly skipped: readonly SkippedLetters[];
+  readonly deathReason: DeathReason;
 }
 
 /** All there is to know of a command, but what it does. */
@@ -160,6 +163,11 @@ export const COMMANDS = {
       ratePerSecond: "uint?",
       /** Who begins it; absent in an open cluster. */
       user: "text?",
+      // The fields below need the feature `selectiveRedrives`. See `Redrive`.
+      deathReason: "deathReason?",
+      ids: "texts?",
+      limit: "uint?",
+      awaited: "boolean?",
     },
   },
   /** Have no more letters go back. Idempotent. */
@@ -185,6 +193,14 @@ export const COMMANDS = {
       /** How many of them stay. */
       left: "uint",
       letters: "letters",
+      // The fields below need the feature `selectiveRedrives`.
+      /** The priority that is being scanned. Like `fromOffset`, it identifies a late command. */
+      priority: "uint?",
+      /** The letters counted in `left`, for an awaited redrive. */
+      skipped: "skipped?",
+      /** The ids of the redrive that were found, and the offset of each. */
+      ids: "texts?",
+      idOffsets: "uints?",
     },
   },
   /** The queue that all letters were to go to is gone. */

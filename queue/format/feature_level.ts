@@ -74,6 +74,8 @@ export const FEATURES = {
 
   /** A growing queue keeps the longest deduplication window (`unique_messages.ts`). */
   longestDeduplicationWindow: 3,
+  /** Redrives select by id, reason and limit, run concurrently, and can be awaited (`redrive_commands.ts`). */
+  selectiveRedrives: 3,
   /** A failed join blocks no other membership change (`member_table.ts`). */
   failedJoins: 3,
   /** A restore replaces queues atomically (`restorations.ts`). */

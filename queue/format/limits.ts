@@ -131,6 +131,14 @@ export const COMMAND_BOUNDS = {
   everyMsMax: 10 * 365 * DAY_MS,
   /** Messages that a redrive may be asked to bring back in a second. */
   redriveRateMax: 100_000,
+  /** Redrives that run at the same time in one partition. */
+  redrivesRunningMax: 64,
+  /** The ids that select the letters of one redrive, and the length of each. */
+  redriveIdsMax: 1_000,
+  redriveIdLengthMax: 300,
+  /** The skipped letters that an awaited redrive records, and their different causes. */
+  redriveSkippedMax: 10_000,
+  redriveCausesMax: 256,
   /** Key, headers and body of a scheduled message, which is part of the state. */
   scheduledBytesMax: 65_535,
   /** Ids of consumers and partitions are 32 bits on the wire. */

@@ -1,9 +1,10 @@
 /**
- * Redrives that go on by themselves: dead letters go back, while nobody waits for it. See
- * `queue/machine/redrive_commands.ts`.
+ * Redrives: the cluster moves dead letters back to their queues. See `queue/machine/redrive_commands.ts`.
  *
  * @module
  */
+
+import type { DeathReason } from "./transfer.ts";
 
 /** `failed`: the queue that all were to go to was deleted. */
 export type RedriveState = "running" | "done" | "cancelled" | "failed";
@@ -38,6 +39,51 @@ export interface Redrive {
   readonly endOffset: number;
   /** Until then, the rate lets none go back. */
   readonly restsUntilMs?: number;
+
+  // The fields below need the feature `selectiveRedrives`.
+
+  /** Only letters that were dead-lettered for this reason. */
+  readonly deathReason?: DeathReason;
+  /** Only these letters, by their original ids or those in the dead-letter queue. An id is removed once it is found. */
+  readonly ids?: readonly string[];
+  /** The most letters to move. */
+  readonly limit?: number;
+  /** With a limit, the partition is scanned once per priority, from the highest down. This is the current one. */
+  readonly priority?: number;
+  /**
+   * A caller waits for the result. So the redrive skips letters that their queue would reject instead of waiting, and
+   * records them in `skipped`.
+   */
+  readonly awaited?: boolean;
+  /** The letters counted in `left`, up to the limits in `COMMAND_BOUNDS`. */
+  readonly skipped?: readonly SkippedLetters[];
+}
+
+/** Why a dead letter stays in the dead-letter queue. */
+export interface SkipCause {
+  readonly cause: "noOrigin" | "leased" | "denied" | "queueNotFound" | "queueFull" | "tooLarge";
+  /** The target queue; absent for `noOrigin` and `leased`. */
+  readonly queue?: string;
+  /** For `tooLarge`: the size of the letter. */
+  readonly bytes?: number;
+  /** For `queueFull` and `tooLarge`: the limits that apply. */
+  readonly maxMessages?: number;
+  readonly maxBytes?: number;
+}
+
+/** Dead letters that stay for the same cause. */
+export interface SkippedLetters extends SkipCause {
+  readonly offsets: readonly number[];
+}
+
+/** What the caller of an awaited redrive reads in addition to its {@linkcode RedriveInfo}. */
+export interface RedriveDetails {
+  /** Grows as the redrive scans the partition. */
+  readonly scanned: number;
+  /** The ids that were not found. Empty while the redrive is running. */
+  readonly missingIds: readonly string[];
+  /** Empty while the redrive is running. */
+  readonly skipped: readonly SkippedLetters[];
 }
 
 /** Dead letters that go to one queue. */
@@ -61,7 +107,14 @@ export interface RedriveInfo {
   readonly diedIn?: string;
   /** How many may go back in a second. */
   readonly ratePerSecond?: number;
-  /** How many dead letters waited when it began, also those of other queues that have theirs in the same one. */
+  /** Only messages that were dead-lettered for this reason are moved. */
+  readonly deathReason?: DeathReason;
+  /** The maximum number of messages to move. */
+  readonly limit?: number;
+  /**
+   * An upper bound for `moved`: the dead letters that were waiting at the start, including those of other queues or with
+   * other reasons, but no more than the limit or the number of ids.
+   */
   readonly total: number;
   /** How many have gone back. */
   readonly moved: number;

@@ -1,5 +1,5 @@
 /**
- * What commands do to redrives that go on by themselves: begin, cancel and end them, and send dead letters on their way.
+ * The commands that start, advance, cancel and fail redrives.
  *
  * A keeper beside the leader (`broker/keepers/redrive_keeper.ts`) finds out where the next letters go, as that stands in
  * their headers. One command takes them out of the dead-letter queue and puts them into the outbox. So each letter is in
@@ -12,7 +12,7 @@
 import type { CommandOf } from "../format/commands.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { nameProblem, queueNameProblem } from "../format/queue_name.ts";
-import type { LettersToQueue, Redrive } from "../format/redrive.ts";
+import type { LettersToQueue, Redrive, SkippedLetters } from "../format/redrive.ts";
 import { refused, type Reply } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { Partition } from "../partition/partition.ts";
@@ -25,18 +25,24 @@ const BEHIND_MS_MAX = 200;
 /** Begins to redrive the dead letters that are in a partition now. */
 export function startRedrive(tables: ShardTables, command: CommandOf<"startRedrive">): Reply {
   const { partitionId, id, to, diedIn, ratePerSecond, user } = command;
+  const { deathReason, ids, limit, awaited } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);
   if (!hasFeature(tables.level, "redrives")) {
     return refused("overloaded", `Shard ${tables.shard} is being upgraded`);
   }
   const { queueName } = partition.identity;
-  const problem = problemOf(command) ?? sourceProblem(partition, to);
+  const problem = problemOf(command) ?? sourceProblem(tables, partition, command);
   if (problem !== undefined) return refused("invalidArgument", problem);
   const { redrives, nowMs } = tables;
   const repeated = redrives.find(partitionId, id);
   if (repeated !== undefined) return { kind: "redrive", redrive: repeated };
-  const running = redrives.runningIn(partitionId);
+  const others = redrives.runningIn(partitionId);
+  if (others.length >= COMMAND_BOUNDS.redrivesRunningMax) {
+    return refused("overloaded", `${others.length} redrives are running in "${queueName}"`);
+  }
+  const isConcurrent = hasFeature(tables.level, "selectiveRedrives");
+  const running = others.find((other) => !isConcurrent || conflicts(command, other));
   if (running !== undefined) {
     return refused(
       "redriveRunning",
@@ -51,14 +57,24 @@ export function startRedrive(tables: ShardTables, command: CommandOf<"startRedri
     ...(diedIn === undefined ? {} : { diedIn }),
     ...(ratePerSecond === undefined ? {} : { ratePerSecond, restsUntilMs: nowMs }),
     ...(user === undefined ? {} : { user }),
+    ...(deathReason === undefined ? {} : { deathReason }),
+    ...(ids === undefined ? {} : { ids: [...new Set(ids)] }),
+    ...(limit === undefined ? {} : { limit, priority: COMMAND_BOUNDS.priorityMax }),
+    ...(awaited ? { awaited } : {}),
     state: "running",
     startedAtMs: nowMs,
-    total: ready + delayed,
+    total: Math.min(ready + delayed, limit ?? Infinity, ids?.length ?? Infinity),
     moved: 0,
     left: 0,
     nextOffset: 0,
     endOffset: partition.nextOffset,
   });
+}
+
+/** Whether two background redrives cover the same queue's letters: together they would exceed the rate limit of each. */
+function conflicts(a: Pick<Redrive, "awaited" | "diedIn">, b: Redrive): boolean {
+  if (a.awaited || b.awaited) return false;
+  return a.diedIn === undefined || b.diedIn === undefined || a.diedIn === b.diedIn;
 }
 
 /** Has no more letters go back. One that has ended stays as it is. */
@@ -85,6 +101,7 @@ export function moveDeadLetters(tables: ShardTables, command: CommandOf<"moveDea
   const redrive = tables.redrives.find(partitionId, id);
   if (redrive === undefined) return redriveNotFound(tables, command);
   const isNext = redrive.state === "running" && fromOffset === redrive.nextOffset &&
+    command.priority === redrive.priority &&
     (redrive.restsUntilMs ?? 0) <= tables.nowMs;
   if (!isNext) return { kind: "redrive", redrive };
   if (
@@ -94,29 +111,54 @@ export function moveDeadLetters(tables: ShardTables, command: CommandOf<"moveDea
   ) {
     return refused("invalidArgument", `Redrive "${id}" does not go on with these letters`);
   }
-  const { moved, passedTo } = send(tables, partition, letters, nextOffset);
+  const { limit = Infinity, priority = 0, endOffset } = redrive;
+  const { taken, passedTo } = send(tables, partition, letters, nextOffset, limit - redrive.moved);
   partition.dropGone();
   tables.touch(partition);
-  const isWhole = passedTo === nextOffset;
+  // Letters behind one that found no room in the outbox are scanned again.
+  const skipped = command.skipped?.map((some) => ({
+    ...some,
+    offsets: some.offsets.filter((offset) => offset < passedTo),
+  })).filter(({ offsets }) => offsets.length > 0);
+  const skippedOffsets = new Set(skipped?.flatMap(({ offsets }) => offsets));
+  const newlyLeft = skipped !== undefined
+    ? skippedOffsets.size
+    : passedTo === nextOffset
+    ? left
+    : 0;
+  const sent = new Set(letters.flatMap(({ offsets }) => offsets));
+  // A letter that was to be sent and is gone by now was not found after all.
+  const found = new Set(
+    command.ids?.filter((_, at) => {
+      const offset = command.idOffsets?.[at] ?? Infinity;
+      return sent.has(offset) ? taken.has(offset) : offset < passedTo;
+    }),
+  );
+  const isScanned = passedTo === endOffset;
   const next: Redrive = {
     ...redrive,
-    moved: redrive.moved + moved,
-    // Where there was no room for a letter, those behind it have another turn.
-    left: redrive.left + (isWhole ? left : 0),
-    nextOffset: passedTo,
-    ...restAfter(redrive, moved, tables.nowMs),
+    moved: redrive.moved + taken.size,
+    left: redrive.left + newlyLeft,
+    ...(isScanned && priority > 0
+      ? { priority: priority - 1, nextOffset: 0 }
+      : { nextOffset: passedTo }),
+    ...(found.size === 0 ? {} : { ids: redrive.ids?.filter((id) => !found.has(id)) ?? [] }),
+    ...(skipped?.length ? { skipped: withSkipped(redrive.skipped ?? [], skipped) } : {}),
+    ...restAfter(redrive, taken.size, tables.nowMs),
   };
-  return put(tables, passedTo < redrive.endOffset ? next : ended(tables, next, "done"));
+  const isDone = isScanned && priority === 0 || next.moved === limit || next.ids?.length === 0;
+  return put(tables, isDone ? ended(tables, next, "done") : next);
 }
 
-/** Moves letters into the outbox. Returns how many, and how far none is left that finds no room there. */
+/** Moves up to `countMax` letters into the outbox. Returns them, and the first offset that found no room there. */
 function send(
   { outbox }: ShardTables,
   partition: Partition,
   letters: readonly LettersToQueue[],
   nextOffset: number,
-): { readonly moved: number; readonly passedTo: number } {
-  let moved = 0;
+  countMax: number,
+): { readonly taken: ReadonlySet<number>; readonly passedTo: number } {
+  const taken = new Set<number>();
   let passedTo = nextOffset;
   for (const { queue, offsets, partitions } of letters) {
     for (const [at, offset] of offsets.entries()) {
@@ -125,13 +167,32 @@ function send(
         passedTo = Math.min(passedTo, offset);
         continue;
       }
-      const place = partition.takeOut(offset);
+      const place = taken.size < countMax ? partition.takeOut(offset) : undefined;
       if (place === undefined) continue;
       outbox.post(target, place.entryIndex, place.position, "redrive");
-      moved++;
+      taken.add(offset);
     }
   }
-  return { moved, passedTo };
+  return { taken, passedTo };
+}
+
+/** Merges newly skipped letters into the recorded ones, by cause and within the limits. */
+function withSkipped(
+  recorded: readonly SkippedLetters[],
+  added: readonly SkippedLetters[],
+): readonly SkippedLetters[] {
+  const { redriveSkippedMax, redriveCausesMax } = COMMAND_BOUNDS;
+  const keyOf = ({ cause, queue, bytes }: SkippedLetters): string => `${cause} ${bytes} ${queue}`;
+  const byCause = new Map(recorded.map((some) => [keyOf(some), some]));
+  let free = redriveSkippedMax - recorded.reduce((sum, { offsets }) => sum + offsets.length, 0);
+  for (const some of added) {
+    const before = byCause.get(keyOf(some));
+    if (free === 0 || before === undefined && byCause.size === redriveCausesMax) continue;
+    const offsets = some.offsets.slice(0, free);
+    free -= offsets.length;
+    byCause.set(keyOf(some), { ...some, offsets: [...before?.offsets ?? [], ...offsets] });
+  }
+  return [...byCause.values()];
 }
 
 /** Until when no more go back, after so many. */
@@ -167,9 +228,16 @@ function redriveNotFound(
 }
 
 function problemOf(
-  { id, to, diedIn, ratePerSecond }: CommandOf<"startRedrive">,
+  { id, to, diedIn, ratePerSecond, ids = [], limit }: CommandOf<"startRedrive">,
 ): string | undefined {
-  const { redriveRateMax } = COMMAND_BOUNDS;
+  const { redriveRateMax, redriveIdsMax, redriveIdLengthMax } = COMMAND_BOUNDS;
+  if (limit === 0) return "The limit of a redrive must be at least 1: current value is 0";
+  if (ids.length > redriveIdsMax) {
+    return `A redrive takes at most ${redriveIdsMax} ids: current number is ${ids.length}`;
+  }
+  if (ids.some(({ length }) => length > redriveIdLengthMax)) {
+    return `The id of a message has at most ${redriveIdLengthMax} characters`;
+  }
   if (!isIntegerIn(ratePerSecond ?? 1, 1, redriveRateMax)) {
     return `A redrive can bring back 1 to ${redriveRateMax} messages a second: ` +
       `current value is ${ratePerSecond}`;
@@ -179,10 +247,19 @@ function problemOf(
     (diedIn === undefined ? undefined : queueNameProblem(diedIn));
 }
 
-function sourceProblem(partition: Partition, to: string | undefined): string | undefined {
-  const { queueName } = partition.identity;
-  if (!partition.isForDead) return `Queue "${queueName}" does not take dead letters`;
-  return to === queueName ? `The dead letters are in "${queueName}" already` : undefined;
+function sourceProblem(
+  { level }: ShardTables,
+  partition: Partition,
+  { to, diedIn, awaited }: CommandOf<"startRedrive">,
+): string | undefined {
+  const { queueName, settings } = partition.identity;
+  // A queue in the middle of a dead-letter chain also has messages of its own, which `diedIn` excludes.
+  const isInChain = hasFeature(level, "selectiveRedrives") && diedIn !== undefined &&
+    settings.deadLetterQueue !== "";
+  if (!partition.isForDead && !isInChain) return `Queue "${queueName}" does not take dead letters`;
+  return to === queueName && !awaited
+    ? `The dead letters are in "${queueName}" already`
+    : undefined;
 }
 
 function areIn(

@@ -227,3 +227,47 @@ Deno.test("a redrive goes along when its partition moves to another shard", () =
     restsUntilMs: before.restsUntilMs! + laterMs,
   }]);
 });
+
+Deno.test("background redrives conflict only if they cover the same queue, and awaited ones never", () => {
+  const shard = new Shard(1);
+  const starts = [{ diedIn: "a" }, { diedIn: "b" }, { awaited: true }, { diedIn: "a" }, {}];
+  assertEquals(
+    starts.map((options, i) => reasonOf(shard.start(`r${i}`, options))),
+    ["redrive", "redrive", "redrive", "redriveRunning", "redriveRunning"],
+  );
+  shard.restart();
+  assertEquals([...shard.machine.redrives.running].length, 3);
+  const old = new Shard(1, 100, 2);
+  old.start("a", { diedIn: "a" });
+  assertEquals(reasonOf(old.start("b", { diedIn: "b" })), "redriveRunning");
+});
+
+Deno.test("a limited redrive scans each priority once, and stops at its limit", () => {
+  const shard = new Shard(4);
+  shard.start("a", { limit: 2 });
+  const move = (priority: number, ...offsets: number[]) => {
+    const letters = [{ queue: "mail", offsets, partitions: offsets.map(() => 0) }];
+    const step = { partitionId: 1, id: "a", fromOffset: 0, nextOffset: 4, left: 0 };
+    shard.apply({ kind: "moveDeadLetters", ...step, priority, letters });
+  };
+  move(9, 3);
+  // A late command for the previous priority starts at the same offset.
+  move(9, 2);
+  shard.restart();
+  move(8, 0, 1);
+  assertEquals([shard.transfers, shard.redrive("a").state], [["3 mail", "0 mail"], "done"]);
+});
+
+Deno.test("an id stays wanted until its letter is moved or skipped", () => {
+  const shard = new Shard(4);
+  const ids = ["mail/0/0", "mail/0/1", "mail/0/2"];
+  shard.start("a", { ids, awaited: true });
+  shard.apply({ kind: "removeMessage", partitionId: 1, offset: 1 });
+  const skipped = [{ cause: "noOrigin", offsets: [2] }] as const;
+  const letters = [{ queue: "mail", offsets: [0, 1], partitions: [0, 0] }];
+  const step = { partitionId: 1, id: "a", fromOffset: 0, nextOffset: 4, left: 1, letters };
+  shard.apply({ kind: "moveDeadLetters", ...step, skipped, ids, idOffsets: [0, 1, 2] });
+  shard.restart();
+  const redrive = shard.redrive("a");
+  assertEquals([redrive.moved, redrive.ids, redrive.skipped], [1, ["mail/0/1"], skipped]);
+});

@@ -75,7 +75,10 @@ export function* partsOfSchedules(all: readonly Schedule[]): Generator<SnapshotP
 }
 
 export function* partsOfRedrives(all: readonly Redrive[]): Generator<SnapshotPart> {
-  for (const redrives of groups(all)) yield { kind: "redrives", redrives };
+  // A list of ids or of skipped letters fills a part.
+  const weightOf = ({ ids = [], skipped = [] }: Redrive): number =>
+    ids.length + skipped.length > 0 ? PART_ITEMS_MAX : 1;
+  for (const redrives of groups(all, weightOf)) yield { kind: "redrives", redrives };
 }
 
 export function* partsOfOutbox(

@@ -179,7 +179,14 @@ export class Messages {
   /** What is known of messages that are not fresh. */
   get table(): Pick<
     MessageTable,
-    "deliveryCountOf" | "dueMsOf" | "hashOf" | "leaseOf" | "offsets" | "requeuedAtMsOf" | "stateOf"
+    | "deliveryCountOf"
+    | "dueMsOf"
+    | "hashOf"
+    | "leaseOf"
+    | "offsets"
+    | "priorityOf"
+    | "requeuedAtMsOf"
+    | "stateOf"
   > {
     return this.#table;
   }

@@ -78,6 +78,8 @@ export interface LookOptions {
   readonly state?: LiveState;
   /** Leaves out messages that are known to have another key: nearly all of them, where keys take turns. */
   readonly key?: string;
+  /** Only messages with this priority. */
+  readonly priority?: number;
   readonly messagesMax: number;
   /** How many offsets to go over, including those of messages that have ended. */
   readonly offsetsMax: number;

@@ -174,7 +174,7 @@ export class PartitionView {
   }
 
   /** Looks at messages that are alive. */
-  look({ fromOffset, state, key, messagesMax, offsetsMax }: LookOptions): MessagesSeen {
+  look({ fromOffset, state, key, priority, messagesMax, offsetsMax }: LookOptions): MessagesSeen {
     const { lowOffset, nextOffset } = this.#tables.messages;
     const first = Math.max(fromOffset, lowOffset);
     const end = Math.min(nextOffset, first + offsetsMax);
@@ -184,7 +184,9 @@ export class PartitionView {
     let next = end;
     let steps = 0;
     for (const offset of this.#tables.messages.offsets(first, end, wanted)) {
-      if (this.#mayHaveKey(offset, hash)) messages.push(this.#view(offset));
+      const hasPriority = priority === undefined ||
+        this.#tables.messages.table.priorityOf(offset) === priority;
+      if (hasPriority && this.#mayHaveKey(offset, hash)) messages.push(this.#view(offset));
       if (++steps < STEPS_MAX && messages.length < messagesMax) continue;
       next = offset + 1;
       break;

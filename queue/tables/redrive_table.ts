@@ -1,29 +1,28 @@
 /**
- * The redrives of a shard that go on by themselves, and the last ones that have ended.
+ * The running redrives of a shard, and the last ones that have ended.
  *
  * @module
  */
 
 import { invariant } from "../structures/invariant.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
 import type { Redrive } from "../format/redrive.ts";
 
-/** So many that have ended are remembered of each partition. */
+/** The number of ended background redrives that are kept per partition. */
 export const ENDED_REDRIVES_MAX = 10;
 
 export class RedriveTable {
   /** By partition, in the order in which they began. */
   readonly #redrives = new Map<number, readonly Redrive[]>();
-  /** By partition: there is one at a time. */
-  readonly #running = new Map<number, Redrive>();
+  /** By partition. Has no empty lists, so that an idle shard has nothing to iterate over. */
+  readonly #running = new Map<number, readonly Redrive[]>();
 
-  /** Those that go on. */
   get running(): Iterable<Redrive> {
-    return this.#running.values();
+    return this.#running.size === 0 ? NONE : [...this.#running.values()].flat();
   }
 
-  /** Finds the one that goes on in a partition. */
-  runningIn(partitionId: number): Redrive | undefined {
-    return this.#running.get(partitionId);
+  runningIn(partitionId: number): readonly Redrive[] {
+    return this.#running.get(partitionId) ?? NONE;
   }
 
   find(partitionId: number, id: string): Redrive | undefined {
@@ -37,16 +36,21 @@ export class RedriveTable {
 
   /** Adds a redrive, or replaces it. */
   put(redrive: Redrive): void {
-    const { partitionId, id, state } = redrive;
+    const { partitionId, id } = redrive;
     const all = [...this.list(partitionId)];
     const at = all.findIndex((one) => one.id === id);
     if (at < 0) all.push(redrive);
     else all[at] = redrive;
-    if (state === "running") this.#running.set(partitionId, redrive);
-    else if (this.runningIn(partitionId)?.id === id) this.#running.delete(partitionId);
-    const ended = all.length - (this.#running.has(partitionId) ? 1 : 0);
-    // The one that goes on is the newest.
-    this.#redrives.set(partitionId, all.slice(Math.max(0, ended - ENDED_REDRIVES_MAX)));
+    const running = all.filter(isRunning);
+    if (running.length > 0) this.#running.set(partitionId, running);
+    else this.#running.delete(partitionId);
+    // Awaited redrives are counted separately: all that run together may end before their callers read the results.
+    const isAwaited = redrive.awaited === true;
+    const ended = all.filter((one) => !isRunning(one) && (one.awaited === true) === isAwaited);
+    const endedMax = isAwaited ? COMMAND_BOUNDS.redrivesRunningMax : ENDED_REDRIVES_MAX;
+    const endOf = ({ endedAtMs = 0 }: Redrive): number => endedAtMs;
+    const dropped = ended.sort((a, b) => endOf(a) - endOf(b)).slice(0, -endedMax);
+    this.#redrives.set(partitionId, all.filter((one) => !dropped.includes(one)));
   }
 
   forgetPartition(partitionId: number): void {
@@ -60,24 +64,30 @@ export class RedriveTable {
   }
 
   checkInvariants(lives: (partitionId: number) => boolean): void {
-    let running = 0;
     for (const [partitionId, redrives] of this.#redrives) {
       invariant(lives(partitionId), "A redrive belongs to a partition that lives here");
       invariant(redrives.length > 0, "Only partitions with redrives are kept");
       for (const redrive of redrives) {
-        const isRunning = redrive.state === "running";
-        if (isRunning) running++;
         invariant(redrive.partitionId === partitionId, "A redrive is found by its partition");
         invariant(
-          isRunning === (this.runningIn(partitionId) === redrive),
-          "The redrive that goes on is known",
+          isRunning(redrive) === this.runningIn(partitionId).includes(redrive),
+          "Running redrives are indexed",
         );
         invariant(
           redrive.nextOffset <= redrive.endOffset,
           "A redrive goes no further than its end",
         );
+        invariant(redrive.moved <= (redrive.limit ?? Infinity), "A redrive keeps to its limit");
       }
     }
-    invariant(running === this.#running.size, "Only redrives go on");
+    for (const redrive of this.running) {
+      invariant(this.find(redrive.partitionId, redrive.id) === redrive, "The index is current");
+    }
   }
+}
+
+const NONE: readonly Redrive[] = [];
+
+function isRunning({ state }: Redrive): boolean {
+  return state === "running";
 }

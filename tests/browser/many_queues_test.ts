@@ -18,6 +18,7 @@ function queue(i: number): QueueNumbers {
   return {
     name: `tenant-${String(i).padStart(5, "0")}`,
     paused: false,
+    condition: "busy",
     ready: i % 100,
     leased: 0,
     delayed: 0,
@@ -40,6 +41,7 @@ Deno.test("ten thousand queues are found, sorted and scrolled without a wait", a
     isComplete: true,
     queues: Array.from({ length: MANY }, (_, i) => queue(i)),
     nodes: [{ id: 1, address: null, connected: true, leads: 1 }],
+    shards: { count: 1, leaderless: [] },
   };
   await page.route("**/v1/watch", (route) => {
     return route.fulfill({ contentType: "application/jsonl", body: `${JSON.stringify(event)}\n` });

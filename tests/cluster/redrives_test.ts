@@ -5,6 +5,7 @@ import {
   ErrorCode,
   type FlowMQError,
   QueueNotFoundError,
+  type RedriveReport,
 } from "../../mod.ts";
 import { DeadLetterHeader, withDeathNote } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
@@ -223,4 +224,171 @@ Deno.test("nothing of a redrive is written before all nodes know what that is", 
   await client.finishUpgrade();
   await client.queue("mail").startRedrive();
   assertEquals((await ended(client, "mail")).moved, 1);
+});
+
+Deno.test("a background redrive of a shared queue needs a publish permission", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("mail", { deadLetterQueue: "morgue" });
+  await bury(client, "mail", 2, "morgue");
+  await client.users.add("root", ["admin"]);
+  const { token } = await client.users.add("reader", ["consume=morgue", "consume=mail"]);
+  await using reader = await connect(cluster.server(), { token });
+  for (const [queue, limit] of [["mail"], ["morgue"], ["mail", 1], ["morgue", 1]] as const) {
+    const refusal = await assertRejects(() => reader.queue(queue).startRedrive({ limit }));
+    assertEquals((refusal as FlowMQError).code, ErrorCode.permissionDenied);
+  }
+  const denied = [ErrorCode.permissionDenied, ErrorCode.permissionDenied];
+  assertEquals(outcomeOf(await reader.queue("mail").redriveDeadLetters()), [0, denied]);
+});
+
+function outcomeOf({ moved, left }: RedriveReport): [number, number[]] {
+  return [moved, left.map(({ error }) => (error as FlowMQError).code)];
+}
+
+Deno.test("concurrent redrives and purges of a shared dead-letter queue do not disturb each other", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  const names = ["a", "b", "c", "d", "e"];
+  for (const name of names) await client.createQueue(name, { deadLetterQueue: "morgue" });
+  for (const name of [...names, ...names]) await bury(client, name, 150, "morgue");
+  await client.queue("morgue").pause();
+  const [a, b, purged] = await Promise.all([
+    client.queue("a").redriveDeadLetters(),
+    client.queue("b").redriveDeadLetters(),
+    client.queue("c").purgeDeadLetters(),
+    client.queue("d").startRedrive({ ratePerSecond: 1_000 }),
+    client.queue("e").startRedrive({ ratePerSecond: 1_000 }),
+  ]);
+  assertEquals([a, b, purged], [{ moved: 300, left: [] }, { moved: 300, left: [] }, 300]);
+  assertEquals([(await ended(client, "d")).moved, (await ended(client, "e")).moved], [300, 300]);
+  assertEquals((await client.queue("morgue").info()).ready, 0);
+  assertEquals(await client.queue("a").redrives(), [], "ended awaited redrives are not listed");
+});
+
+for (const heldLevel of [undefined, 2, 0]) {
+  const where = heldLevel === undefined ? "in the cluster" : `at feature level ${heldLevel}`;
+  Deno.test(`a redrive selects by reason, id and limit, and reports what stays, ${where}`, async () => {
+    const options = heldLevel === undefined ? {} : { holdsUpgrade: true, heldLevel };
+    await using cluster = await TestCluster.start(1, options);
+    await using client = await cluster.connect();
+    await client.createQueue("mail", { maxMessages: 8 });
+    const mail = client.queue("mail");
+    await client.queue("mail.dead").publishBatch(Array.from({ length: 12 }, (_, offset) => {
+      const death = {
+        queue: "mail",
+        partition: 0,
+        offset: 100 + offset,
+        deliveryCount: 1,
+        atMs: 0,
+      };
+      const reason = offset === 3 || offset === 4 ? "expired" : "rejected";
+      const headers = withDeathNote({}, { ...death, reason });
+      return { body: `${offset}`, headers, priority: offset === 9 ? 5 : 0 };
+    }));
+    const arrived = async (...bodies: string[]) => {
+      await until("they have arrived", async () => (await mail.info()).ready === bodies.length);
+      await until("the outbox is empty", async () => (await mail.incoming()).count === 0);
+      assertEquals(await bodiesOf(client, "mail"), bodies);
+    };
+    assertEquals(await mail.redrive({ limit: 2 }), 2);
+    await arrived("0", "9");
+    assertEquals(await mail.redrive({ reason: "expired" }), 2);
+    await arrived("0", "3", "4", "9");
+    const ids = ["mail/0/106", "mail.dead/0/6", "mail.dead/0/7", "mail/0/999"];
+    assertEquals(outcomeOf(await mail.redriveDeadLetters({ ids })), [2, [
+      ErrorCode.messageNotFound,
+    ]]);
+    await arrived("0", "3", "4", "6", "7", "9");
+
+    await using consumer = client.queue("mail.dead").consume({ prefetch: 1 });
+    await consumer.next();
+    const [moved, codes] = outcomeOf(await mail.redriveDeadLetters());
+    const { messageLeased, queueFull } = ErrorCode;
+    assertEquals([moved, codes.sort()], [
+      2,
+      [messageLeased, queueFull, queueFull, queueFull].sort(),
+    ]);
+    if (heldLevel === undefined) return;
+    const refusal = await assertRejects(() => mail.startRedrive({ limit: 1 })) as FlowMQError;
+    assertMatch(refusal.message, /before all nodes have FlowMQ 0.4.0/);
+  });
+}
+
+Deno.test("a redrive covers all partitions and more ids than one request takes", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("mail");
+  await client.createQueue("mail.dead", { partitions: 3 });
+  await bury(client, "mail", 1_300);
+  const ids = Array.from({ length: 1_200 }, (_, offset) => `mail/0/${offset}`);
+  assertEquals(await client.queue("mail").redrive({ ids }), 1_200);
+  assertEquals(await client.queue("mail").redrive(), 100);
+});
+
+Deno.test("a redrive leaves a letter that is too large, and counts what it cannot list", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("small", { messageBytesMax: 100 });
+  await bury(client, "mail", 1);
+  await client.queue("mail.dead").publish("x".repeat(101));
+  const report = await client.queue("mail").redriveDeadLetters({ to: "small" });
+  assertEquals(outcomeOf(report), [1, [ErrorCode.messageTooLarge]]);
+  await bury(client, "removed", 10_005, "removed.dead");
+  const { left, unlisted } = await client.queue("removed").redriveDeadLetters();
+  assertEquals([left.length, unlisted], [10_000, 5]);
+});
+
+Deno.test("an awaited redrive is cancelled by its signal, and fails when an operator cancels it", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("mail", { maxMessages: 1 });
+  await bury(client, "mail", 3);
+  const mail = client.queue("mail");
+  // The queue is full, so each redrive waits for a second.
+  const running = async (): Promise<string> => {
+    await until("it runs", async () => (await mail.redrives()).length === 1);
+    return (await mail.redrives())[0]!.id;
+  };
+  const abort = new AbortController();
+  const aborted = assertRejects(() => mail.redrive({ signal: abort.signal }), Error, "enough");
+  await running();
+  abort.abort(new Error("enough"));
+  await aborted;
+  assertEquals(await mail.redrives(), []);
+  const cancelled = assertRejects(() => mail.redrive(), Error, "it was cancelled");
+  await mail.cancelRedrive(await running());
+  await cancelled;
+});
+
+Deno.test("dead letters stay reachable after their queue gets another dead-letter queue", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  const mail = client.queue("mail");
+  await client.createQueue("mail");
+  await bury(client, "mail", 6);
+  await client.editQueue("mail", { deadLetterQueue: "morgue" });
+  await mail.startRedrive({ limit: 1 });
+  assertEquals((await ended(client, "mail")).moved, 1);
+  await bury(client, "mail", 2, "morgue");
+  const queues = (await mail.deadLetters()).map(({ id }) => id.split("/")[0]);
+  assertEquals(queues, [...Array(5).fill("mail.dead"), "morgue", "morgue"]);
+  assertEquals(await mail.redrive({ ids: ["mail.dead/0/2", "morgue/0/0"] }), 2);
+  assertEquals(await mail.redrive({ limit: 2 }), 2);
+  assertEquals(await mail.purgeDeadLetters(), 3);
+});
+
+Deno.test("both HTTP routes select by reason, id and limit", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("mail");
+  await bury(client, "mail", 9);
+  const redrive = (body: object) =>
+    node.json("POST /v1/queues/mail/dead-letters:redrive", { body });
+  assertEquals(await redrive({ reason: "expired" }), { moved: 0, left: [] });
+  assertEquals(await redrive({ reason: "rejected", limit: 2 }), { moved: 2, left: [] });
+  const body = { reason: "rejected", ids: ["mail/0/5", "mail/0/99"], limit: 3 };
+  await node.json("POST /v1/queues/mail/redrives", { body });
+  const { deathReason, limit, moved, left } = await ended(client, "mail");
+  assertEquals([deathReason, limit, moved, left], ["rejected", 3, 1, 1]);
 });

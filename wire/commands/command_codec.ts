@@ -24,6 +24,7 @@ import { sharedSettings, unusualSettings } from "../../queue/format/settings.ts"
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { LaterVersionError, MalformedFrameError } from "../format/errors.ts";
 import { CommandLabels } from "./message_labels.ts";
+import { deathReason, skippedLetters } from "../messages/redrive_messages.ts";
 import { newBytes } from "../format/new_bytes.ts";
 import {
   boolean,
@@ -149,6 +150,8 @@ const fieldReaders: { readonly [T in keyof FieldTypes]: Reader<FieldTypes[T]> } 
   users: readerOf([storedUser]),
   nodes: readerOf([listedNode]),
   letters: readerOf([{ queue: text, offsets: [uint], partitions: [uint] }]),
+  skipped: readerOf([skippedLetters]),
+  deathReason,
   rememberedTexts: readerOf({
     texts: [text],
     digests: [text],

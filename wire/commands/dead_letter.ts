@@ -6,8 +6,12 @@
 
 import { messageTimeMsMax } from "../format/limits.ts";
 import type { MessageHeaders } from "./message_record.ts";
+import { DEATH_REASONS } from "../messages/redrive_messages.ts";
 import type { Death, DeathReason } from "../../queue/format/transfer.ts";
+import type { QueueSettings } from "../../queue/format/settings.ts";
+import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 export { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
+export { DEATH_REASONS };
 
 const prefix = "flowmq-dead-";
 
@@ -131,5 +135,45 @@ export function deathNoteOf(headers: MessageHeaders): DeathNote | undefined {
 }
 
 function isDeathReason(text: string | undefined): text is DeathReason {
-  return text === "maxDeliveries" || text === "rejected" || text === "expired";
+  return DEATH_REASONS.includes(text as DeathReason);
+}
+
+/**
+ * Whether a message in a dead-letter queue belongs to the queue `origin`; always true without one. A message that was
+ * published directly to `NAME.dead` belongs to NAME.
+ */
+export function belongsTo(
+  origin: string | undefined,
+  death: DeathNote | undefined,
+  deadLetterQueue: string,
+): boolean {
+  if (origin === undefined) return true;
+  return death === undefined
+    ? deadLetterQueueOf(origin) === deadLetterQueue
+    : death.queue === origin;
+}
+
+/** The counts of a partition that its capacity depends on. */
+interface Backlog {
+  readonly ready: number;
+  readonly leased: number;
+  readonly delayed: number;
+  readonly bytesHeld?: number | undefined;
+}
+
+/** How much a redrive can add to a queue before it is full. An estimate, because others publish to it, too. */
+export function freeCapacity(
+  { maxMessages, maxBytes, overflow }: QueueSettings,
+  partitions: readonly Backlog[],
+  growingFrom: number | undefined,
+): { messages: number; bytes: number } {
+  const free = (max: number, used: (partition: Backlog) => number): number => {
+    if (max === 0 || overflow !== "reject") return Infinity;
+    const share = Math.max(1, Math.floor(max / (growingFrom ?? partitions.length)));
+    return partitions.reduce((sum, one) => sum + Math.max(0, share - used(one)), 0);
+  };
+  return {
+    messages: free(maxMessages, ({ ready, leased, delayed }) => ready + leased + delayed),
+    bytes: free(maxBytes, ({ bytesHeld = 0 }) => bytesHeld),
+  };
 }

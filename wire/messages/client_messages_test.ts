@@ -88,6 +88,15 @@ const requests: ClientRequest[] = [
     diedIn: "mail",
     ratePerSecond: 500,
   },
+  {
+    kind: "startSelectiveRedrive",
+    partitionId: 9,
+    id: "a1",
+    deathReason: "expired",
+    ids: ["mail/0/7"],
+    limit: 5,
+    awaited: true,
+  },
   { kind: "cancelRedrive", partitionId: 9, id: "a1" },
   { kind: "listRedrives", partitionId: 9 },
   {

@@ -1,12 +1,33 @@
 /**
- * Redrives that go on by themselves.
+ * Requests and replies about redrives.
  *
  * @module
  */
 
-import type { RedriveInfo } from "../../queue/format/redrive.ts";
-import { type Reader, record, text, u32, uint, word } from "../format/readers.ts";
+import type { DeathReason } from "../../queue/format/transfer.ts";
+import type { RedriveDetails, RedriveInfo, SkippedLetters } from "../../queue/format/redrive.ts";
+import { boolean, type Reader, record, text, u32, uint, word } from "../format/readers.ts";
 import { needs } from "./message_table.ts";
+
+/** The reasons for which a message is dead-lettered. */
+export const DEATH_REASONS: readonly DeathReason[] = ["maxDeliveries", "rejected", "expired"];
+
+export const deathReason: Reader<DeathReason> = word(...DEATH_REASONS);
+
+export const skippedLetters: Reader<SkippedLetters> = record({
+  cause: word("noOrigin", "leased", "denied", "queueNotFound", "queueFull", "tooLarge"),
+  "queue?": text,
+  "bytes?": uint,
+  "maxMessages?": uint,
+  "maxBytes?": uint,
+  offsets: [uint],
+});
+
+const redriveDetails: Reader<RedriveDetails> = record({
+  scanned: uint,
+  missingIds: [text],
+  skipped: [skippedLetters],
+});
 
 const redriveInfo: Reader<RedriveInfo> = record({
   id: text,
@@ -14,6 +35,8 @@ const redriveInfo: Reader<RedriveInfo> = record({
   "to?": text,
   "diedIn?": text,
   "ratePerSecond?": uint,
+  "deathReason?": deathReason,
+  "limit?": uint,
   total: uint,
   moved: uint,
   left: uint,
@@ -24,25 +47,29 @@ const redriveInfo: Reader<RedriveInfo> = record({
 
 const name = { partitionId: u32, id: text };
 
+const start = {
+  ...name,
+  /** Where all letters go. */
+  "to?": text,
+  /** Only those that died in this queue. */
+  "diedIn?": text,
+  "ratePerSecond?": uint,
+};
+
 export const redriveRequests = {
-  startRedrive: needs("redrives", [
-    84,
-    {
-      ...name,
-      /** Where all letters go. */
-      "to?": text,
-      /** Only those that died in this queue. */
-      "diedIn?": text,
-      "ratePerSecond?": uint,
-    },
+  startRedrive: needs("redrives", [84, start, "redriveReply"]),
+  /** A request of its own, because older nodes would ignore the selection and move everything. */
+  startSelectiveRedrive: needs("selectiveRedrives", [
+    87,
+    { ...start, "deathReason?": deathReason, "ids?": [text], "limit?": uint, "awaited?": boolean },
     "redriveReply",
   ]),
   cancelRedrive: needs("redrives", [85, name, "redriveReply"]),
-  /** The oldest come first. */
-  listRedrives: needs("redrives", [86, { partitionId: u32 }, "redriveList", "reads"]),
+  /** The oldest come first. With `id`, only that redrive, with its details. */
+  listRedrives: needs("redrives", [86, { partitionId: u32, "id?": text }, "redriveList", "reads"]),
 } as const;
 
 export const redriveReplies = {
   redriveReply: [165, { redrive: redriveInfo }],
-  redriveList: [166, { redrives: [redriveInfo] }],
+  redriveList: [166, { redrives: [redriveInfo], "details?": redriveDetails }],
 } as const;

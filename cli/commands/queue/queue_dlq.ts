@@ -22,12 +22,13 @@ import {
 import { isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
 import { deadLetterJson, deathJson, withMoments } from "../../../http/common/json_forms.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
+import { DEATH_REASONS } from "../../../wire/mod.ts";
 import { type Ask, clusterCommand } from "../../messages/cluster_command.ts";
 import type { Answer } from "../../terminal/answer.ts";
 import { describeError } from "../../terminal/describe_error.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { UsageError } from "../../terminal/failures.ts";
-import { integerFlag, onlyGiven, switchFlag, textFlag } from "../../flags/flags.ts";
+import { choiceFlag, integerFlag, onlyGiven, switchFlag, textFlag } from "../../flags/flags.ts";
 import { formatMany, formatTable, oneLine, right } from "../../terminal/format.ts";
 import { bodyStart } from "../../messages/message_report.ts";
 import { incomingLine } from "../../messages/queue_report.ts";
@@ -69,12 +70,14 @@ export const queueDlqLs = clusterCommand({
     const isEmpty = letters.length + incoming.count === 0;
     return {
       json: [
-        ...letters.map((letter) => deadLetterJson(letter, { offset: letter.offset })),
+        ...letters.map((letter) =>
+          deadLetterJson(letter, { id: letter.id, offset: letter.offset })
+        ),
         ...incoming.messages.map((letter) =>
           deadLetterJson(letter, { arrived: false, obstacle: incoming.obstacle })
         ),
       ],
-      text: isEmpty ? [] : tableOf([...letters, ...incoming.messages], stdout.paint),
+      text: isEmpty ? [] : tableOf([...letters, ...incoming.messages], deadQueue, stdout.paint),
       textNotes: [
         isEmpty ? `no message of queue ${name} has died` : undefined,
         comingNote(incoming, deadQueue),
@@ -94,7 +97,7 @@ export const queueDlqRedrive = clusterCommand({
     "A message that cannot go back stays, and holds up no other: its queue is gone or full, or it does not " +
     "say where it was. The reasons are told, and the exit code is that of the first one: 4 for a queue " +
     "that is gone, 5 for a full one, 2 where --to is needed. With --json such messages are in left, " +
-    "each with id and reason.",
+    "each with id and reason. Ctrl-C cancels the redrive.",
     "With --background the cluster goes on by itself, whatever becomes of this terminal or of a node. While a queue " +
     "is full, it waits. flowmq queue dlq redrives tells how far it is, flowmq queue dlq cancel ends it.",
   ],
@@ -113,6 +116,9 @@ export const queueDlqRedrive = clusterCommand({
       minimum: 1,
       defaultText: "all there are",
     }),
+    reason: choiceFlag(DEATH_REASONS, {
+      help: "Only those that were dead-lettered for this reason.",
+    }),
     to: textFlag({ valueName: "QUEUE", help: "Another queue to bring them to." }),
     background: switchFlag({ help: "Return at once, and let the cluster do it." }),
     rate: integerFlag({
@@ -126,39 +132,35 @@ export const queueDlqRedrive = clusterCommand({
     "flowmq queue dlq redrive mail --limit 1": "Try with one.",
     "flowmq queue dlq redrive mail": "The mail server works again.",
     "flowmq queue dlq redrive mail mail/0/17 mail/0/20": "These two only.",
+    "flowmq queue dlq redrive mail --reason expired": "Only those whose TTL expired.",
     "flowmq queue dlq redrive mail --background --rate 100":
       "A million, and the mail server lives.",
   },
 
-  async answer({ flags, positionals: [name, ...letters] }, ask) {
-    const { limit, to, background, rate } = flags;
-    if (background) {
-      if (limit !== undefined || letters.length > 0) {
-        throw new UsageError(
-          "--background brings all back: it goes neither with --limit nor with an ID",
-        );
-      }
-      return await startRedrive(name!, onlyGiven({ to, ratePerSecond: rate }), ask);
-    }
-    if (rate !== undefined) throw new UsageError("--rate needs --background");
+  async answer({ flags, positionals: [name, ...letters] }, ask, { interrupted: signal }) {
+    const { limit, reason, to, background, rate } = flags;
     for (const letter of letters) checkLetter(name!, letter);
-    const { moved, left } = await ask(async (client) => {
+    const optionsIn = ({ queue }: DeadLetterPlace): StartRedriveOptions => {
+      const ids = letters.map((letter) => /^\d+$/.test(letter) ? `${queue}/0/${letter}` : letter);
+      const selection = { limit, reason, ids: ids.length === 0 ? undefined : ids };
+      return onlyGiven({ ...selection, to, ratePerSecond: rate });
+    };
+    if (background) return await startRedrive(name!, optionsIn, ask);
+    if (rate !== undefined) throw new UsageError("--rate needs --background");
+    const { moved, left, unlisted } = await ask(async (client) => {
       const place = await deadLetterPlaceBy(client, name!);
-      const ids = letters.map((letter) =>
-        /^\d+$/.test(letter) ? `${place.queue}/0/${letter}` : letter
-      );
-      const report = await client.queue(name!).redriveDeadLetters({
-        ...onlyGiven({ limit, to }),
-        ...(ids.length === 0 ? {} : { ids }),
-      });
+      const report = await client.queue(name!).redriveDeadLetters({ ...optionsIn(place), signal });
       if (report.moved === 0) await checkOrigin(client, name!, place);
       return report;
     });
     const reasons = left.map(({ id, error }) => ({ id, reason: describeError(error).line }));
     return {
-      json: { name, moved, left: left.length === 0 ? undefined : reasons },
+      json: { name, moved, left: left.length === 0 ? undefined : reasons, unlisted },
       text: `brought ${formatMany(moved, "message")} of queue ${name} back`,
-      notes: explainLeft(left),
+      notes: [
+        ...explainLeft(left),
+        unlisted === undefined ? undefined : `${formatMany(unlisted, "more message")} left`,
+      ],
       exitCode: left.length === 0 ? ExitCode.ok : describeError(left[0]!.error).exitCode,
     };
   },
@@ -196,11 +198,15 @@ export function redriveJson(queue: string, redrive: RedriveInfo): object {
 }
 
 /** Has the cluster bring dead letters back. */
-async function startRedrive(name: string, options: StartRedriveOptions, ask: Ask): Promise<Answer> {
+async function startRedrive(
+  name: string,
+  optionsIn: (place: DeadLetterPlace) => StartRedriveOptions,
+  ask: Ask,
+): Promise<Answer> {
   const redrive = await ask(async (client) => {
     const place = await deadLetterPlaceBy(client, name);
     try {
-      return await client.queue(name).startRedrive(options);
+      return await client.queue(name).startRedrive(optionsIn(place));
     } catch (error) {
       // The queue for dead letters is made when the first message dies.
       if (!(error instanceof QueueNotFoundError) || error.queue !== place.queue) throw error;
@@ -265,7 +271,14 @@ function comingNote(incoming: IncomingReport, deadQueue: string): string | undef
   return incoming.count === 0 ? undefined : incomingLine(incoming, "dead letter", deadQueue);
 }
 
-function tableOf(letters: readonly (DeadLetter | IncomingMessage)[], paint: Paint): string[] {
+function tableOf(
+  letters: readonly (DeadLetter | IncomingMessage)[],
+  deadQueue: string,
+  paint: Paint,
+): string[] {
+  // A bare offset names a letter in the first partition of the current dead-letter queue.
+  const nameOf = ({ id, offset }: DeadLetter): string =>
+    id === `${deadQueue}/0/${offset}` ? String(offset) : oneLine(id, 48);
   return formatTable(
     [...right("offset"), "message", "reason", ...right("deliveries"), "died", "detail", "body"],
     letters.map((letter) => {
@@ -273,7 +286,7 @@ function tableOf(letters: readonly (DeadLetter | IncomingMessage)[], paint: Pain
         letter,
       );
       return [
-        "offset" in letter ? String(letter.offset) : "-",
+        "offset" in letter ? nameOf(letter) : "-",
         oneLine(message, 48),
         reason,
         String(deliveries),

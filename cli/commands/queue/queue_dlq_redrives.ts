@@ -17,7 +17,7 @@ export const queueDlqRedrives = clusterCommand({
   name: "queue dlq redrives",
   summary: "List the redrives in the background of a queue, and how far they are",
   description: [
-    "There is one at a time, and the last ten that have ended. Messages stay if their queue is gone, if they do " +
+    "Shows the running redrives, and the last ten background redrives that have ended. Messages stay if their queue is gone, if they do " +
     "not say where they were, or if a consumer had them.",
   ],
   positionals: [queueArgument],

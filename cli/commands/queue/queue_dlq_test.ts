@@ -92,7 +92,7 @@ Deno.test("flowmq queue dlq redrive --background has the cluster do it", async (
       const note = `-H ${DeadLetterHeader.queue}:mail -H ${DeadLetterHeader.reason}:rejected`;
       await call(`pub mail.dead ${i} ${note}`);
     }
-    for (const wrong of ["--rate 5", "--background --limit 1", "--background 0"]) {
+    for (const wrong of ["--rate 5", "--reason bored", "--background x"]) {
       assertEquals((await call(`queue dlq redrive mail ${wrong}`)).code, ExitCode.usage);
     }
     const begun = await call("queue dlq redrive mail --background --rate 1");

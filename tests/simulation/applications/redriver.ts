@@ -29,7 +29,10 @@ export async function redrive(application: Application, client: Client): Promise
       const queue = client.queue(random.pick(queues).name);
       if (random.chance(0.5)) await redriveInBackground(application, queue);
       else {
-        const moved = await queue.redrive({ limit: random.pick([1, 10, 1_000]) });
+        const moved = await queue.redrive({
+          limit: random.pick([1, 10, undefined]),
+          reason: random.pick([undefined, undefined, "rejected"] as const),
+        });
         counters.add("client: dead letters brought back", moved);
       }
     } catch (error) {

@@ -578,7 +578,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       this.violated("a redrive is answered with how far it is", entry, JSON.stringify(reply));
     }
     const { partitionId, id, fromOffset, letters } = command;
-    const { moved, nextOffset } = reply.redrive;
+    const { moved, nextOffset, limit } = reply.redrive;
     const name = `${partitionId}/${id}`;
     const before = this.#cluster.redrives.get(name) ?? { moved: 0, nextOffset: 0 };
     this.#cluster.redrives.set(name, { moved, nextOffset });
@@ -595,7 +595,7 @@ export class ShardModel implements PartitionHost, ShardHost {
         const message = partition.messages[offset]!;
         const target = { queue, partition: partitions[at]! };
         const waits = message.state === "ready" || message.state === "delayed";
-        if (!waits || this.outbox.isFullFor(target)) continue;
+        if (!waits || this.outbox.isFullFor(target) || before.moved + count === limit) continue;
         partition.ack(message);
         const alive = nameOfAlive(message.id);
         this.posted.set(alive, entry.index);

@@ -1,0 +1,116 @@
+/**
+ * The result of a redrive, summed over the partitions and dead-letter queues that it covers.
+ *
+ * @module
+ */
+
+import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
+import type { SkipCause } from "../../queue/format/redrive.ts";
+import { ErrorCode } from "../../wire/mod.ts";
+import { FlowMQError, MessageTooLargeError, QueueNotFoundError } from "../common/errors.ts";
+
+/** A dead letter that could not be moved. */
+export interface LeftDeadLetter {
+  /** Its id in the dead-letter queue, as in `mail.dead/0/17`; if it was not found, the id that you gave. */
+  readonly id: string;
+  /** Why it stays. */
+  readonly error: Error;
+}
+
+/** What `Queue.redriveDeadLetters()` did. */
+export interface RedriveReport {
+  /** How many messages are on their way back. */
+  readonly moved: number;
+  /** The dead letters that stay: up to 10,000, with up to 256 different errors. */
+  readonly left: readonly LeftDeadLetter[];
+  /** How many more stay than `left` lists. Absent if the list is complete. */
+  readonly unlisted?: number;
+}
+
+export class RedriveTally {
+  moved = 0;
+  unlisted = 0;
+  readonly left: LeftDeadLetter[] = [];
+  /** The requested ids that were not found yet; `undefined` if all letters are selected. */
+  readonly #wanted: Set<string> | undefined;
+  readonly #limit: number;
+
+  constructor({ ids, limit = Infinity }: {
+    readonly ids?: readonly string[] | undefined;
+    readonly limit?: number | undefined;
+  }) {
+    this.#wanted = ids && new Set(ids);
+    this.#limit = limit;
+  }
+
+  /** How many more letters the limit allows. */
+  get remaining(): number {
+    return this.#limit - this.moved;
+  }
+
+  get isDone(): boolean {
+    return this.remaining === 0 || this.#wanted?.size === 0;
+  }
+
+  /** The ids for each request: a single `undefined` if all letters are selected. */
+  idBatches(): (readonly string[] | undefined)[] {
+    if (this.#wanted === undefined) return [undefined];
+    const { redriveIdsMax: size, redriveIdLengthMax } = COMMAND_BOUNDS;
+    // A longer id names no message, and is reported as not found.
+    const ids = [...this.#wanted].filter((id) => id.length <= redriveIdLengthMax);
+    const length = Math.ceil(ids.length / size);
+    return Array.from({ length }, (_, i) => ids.slice(i * size, (i + 1) * size));
+  }
+
+  /** Marks an id as found. Returns whether it is selected. */
+  find(id: string): boolean {
+    return this.#wanted?.delete(id) ?? true;
+  }
+
+  skip(id: string, cause: SkipCause): void {
+    this.left.push({ id, error: errorOf(id, cause) });
+  }
+
+  report(): RedriveReport {
+    const { moved, unlisted } = this;
+    // The search for ids ends at the limit, so the rest may exist.
+    const missing = Array.from(this.remaining === 0 ? [] : this.#wanted ?? [], (id) => {
+      const problem = "no such dead letter waits: it is gone, or a consumer has it";
+      return { id, error: cannot(id, problem, ErrorCode.messageNotFound) };
+    });
+    return { moved, left: [...this.left, ...missing], ...(unlisted > 0 ? { unlisted } : {}) };
+  }
+}
+
+function cannot(id: string, problem: string, code: number): FlowMQError {
+  return new FlowMQError(`Cannot bring ${id} back as ${problem}`, { code });
+}
+
+function errorOf(id: string, skip: SkipCause): Error {
+  const { cause, queue = "", bytes = 0, maxMessages = 0, maxBytes = 0 } = skip;
+  switch (cause) {
+    case "noOrigin":
+      return new TypeError(
+        `Cannot bring ${id} back as it does not say where it was: say where it is to go`,
+      );
+    case "leased":
+      return cannot(id, "a consumer has leased it: try again later", ErrorCode.messageLeased);
+    case "denied":
+      return cannot(id, `that takes the permission publish=${queue}`, ErrorCode.permissionDenied);
+    case "queueNotFound":
+      return new QueueNotFoundError(queue);
+    case "tooLarge":
+      return new MessageTooLargeError(bytes, maxBytes, queue);
+    case "queueFull": {
+      const limits = [
+        ...(maxMessages > 0 ? [`${maxMessages} messages`] : []),
+        ...(maxBytes > 0 ? [`${maxBytes} bytes`] : []),
+      ];
+      return new FlowMQError(
+        `Cannot bring more messages to queue ${JSON.stringify(queue)} as it is full: ` +
+          `${limits.join(" and ")} are the most allowed`,
+        { code: ErrorCode.queueFull },
+      );
+    }
+  }
+}
