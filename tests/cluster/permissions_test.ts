@@ -82,6 +82,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Queue.work": [async (queue) => {
     const stop = new AbortController();
     await queue.work(() => stop.abort(), { signal: stop.signal });
+    await queue.work(() => {}, { drain: true });
   }, "consume"],
   "Queue.peek": [(queue) => queue.peek().next(), "consume"],
   "Queue.deadLetters": [(queue) => queue.deadLetters(), "consume"],
