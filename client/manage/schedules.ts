@@ -77,8 +77,8 @@ export class Schedules<Body = string | Uint8Array> {
    * @returns The schedule.
    * @throws {TypeError} when there is neither `cron` nor `everyMs`, or both, or an option that only single
    *   messages have: `at` or `uniqueForMs`.
-   * @throws {RangeError} when there is a key and the queue has several partitions, or a value is out of its
-   *   range.
+   * @throws {RangeError} when a value is out of its range, or when there is a key, the queue has several partitions
+   *   and a node is older than 0.4.0.
    * @throws {QueueNotFoundError} when there is no such queue.
    * @throws {FlowMQError} with code `scheduleExists` when another schedule has this id, with
    *   `invalidArgument` when the cluster cannot use an option.
@@ -152,12 +152,14 @@ export class Schedules<Body = string | Uint8Array> {
     replace: boolean,
     options: WaitOptions,
   ): Promise<AddedSchedule> {
+    const isRoutable = message.key === undefined || (await this.#list(waitOf(options))).routesKeys;
     const { schedule, created, sameAs } = await this.#ask(
       `${replace ? "declare" : "add"} schedule ${JSON.stringify(id)}`,
       (partitionId, partitions) => {
-        if (message.key !== undefined && partitions > 1) {
+        if (!isRoutable && partitions > 1) {
           throw new RangeError(
-            `Cannot make a schedule with a key as the queue must have one partition: it has ${partitions}`,
+            `Cannot make a schedule with a key on a queue with ${partitions} partitions: ` +
+              "that needs FlowMQ 0.4.0 on all nodes",
           );
         }
         const wanted = { partitionId, id, timing, message };
@@ -191,12 +193,15 @@ export class Schedules<Body = string | Uint8Array> {
    * @throws {QueueNotFoundError} when there is no such queue.
    */
   async list(options: WaitOptions = {}): Promise<readonly ScheduleInfo[]> {
-    const { schedules } = await this.#ask(
+    return (await this.#list(options)).schedules;
+  }
+
+  #list(options: WaitOptions): Promise<ReplyTo<"listSchedules">> {
+    return this.#ask(
       `list the schedules of queue ${JSON.stringify(this.#queue)}`,
       (partitionId) => ({ kind: "listSchedules", partitionId }),
       options,
     );
-    return schedules;
   }
 
   /**

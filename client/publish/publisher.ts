@@ -50,6 +50,7 @@ import {
 } from "./message_properties.ts";
 import { checkFieldNames, checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs } from "../common/options.ts";
+import { warnOnce } from "../common/warnings.ts";
 import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { MessageBody } from "../typed/message_body.ts";
@@ -86,6 +87,8 @@ interface Waiting {
 export class Publisher implements ProducerEvents, ClientPart {
   readonly #core: ClientCore;
   readonly #queue: string;
+  /** The setting of the queue when it was last looked up. */
+  feedsOnly = false;
   #producers: PartitionProducer[] = [];
   /** Retired producers that still wait for the answers to what they have sent. */
   readonly #retired = new Set<PartitionProducer>();
@@ -346,9 +349,18 @@ export class Publisher implements ProducerEvents, ClientPart {
       this.#unconfirmedBytes < this.#core.settings.windowBytes;
   }
 
+  #warnOfUnique(): void {
+    warnOnce(
+      "unique with feedsOnly",
+      `cannot deduplicate fanned-out messages of queue ${JSON.stringify(this.#queue)} by unique ` +
+        "alone, because feedsOnly removes them at once. Add uniqueForMs",
+    );
+  }
+
   /** Adds one message to the open batch of its partition. */
   #put(message: CheckedMessage, call: Completion, leftMs = call.timeoutMs): void {
     const { body, place } = message;
+    if (this.feedsOnly && message.isUnique) this.#warnOfUnique();
     const partition = place === undefined
       ? this.#nextPartition
       : partitionOfKey(place, this.#producers.length);
@@ -363,6 +375,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   /** Adds the messages of one call to batches, if possible one for each partition. */
   #place(messages: readonly CheckedMessage[], call: Completion, leftMs = call.timeoutMs): void {
     if (messages.length === 1) return this.#put(messages[0]!, call, leftMs);
+    if (this.feedsOnly && messages.some(({ isUnique }) => isUnique)) this.#warnOfUnique();
     const held = this.#heldBack;
     if (held !== undefined && messages.some((one) => held.concerns(one))) {
       return this.#dealCall(messages, call, leftMs);
@@ -468,7 +481,8 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#tellIdle();
   }
 
-  #bind({ partitions, growingFrom }: QueueInfo): void {
+  #bind({ partitions, growingFrom, settings }: QueueInfo): void {
+    this.feedsOnly = settings.feedsOnly;
     this.#heldBack = growingFrom === undefined
       ? undefined
       : new HeldBack(growingFrom, this.#core.nowMs);

@@ -63,6 +63,8 @@ interface Waiting {
   state: "new" | "publishing" | "published";
   /** Set once it is published. */
   place?: MessagePlace;
+  /** Whether its queue removes the messages that it fans out. */
+  feedsOnly?: boolean;
   /** Replies that overtook the receipt. They are not acked yet, so the prefetch limits them. */
   early?: Delivery[];
   /** Why it is still new. */
@@ -130,7 +132,9 @@ export class Requester implements ClientPart {
       const publish = (replyTo: string) => {
         one.state = "publishing";
         const leftMs = this.#leftMs(one);
+        let publisher: Publisher;
         const stored = ({ partition, offset }: Receipt) => {
+          one.feedsOnly = publisher.feedsOnly;
           one.state = "published";
           one.place = { queue, partition, offset };
           if (signal?.aborted) this.#withdraw(one.place);
@@ -139,7 +143,8 @@ export class Requester implements ClientPart {
         const failed = (error: unknown) => this.#notPublished(id, error);
         const timed = { ...options, timeoutMs: leftMs, ttlMs: leftMs };
         try {
-          this.#publisherOf(queue).send(body, timed, stored, failed, { replyTo, id });
+          publisher = this.#publisherOf(queue);
+          publisher.send(body, timed, stored, failed, { replyTo, id });
         } catch (error) {
           failed(error);
         }
@@ -226,6 +231,9 @@ export class Requester implements ClientPart {
       waitedMs = Math.ceil(one.timeoutMs - leftMs);
       detail = `the request expired before its timeout of ${one.timeoutMs} ms. ` +
         "Raise the TTL of the queue, or add workers";
+    } else if (one.feedsOnly) {
+      detail = "the queue has feedsOnly, and fan-out copies of a request get no reply. " +
+        "Send the request to the target queue";
     } else if (one.state === "published") {
       detail = "the request was stored, but no worker replied. " +
         "Check that the queue has consumers and is not paused";

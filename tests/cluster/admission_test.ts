@@ -4,8 +4,9 @@
  * @module
  */
 
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
+import { warningsOf } from "../../client/_testing.ts";
 import type { Client } from "../../mod.ts";
 import { partitionOfKey } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
@@ -147,6 +148,8 @@ Deno.test("a schedule with a key follows its key, and keeps its deduplication", 
   await queue.schedules.pause("interest");
   await client.editQueue("accounts", { partitions: 4 });
   await queue.purge();
+  assertEquals((await queue.schedules.ensure("interest", options)).created, false);
+  assert((await queue.schedules.ensure("yearly", { cron: "@yearly", body: "", key })).created);
   await queue.schedules.resume("interest");
   await using consumer = queue.consume();
   // The second one is stored while the first is still leased.
@@ -228,4 +231,17 @@ Deno.test("the command line warns of a fan-out target that does not exist", asyn
   assertMatch(await run("info", "orders"), /target not found: "mails"/);
   await run("add", "mails");
   assertMatch(await run("edit", "orders", "--feeds", "mails,sms"), /target not found: "sms"\./);
+});
+
+Deno.test("a feedsOnly queue explains why it finds no duplicate and gives no reply", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 1 });
+  await using client = await cluster.connect();
+  await client.createQueue("mails");
+  await client.createQueue("orders", { feeds: [{ queue: "mails" }], feedsOnly: true });
+  const orders = client.queue("orders");
+  const timed = { unique: "a", uniqueForMs: 60_000 };
+  assertEquals(await warningsOf(() => orders.publish("", timed)), []);
+  const warnings = await warningsOf(() => orders.publish("", { unique: "b" }));
+  assertMatch(warnings.join(), /"orders" .* Add uniqueForMs/);
+  await assertRejects(() => orders.request("", { timeoutMs: 1_500 }), Error, "has feedsOnly");
 });

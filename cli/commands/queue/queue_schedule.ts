@@ -72,7 +72,7 @@ export const queueScheduleAdd = clusterCommand({
     replace: switchFlag({ help: "With --id: change the schedule if there is another one." }),
     body: textFlag({ help: "The message; empty where neither --body nor --file is given." }),
     file: pathFlag({ help: "The file that is the message, as it is now." }),
-    key: textFlag({ help: "The key of the message; the queue must have one partition." }),
+    key: textFlag({ help: "The key of the message." }),
     header: headersFlag({ short: "H", help: "A header of the message." }),
     ttl: durationFlag({
       help: "Each message expires after so much time, if nobody holds it then.",

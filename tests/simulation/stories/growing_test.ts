@@ -144,3 +144,42 @@ Deno.test("a message is stored once within its time, while its queue grows, move
   }
   await stage.wait(client.close());
 });
+
+Deno.test("fan-out copies keep key order while their full target grows twice and loses its leaders", async () => {
+  const stage = new Stage(1, { shards: 3 });
+  await stage.start();
+  const { client } = await stage.connect(stage.cluster.nodes, { name: "publisher" });
+  const { client: worker } = await stage.connect(stage.cluster.nodes, { name: "worker" });
+  await stage.wait(client.createQueue("ledger", { order: "key", maxMessages: 6 }));
+  await stage.wait(client.createQueue("orders", { feeds: [{ queue: "ledger" }], feedsOnly: true }));
+  const { counts, go } = publisher(stage, client);
+  const seen = new Set<number>();
+  const newest = new Map<string, number>();
+  const late: number[] = [];
+  void (async () => {
+    for await (const delivery of worker.queue("ledger").consume({ prefetch: 6 })) {
+      const number = Number(delivery.text().replace("message-", ""));
+      const { key } = delivery;
+      if (key !== undefined && number < (newest.get(key) ?? 0)) late.push(number);
+      else if (key !== undefined) newest.set(key, number);
+      seen.add(number);
+      void delivery.ack().catch(() => {});
+    }
+  })().catch(() => {});
+  for (const [at, partitions] of [3, 6].entries()) {
+    await stage.wait(client.queue("ledger").pause());
+    await go(200);
+    await stage.wait(client.editQueue("ledger", { partitions }));
+    await go(40);
+    const node = stage.cluster.nodes[at]!;
+    node.kill();
+    await go(100);
+    node.start();
+    await stage.wait(client.queue("ledger").resume());
+    await stage.pass(3_000);
+  }
+  await stage.until(() => seen.size === 170);
+  assertEquals([counts, late], [{ stored: 170, failed: 0 }, []]);
+  assert(stage.world.counters.get("queue: transfers rerouted") > 0);
+  await stage.end();
+});
