@@ -7,7 +7,7 @@
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { needsAttention } from "../../health/queue_health.ts";
-import type { NodeNumbers, Trend } from "../api/json_forms.ts";
+import type { NodeNumbers, QueueNumbers, Trend } from "../api/json_forms.ts";
 import { Chart } from "../parts/chart.tsx";
 import { AwaitingQueues, Health } from "../parts/health.tsx";
 import { Card, Figure } from "../parts/marks.tsx";
@@ -15,7 +15,7 @@ import { useAnswer } from "../state/answers.ts";
 import { clusterNumbers, live, moments } from "../state/live.ts";
 import { cluster } from "../state/nodes.ts";
 import { link, queueLink } from "../state/route.ts";
-import { deadLettersWaiting } from "../state/dead_letter_counts.ts";
+import { deadLettersWaiting, hasDeadLetters } from "../state/dead_letter_counts.ts";
 import { brief, count, rate, size } from "../words/numbers.ts";
 import { ratesOf, series } from "../words/series.ts";
 import { Queues } from "./queue_list.tsx";
@@ -28,7 +28,7 @@ export function Overview() {
       <h1 class="unseen">Queues</h1>
       <div>
         <Health />
-        <StalledQueues />
+        <QueueAlerts />
       </div>
       <div class="columns">
         <Flow />
@@ -42,23 +42,48 @@ export function Overview() {
 /** So many queues are named. */
 const NAMES_MAX = 4;
 
-/** The queues in which messages wait that nobody gets. */
-function StalledQueues() {
-  const still = [...live.value!.queues.values()].filter(needsAttention)
-    .toSorted((a, b) => b.ready - a.ready);
-  if (still.length === 0) return null;
+function QueueAlerts() {
+  const { queues } = live.value!;
+  const all = [...queues.values()];
+  return (
+    <>
+      <QueueAlert
+        queues={all.filter(needsAttention).toSorted((a, b) => b.ready - a.ready)}
+        one="needs attention"
+        several="need attention"
+      />
+      <QueueAlert
+        queues={all.filter((queue) => hasDeadLetters(queue, queues))}
+        one="has dead letters"
+        several="have dead letters"
+        tab="dead-letters"
+      />
+    </>
+  );
+}
+
+interface QueueAlertProps {
+  readonly queues: readonly QueueNumbers[];
+  /** The predicate of the sentence, in the singular and the plural. */
+  readonly one: string;
+  readonly several: string;
+  /** The tab that the links open. */
+  readonly tab?: string;
+}
+
+function QueueAlert({ queues, one, several, tab }: QueueAlertProps) {
+  if (queues.length === 0) return null;
   return (
     <p class="state warn">
       <span>
-        {still.length === 1 ? "One queue needs" : `${count(still.length)} queues need`} attention:
-        {" "}
-        {still.slice(0, NAMES_MAX).map(({ name }, i) => (
+        {queues.length === 1 ? `One queue ${one}: ` : `${count(queues.length)} queues ${several}: `}
+        {queues.slice(0, NAMES_MAX).map(({ name }, i) => (
           <Fragment key={name}>
             {i > 0 && ", "}
-            <a href={queueLink(name)}>{name}</a>
+            <a href={queueLink(name, tab)}>{name}</a>
           </Fragment>
         ))}
-        {still.length > NAMES_MAX && ` and ${count(still.length - NAMES_MAX)} more`}.
+        {queues.length > NAMES_MAX && ` and ${count(queues.length - NAMES_MAX)} more`}.
       </span>
     </p>
   );

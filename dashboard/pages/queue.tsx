@@ -106,44 +106,46 @@ function Orders({ queue }: QueueProps) {
       {may("manage", name) && (
         <>
           {!paused && <Action run={() => pause(name)}>Pause</Action>}
-          <Risk
-            asks={`Purge ${name}?`}
-            loses={
-              <>
-                <p>
-                  <strong>{many(waiting, "message")}</strong> will be gone for good:{" "}
-                  {many(ready, "ready one")}, {many(delayed, "delayed one")}.
-                </p>
-                <p>
-                  What consumers hold stays ({many(leased, "message")}), and so do dead letters.
-                </p>
-              </>
-            }
-            yes={`Purge ${many(waiting, "message")}`}
-            run={() => purge(name)}
-          >
-            Purge
-          </Risk>
-          <Risk
-            asks={`Delete ${name}?`}
-            loses={
-              <>
-                <p>
-                  The queue, its settings, its schedules and{" "}
-                  <strong>{many(waiting + leased, "message")}</strong> will be gone for good.
-                </p>
-                <p>Its dead letters stay in a queue of their own.</p>
-              </>
-            }
-            yes={`Delete ${name}`}
-            run={async () => {
-              const done = await remove(name);
-              goTo("#/");
-              return done;
-            }}
-          >
-            Delete
-          </Risk>
+          <span class="destructive">
+            <Risk
+              asks={`Purge ${name}?`}
+              loses={
+                <>
+                  <p>
+                    <strong>{many(waiting, "message")}</strong> will be gone for good:{" "}
+                    {many(ready, "ready one")}, {many(delayed, "delayed one")}.
+                  </p>
+                  <p>
+                    What consumers hold stays ({many(leased, "message")}), and so do dead letters.
+                  </p>
+                </>
+              }
+              yes={`Purge ${many(waiting, "message")}`}
+              run={() => purge(name)}
+            >
+              Purge
+            </Risk>
+            <Risk
+              asks={`Delete ${name}?`}
+              loses={
+                <>
+                  <p>
+                    The queue, its settings, its schedules and{" "}
+                    <strong>{many(waiting + leased, "message")}</strong> will be gone for good.
+                  </p>
+                  <p>Its dead letters stay in a queue of their own.</p>
+                </>
+              }
+              yes={`Delete ${name}`}
+              run={async () => {
+                const done = await remove(name);
+                goTo("#/");
+                return done;
+              }}
+            >
+              Delete
+            </Risk>
+          </span>
         </>
       )}
     </div>

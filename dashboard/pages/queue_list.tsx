@@ -4,7 +4,8 @@
  * @module
  */
 
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { signal } from "@preact/signals";
+import { useEffect, useMemo, useRef } from "preact/hooks";
 import { needsAttention } from "../../health/queue_health.ts";
 import type { QueueNumbers } from "../api/json_forms.ts";
 import { type Column, type Sorting, VirtualTable } from "../parts/virtual_table.tsx";
@@ -12,8 +13,8 @@ import { Condition, ConditionBadge } from "../parts/condition.tsx";
 import { live } from "../state/live.ts";
 import { goTo, isMessageId, messageLink, queueLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLettersOf, isForDeadLetters } from "../state/dead_letter_counts.ts";
-import { age, brief, count, rate } from "../words/numbers.ts";
+import { deadLettersOf, hasDeadLetters } from "../state/dead_letter_counts.ts";
+import { age, brief, count, naturalKey, rate } from "../words/numbers.ts";
 import { NewQueue } from "./new_queue.tsx";
 
 interface Numbers {
@@ -37,16 +38,21 @@ const SORTS: Readonly<Record<string, (queue: QueueNumbers, numbers: Numbers) => 
 const FILTERS: Readonly<Record<string, (queue: QueueNumbers, numbers: Numbers) => boolean>> = {
   All: () => true,
   "Need attention": needsAttention,
-  "Dead letters": (queue, { queues }) =>
-    deadLettersOf(queue, queues) > 0 ||
-    isForDeadLetters(queue) && queue.ready + queue.delayed > 0,
+  "Dead letters": (queue, { queues }) => hasDeadLetters(queue, queues),
   Active: ({ rates }) => rates.published > 0 || rates.acked > 0,
 };
 
+/** Outside the component, so that it survives a visit to a queue. */
+const view = signal<{ search: string; filter: string; sorting: Sorting }>({
+  search: "",
+  filter: "All",
+  sorting: { by: "Queue", isDown: false },
+});
+
 export function Queues() {
-  const [search, setSearch] = useState("");
-  const [filter, setFilter] = useState("All");
-  const [sorting, setSorting] = useState<Sorting>({ by: "Queue", isDown: false });
+  const { search, filter, sorting } = view.value;
+  const change = (changes: Partial<typeof view.value>) =>
+    view.value = { ...view.value, ...changes };
   const isPointed = useRef(false);
   const shown = useRef<readonly string[]>([]);
   const numbers = live.value!;
@@ -65,7 +71,7 @@ export function Queues() {
   }, [stamp, asked]);
 
   const sortBy = (by: string) =>
-    setSorting((now) => ({ by, isDown: now.by === by ? !now.isDown : by !== "Queue" }));
+    change({ sorting: { by, isDown: sorting.by === by ? !sorting.isDown : by !== "Queue" } });
   const open = (event: KeyboardEvent) => {
     if (event.key !== "Enter") return;
     if (isMessageId(search) && !numbers.queues.has(search)) goTo(messageLink(search));
@@ -74,7 +80,7 @@ export function Queues() {
   return (
     <section aria-label="Queues" class="queues">
       <div class="tools">
-        <SearchBox value={search} onInput={setSearch} onKeyDown={open} />
+        <SearchBox value={search} onInput={(search) => change({ search })} onKeyDown={open} />
         <span class="switch" role="group" aria-label="Which queues">
           {Object.entries(FILTERS).map(([name, fits]) => {
             let fitting = 0;
@@ -84,7 +90,7 @@ export function Queues() {
                 type="button"
                 key={name}
                 aria-pressed={filter === name}
-                onClick={() => setFilter(name)}
+                onClick={() => change({ filter: name })}
               >
                 {name} <small>{count(fitting)}</small>
               </button>
@@ -120,12 +126,14 @@ function sorted(numbers: Numbers, search: string, filter: string, { by, isDown }
   for (const queue of numbers.queues.values()) {
     if (queue.name.toLowerCase().includes(wanted) && fits(queue, numbers)) found.push(queue);
   }
-  const rank = SORTS[by];
-  const ranks = rank && new Map(found.map((queue) => [queue, rank(queue, numbers)]));
-  const byName = (a: QueueNumbers, b: QueueNumbers) => a.name < b.name ? -1 : 1;
-  found.sort((a, b) => (ranks === undefined ? 0 : ranks.get(a)! - ranks.get(b)!) || byName(a, b));
-  if (isDown) found.reverse();
-  return found.map(({ name }) => name);
+  const rows = found.map((queue) => ({
+    name: queue.name,
+    rank: SORTS[by]?.(queue, numbers) ?? 0,
+    key: naturalKey(queue.name),
+  }));
+  rows.sort((a, b) => a.rank - b.rank || (a.key < b.key ? -1 : 1));
+  if (isDown) rows.reverse();
+  return rows.map(({ name }) => name);
 }
 
 function columnsFor(numbers: Numbers): Column<string>[] {

@@ -38,26 +38,28 @@ export function Schedules({ queue }: QueueProps) {
         <p class="nothing">No schedules. One publishes a message by itself, again and again.</p>
       )}
       {schedules.length > 0 && (
-        <table class="card">
-          <thead>
-            <tr>
-              <th scope="col">Schedule</th>
-              <th scope="col">When</th>
-              <th scope="col">Next</th>
-              <th scope="col" class="wide">Last</th>
-              <th scope="col" class="number wide">Published</th>
-              <th scope="col" class="number wide">Body</th>
-              <th scope="col">
-                <span class="unseen">What to do</span>
-              </th>
-            </tr>
-          </thead>
-          <tbody>
-            {schedules.map((one) => (
-              <Row key={one.id} queue={name} schedule={one} reload={reload} />
-            ))}
-          </tbody>
-        </table>
+        <div class="card">
+          <table>
+            <thead>
+              <tr>
+                <th scope="col">Schedule</th>
+                <th scope="col">When</th>
+                <th scope="col">Next</th>
+                <th scope="col" class="wide">Last</th>
+                <th scope="col" class="number wide">Published</th>
+                <th scope="col" class="number wide">Body</th>
+                <th scope="col">
+                  <span class="unseen">What to do</span>
+                </th>
+              </tr>
+            </thead>
+            <tbody>
+              {schedules.map((one) => (
+                <Row key={one.id} queue={name} schedule={one} reload={reload} />
+              ))}
+            </tbody>
+          </table>
+        </div>
       )}
     </section>
   );

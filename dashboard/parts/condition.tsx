@@ -8,6 +8,8 @@ import type { QueueCondition } from "../../health/queue_health.ts";
 import { path } from "../api/ask.ts";
 import type { Explanation, QueueNumbers } from "../api/json_forms.ts";
 import { useAnswer } from "../state/answers.ts";
+import { deadLettersOf } from "../state/dead_letter_counts.ts";
+import { live } from "../state/live.ts";
 import { resume } from "../state/orders.ts";
 import { may } from "../state/session.ts";
 import { Action } from "./buttons.tsx";
@@ -36,6 +38,9 @@ interface ConditionProps {
 
 /** In a word. */
 export function ConditionBadge({ queue }: ConditionProps) {
+  if (queue.condition === "empty" && deadLettersOf(queue, live.value!.queues) > 0) {
+    return <Badge mood="warn">has dead letters</Badge>;
+  }
   const [mood, word] = WORDS[queue.condition];
   return <Badge mood={mood}>{word}</Badge>;
 }

@@ -70,7 +70,7 @@ export function HowToConsume({ queue }: { queue: string }) {
       {isOpen && (
         <Dialog title={`Consume from ${queue}`} onClose={() => setOpen(false)}>
           <p>In a terminal, to see what comes:</p>
-          <pre>{`flowmq sub ${quoted(queue)}${serverFlag()}`}</pre>
+          <pre>{subCommand(queue)}</pre>
           <p>In a program:</p>
           <pre>{`import { connect } from "${module}";
 
@@ -86,6 +86,13 @@ for await (const message of client.queue(${JSON.stringify(queue)}).consume()) {
       )}
     </>
   );
+}
+
+/** After `--`, a name that begins with a dash is not taken for a flag. */
+function subCommand(queue: string): string {
+  return queue.startsWith("-")
+    ? `flowmq sub${serverFlag()} -- ${quoted(queue)}`
+    : `flowmq sub ${quoted(queue)}${serverFlag()}`;
 }
 
 /** A word for a shell. */

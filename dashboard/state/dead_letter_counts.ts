@@ -4,10 +4,14 @@
  * @module
  */
 
-import { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
+import {
+  deadLetterQueueOf,
+  isDeadLetterQueue,
+  originOfDead,
+} from "../../queue/format/queue_name.ts";
 import type { QueueNumbers } from "../api/json_forms.ts";
 
-export function isForDeadLetters({ name, forDeadLetters = false }: QueueNumbers): boolean {
+function isForDeadLetters({ name, forDeadLetters = false }: QueueNumbers): boolean {
   return isDeadLetterQueue(name, { forDeadLetters });
 }
 
@@ -24,6 +28,18 @@ export function deadLettersOf(
   if (queue.dead === 0 && queue.forDeadLetters !== true) return 0;
   const letters = queues.get(deadLetterPlaceOf(queue));
   return letters === undefined ? 0 : letters.ready + letters.leased + letters.delayed;
+}
+
+/** Whether a queue has dead letters. `X.dead` counts only if `X` does not already stand for it. */
+export function hasDeadLetters(
+  queue: QueueNumbers,
+  queues: ReadonlyMap<string, QueueNumbers>,
+): boolean {
+  if (deadLettersOf(queue, queues) > 0) return true;
+  if (!isForDeadLetters(queue) || queue.ready + queue.leased + queue.delayed === 0) return false;
+  const origin = queues.get(originOfDead(queue.name));
+  return origin === undefined || deadLetterPlaceOf(origin) !== queue.name ||
+    deadLettersOf(origin, queues) === 0;
 }
 
 /** How many dead letters wait in all places for them. */

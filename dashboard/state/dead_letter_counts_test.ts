@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { QueueNumbers } from "../api/json_forms.ts";
-import { deadLettersOf } from "./dead_letter_counts.ts";
+import { deadLettersOf, hasDeadLetters } from "./dead_letter_counts.ts";
 
 function queue(more: Partial<QueueNumbers>): QueueNumbers {
   return {
@@ -27,4 +27,15 @@ Deno.test("the dead letters of a queue are where its settings say", () => {
     ["morgue", queue({ name: "morgue", ready: 1, delayed: 1 })],
   ]);
   assertEquals([usual, other, queue({})].map((one) => deadLettersOf(one, queues)), [3, 2, 0]);
+});
+
+Deno.test("a queue and its dead-letter queue count once", () => {
+  const all = [
+    queue({ dead: 5 }),
+    queue({ name: "orders.dead", ready: 5 }),
+    queue({ name: "deleted.dead", ready: 1 }),
+    queue({ name: "emptied.dead" }),
+  ];
+  const queues = new Map(all.map((one) => [one.name, one]));
+  assertEquals(all.map((one) => hasDeadLetters(one, queues)), [true, false, true, false]);
 });

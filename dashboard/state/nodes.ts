@@ -42,6 +42,12 @@ export function useFreshCluster(): void {
   const freshness = { stamp: stampOf(), everyMs: OLD_MS };
   const { value } = useAnswer<Cluster>("GET /cluster", {}, freshness);
   useEffect(() => {
-    if (value !== undefined) cluster.value = value;
+    if (value === undefined) return;
+    // A node that is down has no port. Keep its last one, so that the link to its dashboard works once it is back.
+    const nodes = value.nodes.map((node) => ({
+      ...cluster.value?.nodes.find(({ id }) => id === node.id),
+      ...node,
+    }));
+    cluster.value = { ...value, nodes };
   }, [value]);
 }

@@ -85,7 +85,7 @@ export function until(at: string, nowMs = Date.now()): string {
   return ms < 1_000 ? "now" : `in ${span(ms)}`;
 }
 
-const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "long" });
 const day = new Intl.DateTimeFormat("en-GB", {
   weekday: "short",
   day: "numeric",
@@ -93,10 +93,25 @@ const day = new Intl.DateTimeFormat("en-GB", {
   hour: "2-digit",
   minute: "2-digit",
   second: "2-digit",
+  timeZoneName: "short",
 });
 
 /** A moment in the zone of whoever reads it: without the day where that is today. */
 export function moment(at: string): string {
   const date = new Date(at);
   return date.toDateString() === new Date().toDateString() ? clock.format(date) : day.format(date);
+}
+
+/**
+ * A key that sorts the numbers in a name by value. Comparing keys is much faster than `Intl.Collator`.
+ *
+ * @example
+ * ```ts
+ * import { assert } from "@std/assert";
+ *
+ * assert(naturalKey("tenant-2") < naturalKey("tenant-10"));
+ * ```
+ */
+export function naturalKey(name: string): string {
+  return name.replace(/\d+/g, (digits) => digits.padStart(20, "0"));
 }

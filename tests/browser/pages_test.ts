@@ -60,6 +60,8 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await row("reports delayed").waitFor();
     await row("payments busy").waitFor();
     await page.getByText(/2 queues need attention: mails, invoices/).waitFor();
+    await page.getByText("One queue has dead letters: payments").waitFor();
+    await page.getByRole("button", { name: "Dead letters 1" }).waitFor();
     await page.getByText(/Cluster healthy. 3 nodes up/).waitFor();
   });
 
@@ -103,6 +105,10 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await page.keyboard.type("PAY");
     await row("orders").waitFor({ state: "detached" });
     assertEquals(await page.locator("tbody a.name").allInnerTexts(), ["payments", "payments.dead"]);
+    await page.locator("tbody a.name").first().click();
+    await page.getByRole("heading", { name: "payments" }).waitFor();
+    await page.goBack();
+    assertEquals(await page.getByRole("searchbox").inputValue(), "PAY");
     await page.getByRole("searchbox").fill("");
     await page.getByRole("button", { name: "Ready", exact: true }).click();
     await until("the queue with most messages is first", async () => {
