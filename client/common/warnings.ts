@@ -20,7 +20,7 @@ export function warnOnce(kind: string, text: string): void {
 }
 
 /** Characters of JSON that are inspected per sweep, so that the search costs a busy publisher almost nothing. */
-const INSPECTED_LENGTH_MAX = 256 * 1024;
+const INSPECTED_LENGTH_MAX = 64 * 1024;
 
 let inspectedLength = 0;
 

@@ -63,8 +63,7 @@ export function toJson(value: unknown): string {
 interface Loss {
   /** What it is, what JSON makes of it, and the fix. */
   readonly kind: string;
-  /** From the value up to the body. */
-  readonly path: (string | number)[];
+  readonly path: readonly (string | number)[];
 }
 
 /** Values that are nested deeper are not inspected. */
@@ -81,7 +80,7 @@ function warnOfLoss(body: unknown): void {
   }
   if (loss === undefined) return;
   // Other property names are probably data, such as email addresses, which does not belong in a log.
-  const path = loss.path.reverse().map((name) =>
+  const path = loss.path.map((name) =>
     typeof name === "number" ? `[${name}]` : IDENTIFIER.test(name) ? `.${name}` : "[…]"
   ).join("");
   warnOnce(
@@ -96,16 +95,22 @@ function findLoss(value: unknown, depth: number): Loss | undefined {
     return { kind: `${value}, which becomes null. Convert it to a string`, path: [] };
   }
   if (typeof value !== "object" || value === null || depth > DEPTH_MAX) return undefined;
-  const object = value as Readonly<Record<string | number, unknown>>;
-  const isArray = Array.isArray(value);
-  const kind = isArray || value.constructor === Object ? undefined : lostKindOf(value);
+  const object = value as Readonly<Record<string, unknown>>;
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length; at++) {
+      const loss = findLoss(value[at], depth + 1);
+      if (loss !== undefined) return { ...loss, path: [at, ...loss.path] };
+    }
+    return undefined;
+  }
+  const kind = value.constructor === Object ? undefined : lostKindOf(value);
   if (kind !== undefined) return { kind, path: [] };
   if (typeof object["toJSON"] === "function") return undefined;
-  for (const name of isArray ? value.keys() : Object.keys(value)) {
+  for (const name in object) {
     const loss = findLoss(object[name], depth + 1);
-    if (loss === undefined) continue;
-    loss.path.push(name);
-    return loss;
+    if (loss !== undefined && Object.hasOwn(object, name)) {
+      return { ...loss, path: [name, ...loss.path] };
+    }
   }
   return undefined;
 }

@@ -45,7 +45,10 @@ export function feedsProblem(value: unknown): string | undefined {
 }
 
 function feedProblem(feed: unknown): string | undefined {
-  if (typeof feed !== "object" || feed === null) return "A feed must name a queue";
+  if (typeof feed !== "object" || feed === null) {
+    const queue = JSON.stringify(typeof feed === "string" ? feed : "NAME");
+    return `A feed must name a queue in an object, as in { queue: ${queue} }`;
+  }
   const { queue, key = "", headers = {}, ...others } = feed as Record<string, unknown>;
   const problem = queueNameProblem(queue);
   if (problem !== undefined) return `A feed must name a queue: ${problem}`;
