@@ -263,20 +263,20 @@ export class Queue<
   }
 
   /**
-   * Works on the messages of the queue: a handler does the job that each one asks for. This is the simplest way to
-   * consume; {@linkcode consume} is for those who want to take messages themselves.
+   * Runs a worker, which calls a handler for each message. This is the simplest way to consume; use
+   * {@linkcode consume} to write the loop yourself.
    *
-   * A handler that returns has its message acked. If it throws, the message comes again after the queue's back-off, and
-   * goes to the dead letters after the last of `maxDeliveries`; an {@linkcode UnrecoverableError} sends it there at once.
-   * What the handler settles itself, as by `job.nack({ delayMs })`, stays so. What it returns is the answer if the
-   * message is a request.
+   * If the handler returns, the message is acked, and a request gets the return value as its reply. If it throws, the
+   * job is retried with the queue's backoff, and dead-lettered after `maxDeliveries` attempts; an
+   * {@linkcode UnrecoverableError} dead-letters it at once. A job whose signal was aborted is not acked by returning.
+   * A handler can also settle the message itself, for example with `job.nack({ delayMs })`.
    *
-   * The worker holds no more messages than it does jobs at a time, so that others get their share. It keeps a message
-   * for as long as its job runs. Outages and changes of leader are survived; abort `signal` to end the worker.
+   * The worker leases no more messages than it runs jobs, and extends each lease while its job runs. It survives
+   * outages and failovers. Abort `signal` or close the client to shut it down gracefully.
    *
-   * @param handler Does a job. Its second argument is a signal that is aborted when the job should end.
-   * @param options How many jobs at a time, how long they may take, and when to end.
-   * @returns After an abort, once the jobs at hand are finished or given back: how many jobs there were.
+   * @param handler Runs a job, in the async context of this call. Its second argument is the job's abort signal.
+   * @param options Concurrency, timeouts, and when to stop.
+   * @returns The number of jobs by outcome, once the running jobs have finished or were released.
    * @throws {TypeError} when the handler is no function, or an option has the wrong type or is misspelt.
    * @throws {RangeError} when an option is out of its range.
    * @throws {QueueNotFoundError} when there is no such queue, and `create` is false.
@@ -292,7 +292,7 @@ export class Queue<
    * await client.close();
    * ```
    */
-  work(handler: JobHandler<Value>, options: WorkOptions = {}): Promise<WorkReport> {
+  work(handler: JobHandler<Value>, options: WorkOptions<Value> = {}): Promise<WorkReport> {
     return work(this.#host.core, this.name, handler, options, this.#schema);
   }
 

@@ -137,6 +137,7 @@ export function typed(
       same<typeof deliveries, readonly Delivery<Job>[]>(true);
     }
     await visits.work(({ value }) => same<typeof value, { at: Date; count: number }>(true));
+    await jobs.work(() => {}, { onFailure: (_error, { value }) => same<typeof value, Job>(true) });
     for (const { value } of await jobs.receive()) same<typeof value, Job>(true);
     // Looking at messages checks nothing.
     for await (const { value } of jobs.peek()) same<typeof value, unknown>(true);
