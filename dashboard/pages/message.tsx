@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isDeadLetterQueue, originOfDead } from "../../queue/format/queue_name.ts";
 import { ask, path } from "../api/ask.ts";
 import type {
   Explanation,
@@ -18,7 +19,9 @@ import { Card, type Mood, StateBadge, Trouble } from "../parts/marks.tsx";
 import { Why } from "../parts/why.tsx";
 import { type Answer, useAnswer } from "../state/answers.ts";
 import { change } from "../state/orders.ts";
-import { goTo, queueLink } from "../state/route.ts";
+import { live } from "../state/live.ts";
+import { redrive } from "../state/redrive.ts";
+import { goTo, messageLink, queueLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
 import { ago, moment, span } from "../words/numbers.ts";
 
@@ -66,6 +69,10 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
     { stamp: found.value?.state, everyMs: OLD_MS },
   );
   const { state, message } = found.value ?? {};
+  const death = message && state !== "acked" ? deathOf(message) : undefined;
+  if (message !== undefined && death !== undefined) {
+    return <DeadLetterPage queue={queue} place={place} message={message} death={death} />;
+  }
   return (
     <article>
       <header class="title">
@@ -110,11 +117,127 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
   );
 }
 
-function Details({ message }: { message: Message }) {
+const DEAD_PREFIX = "flowmq-dead-";
+
+/** The dead-letter headers of a message. Any publisher can set them, so each may be missing or malformed. */
+interface Death {
+  readonly queue: string;
+  readonly reason: string;
+  readonly partition?: string;
+  readonly offset?: string;
+  readonly deliveries?: string;
+  readonly at?: string;
+  readonly detail?: string;
+}
+
+const DEATH_TITLES: ReadonlyMap<string, string> = new Map([
+  ["maxDeliveries", "Failed too often"],
+  ["rejected", "Rejected"],
+  ["expired", "Expired"],
+]);
+
+function deathOf({ headers }: Message): Death | undefined {
+  const { queue, reason, ...others } = Object.fromEntries(
+    Object.entries(headers).filter(([name]) => name.startsWith(DEAD_PREFIX))
+      .map(([name, value]) => [name.slice(DEAD_PREFIX.length), value]),
+  );
+  return queue === undefined || reason === undefined ? undefined : { ...others, queue, reason };
+}
+
+interface DeadLetterProps {
+  /** The dead-letter queue. */
+  readonly queue: string;
+  /** The path of the message in the API. */
+  readonly place: string;
+  readonly message: Message;
+  readonly death: Death;
+}
+
+/** A dead letter: the error first, then the attempts and the payload. */
+function DeadLetterPage({ queue, place, message, death }: DeadLetterProps) {
+  const { id, state } = message;
+  const { queue: origin, partition = "", offset = "", deliveries, at = "", detail } = death;
+  const original = /^\d+\/\d+$/.test(`${partition}/${offset}`)
+    ? `${origin}/${partition}/${offset}`
+    : undefined;
+  const mayReadHistory = original !== undefined && live.value?.queues.has(origin) === true &&
+    may("consume", origin);
+  const history = useAnswer<MessageHistory>(
+    mayReadHistory
+      ? `GET ${path`/queues/${origin}/messages/${partition}/${offset}/history`}`
+      : undefined,
+  );
+  // The queue whose list of dead letters has this one.
+  const owner = live.value?.queues.get(queue)?.forDeadLetters === true
+    ? queue
+    : isDeadLetterQueue(queue)
+    ? originOfDead(queue)
+    : origin;
+  const list = queueLink(owner, "dead-letters");
+  const retry = async (): Promise<string> => {
+    const done = await redrive(owner, { ids: [id] }, 1);
+    goTo(list);
+    return done;
+  };
+  const remove = async (): Promise<string> => {
+    const { removal } = await ask<{ removal: string }>(`DELETE ${place}`);
+    goTo(list);
+    return removal === "removed" ? `${id} is deleted` : `${id} was already gone`;
+  };
+  const headers = Object.fromEntries(
+    Object.entries(message.headers).filter(([name]) => !name.startsWith(DEAD_PREFIX)),
+  );
+  return (
+    <article>
+      <header class="title">
+        <h2>Dead letter {id}</h2>
+        {state === "leased" && <StateBadge state={state} />}
+        {state !== "leased" && may("publish", origin) && (
+          <Action kind="main" run={retry}>Retry</Action>
+        )}
+        {state !== "leased" && may("manage", queue) && (
+          <Risk
+            asks={`Delete ${id}?`}
+            loses={<p>The dead letter cannot be retried or restored afterwards.</p>}
+            yes="Delete the dead letter"
+            no="Cancel"
+            run={remove}
+          >
+            Delete message
+          </Risk>
+        )}
+        <a href={list}>All dead letters</a>
+      </header>
+      <Card title="Error">
+        <p>
+          <strong>{DEATH_TITLES.get(death.reason) ?? death.reason}</strong> in{" "}
+          {original === undefined ? origin : <a href={messageLink(original)}>{original}</a>}
+          {!Number.isNaN(Date.parse(at)) && <>, {moment(at)} ({ago(at)})</>}
+        </p>
+        {detail === undefined
+          ? <p class="nothing">No consumer reported an error.</p>
+          : <pre class="error-detail">{detail}</pre>}
+      </Card>
+      <History
+        title={deliveries === undefined ? "Attempts" : `Attempts: ${deliveries}`}
+        queue={origin}
+        history={history}
+      />
+      <div class="columns">
+        <Card title="Payload">
+          <BodyView message={message} name={id.replaceAll(/[^\w.-]/g, "-")} />
+        </Card>
+        <Details message={{ ...message, headers }} isDead />
+      </div>
+    </article>
+  );
+}
+
+function Details({ message, isDead }: { message: Message; isDead?: boolean }) {
   const { key, headers, options, deliveryCount, publishedAt, dueAt, lease } = message;
   const facts: [string, string | null | undefined][] = [
-    ["Published", `${moment(publishedAt)}, ${ago(publishedAt)}`],
-    ["Deliveries", String(deliveryCount)],
+    [isDead ? "Arrived" : "Published", `${moment(publishedAt)}, ${ago(publishedAt)}`],
+    ["Deliveries", isDead ? undefined : String(deliveryCount)],
     ["Key", key],
     ["Due", dueAt && moment(dueAt)],
     ["Held by", lease && `${lease.client || "a client"} until ${moment(lease.endsAt)}`],
@@ -153,7 +276,13 @@ function Details({ message }: { message: Message }) {
 
 const DAY_MS = 86_400_000;
 
-function History({ queue, history }: { queue: string; history: Answer<MessageHistory> }) {
+interface HistoryProps {
+  readonly title?: string;
+  readonly queue: string;
+  readonly history: Answer<MessageHistory>;
+}
+
+function History({ title = "What happened", queue, history }: HistoryProps) {
   const { value, error, reload } = history;
   const keep = async () => {
     const done = await change(queue, { historyMs: DAY_MS });
@@ -161,7 +290,7 @@ function History({ queue, history }: { queue: string; history: Answer<MessageHis
     return done;
   };
   return (
-    <Card title="What happened">
+    <Card title={title}>
       <Trouble error={error} />
       {value?.historyMs === 0 && (
         <p class="why">

@@ -45,12 +45,19 @@ interface RiskProps extends ActionProps {
   readonly loses: ComponentChildren;
   /** What the button says that does it: the verb of the question. */
   readonly yes: string;
+  /** The label of the button that closes the dialog. @default {"Keep everything"} */
+  readonly no?: string;
+  /** Closes the dialog at once, for an action whose progress the page shows. */
+  readonly isLong?: boolean;
 }
 
 /** Asks before it does something that cannot be undone. */
-export function Risk({ asks, loses, yes, run, kind, title, children }: RiskProps) {
+export function Risk(
+  { asks, loses, yes, no = "Keep everything", isLong, run, kind, title, children }: RiskProps,
+) {
   const [isAsking, setAsking] = useState(false);
   const runAndClose = async () => {
+    if (isLong) setAsking(false);
     const done = await run();
     setAsking(false);
     return done;
@@ -65,8 +72,8 @@ export function Risk({ asks, loses, yes, run, kind, title, children }: RiskProps
           <div class="loses">{loses}</div>
           <p class="choices">
             {/* The first button has the focus: Enter changes nothing. */}
-            <button type="button" onClick={() => setAsking(false)}>Keep everything</button>
-            <Action kind="risky" run={runAndClose}>{yes}</Action>
+            <button type="button" onClick={() => setAsking(false)}>{no}</button>
+            <Action kind={kind === "main" ? kind : "risky"} run={runAndClose}>{yes}</Action>
           </p>
         </Dialog>
       )}
