@@ -54,6 +54,7 @@ export function DeadLetters({ queue }: QueueProps) {
   const ids = shown.filter(({ id }) => chosen.has(id)).map(({ id }) => id);
   const total = Math.max(waiting, letters.length);
   const wanted = ids.length || (reason === undefined ? total : shown.length);
+  const mayRedrive = may("publish") && shown.length > 0 && progress.value === undefined;
 
   const choose = (id: string, is: boolean) => {
     const next = new Set(chosen);
@@ -62,7 +63,9 @@ export function DeadLetters({ queue }: QueueProps) {
     setChosen(next);
   };
   const bringBack = async () => {
-    const choice = ids.length > 0 ? { ids } : { reason };
+    // The API has no name for the absence of a reason.
+    const named = ids.length === 0 && reason === "" ? shown.map(({ id }) => id) : ids;
+    const choice = named.length > 0 ? { ids: named } : { reason };
     const done = await redrive(name, choice, wanted);
     setChosen(new Set());
     await reload();
@@ -106,10 +109,28 @@ export function DeadLetters({ queue }: QueueProps) {
             </button>
           ))}
         </span>
-        {may("publish") && letters.length > 0 && (
-          <Action kind="main" run={bringBack}>
-            Bring back {ids.length > 0 ? `${count(ids.length)} chosen` : `all ${count(wanted)}`}
-          </Action>
+        {mayRedrive && ids.length > 0 && (
+          <Action kind="main" run={bringBack}>Bring back {count(ids.length)} chosen</Action>
+        )}
+        {mayRedrive && ids.length === 0 && (
+          <Risk
+            kind="main"
+            asks={`Bring back the dead letters of ${name}?`}
+            loses={
+              <p>
+                <strong>{many(wanted, "dead letter")}</strong>
+                {reason !== undefined && letters.length === MAX && " or more"}{" "}
+                will be delivered again. Jobs that fail again return here, and are not retried by
+                this redrive.
+              </p>
+            }
+            yes={`Bring back ${many(wanted, "dead letter")}`}
+            no="Cancel"
+            isLong
+            run={bringBack}
+          >
+            Bring back all {count(wanted)}
+          </Risk>
         )}
         {may("manage", place) && letters.length > 0 && (
           <Risk
@@ -148,7 +169,7 @@ function Way({ queue }: { queue: string }) {
     <p class="way">
       <progress max={way.total} value={way.moved} aria-label="Brought back" />
       {count(way.moved)} of {count(way.total)} brought back
-      <button type="button" class="small" onClick={stop}>Stop</button>
+      {way.id !== undefined && <Action kind="small" run={stop}>Stop</Action>}
     </p>
   );
 }

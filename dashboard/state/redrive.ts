@@ -1,14 +1,13 @@
 /**
- * Brings dead letters back, in steps: so one sees how far it is, and can stop it.
+ * Starts a redrive in the cluster, and follows its progress.
  *
  * @module
  */
 
 import { signal } from "@preact/signals";
-import { ask, path } from "../api/ask.ts";
-import type { DeadLetter } from "../api/json_forms.ts";
+import { ask, path, Refusal } from "../api/ask.ts";
 
-/** Which dead letters: all, those of a reason, or those that were chosen. */
+/** Selects dead letters: all, those with a reason, or those with these ids. */
 export interface Choice {
   readonly reason?: string | undefined;
   readonly ids?: readonly string[] | undefined;
@@ -16,74 +15,82 @@ export interface Choice {
 
 interface Report {
   readonly moved: number;
-  readonly left: readonly { readonly id: string; readonly error: { readonly detail: string } }[];
+  readonly left: readonly { readonly error: { readonly detail: string } }[];
+}
+
+interface BackgroundRedrive {
+  readonly id: string;
+  readonly state: string;
+  readonly moved: number;
+  readonly left: number;
 }
 
 export interface Progress {
   readonly queue: string;
+  /** Set for a background redrive, which can be cancelled. */
+  readonly id?: string;
   readonly moved: number;
   readonly total: number;
 }
 
-/** What is under way; one at a time. */
+/** The redrive that this tab has started, while it runs. */
 export const progress = signal<Progress | undefined>(undefined);
 
-let isStopped = false;
+const POLL_MS = 250;
 
-/** Ends after the step that is under way. */
-export function stop(): void {
-  isStopped = true;
+/** Cancels the running redrive. */
+export async function stop(): Promise<void> {
+  const { queue, id } = progress.value ?? {};
+  if (queue === undefined || id === undefined) return;
+  await ask(`POST ${path`/queues/${queue}/redrives/${id}`}:cancel`);
 }
 
-/** How many go in one step. */
-const STEP = 250;
-
 /**
- * Brings them back.
+ * Redrives dead letters, and returns a summary for the user.
  *
- * @param total How many there are, as far as one knows.
- * @returns What to say about it.
+ * @param total The expected number, for the progress bar.
  */
 export async function redrive(queue: string, choice: Choice, total: number): Promise<string> {
-  isStopped = false;
-  let moved = 0;
-  const left = new Map<string, string>();
-  const step = async (json: object) => {
-    const report = await ask<Report>(`POST ${path`/queues/${queue}`}/dead-letters:redrive`, {
-      json,
-    });
-    moved += report.moved;
-    for (const { id, error } of report.left) left.set(id, error.detail);
-    progress.value = { queue, moved, total };
-    return report.moved;
-  };
-  progress.value = { queue, moved, total };
+  progress.value = { queue, moved: 0, total };
   try {
-    if (choice.ids !== undefined) {
-      for (let at = 0; at < choice.ids.length && !isStopped; at += STEP) {
-        await step({ ids: choice.ids.slice(at, at + STEP) });
-      }
-    } else if (choice.reason !== undefined) {
-      while (!isStopped) {
-        const ids = await idsOf(queue, choice.reason);
-        const next = ids.filter((id) => !left.has(id));
-        if (next.length === 0 || await step({ ids: next }) === 0) break;
-      }
-    } else {
-      while (!isStopped && await step({ limit: STEP }) === STEP);
-    }
+    // A few letters need no progress bar, and the report has the error of each.
+    const started = choice.ids === undefined ? await start(queue, choice) : undefined;
+    if (started !== undefined) return await follow(queue, started, total);
+    const route = `POST ${path`/queues/${queue}`}/dead-letters:redrive`;
+    const { moved, left } = await ask<Report>(route, { json: choice });
+    return summary(moved, left.length, left[0]?.error.detail);
   } finally {
     progress.value = undefined;
   }
-  const [reason] = left.values();
-  return `${moved} on their way back to their queue` +
-    (reason === undefined ? "" : `; ${left.size} stay: ${reason}`);
 }
 
-async function idsOf(queue: string, reason: string): Promise<string[]> {
-  const { deadLetters } = await ask<{ deadLetters: readonly DeadLetter[] }>(
-    `GET ${path`/queues/${queue}`}/dead-letters`,
-    { query: { reason, max: STEP, preview: 0 } },
-  );
-  return deadLetters.map(({ id }) => id);
+/** Starts a background redrive; `undefined` if the cluster's upgrade does not allow it yet. */
+async function start(queue: string, choice: Choice): Promise<BackgroundRedrive | undefined> {
+  try {
+    return await ask(`POST ${path`/queues/${queue}/redrives`}`, { json: choice });
+  } catch (error) {
+    if (error instanceof Refusal && error.code === "unknownRequest") return undefined;
+    throw error;
+  }
+}
+
+async function follow(queue: string, started: BackgroundRedrive, total: number): Promise<string> {
+  const { id } = started;
+  let current: BackgroundRedrive | undefined = started;
+  while (current?.state === "running") {
+    progress.value = { queue, id, moved: current.moved, total };
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    const route = `GET ${path`/queues/${queue}/redrives`}`;
+    const { redrives } = await ask<{ redrives: readonly BackgroundRedrive[] }>(route);
+    current = redrives.find((one) => one.id === id);
+  }
+  if (current === undefined) throw new Error("The result of the redrive is no longer available");
+  const { state, moved, left } = current;
+  const causes = "they are leased, or their queue is unknown, deleted or not permitted";
+  return (state === "done" ? "" : `Redrive ${state}: `) + summary(moved, left, causes);
+}
+
+function summary(moved: number, left: number, cause: string | undefined): string {
+  return `${moved} on their way back to their queue` +
+    (left === 0 ? "" : `; ${left} stay: ${cause}`);
 }

@@ -3,6 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
 import type { QueueNumbers, WatchEvent } from "../../dashboard/api/json_forms.ts";
+import { until } from "../waiting.ts";
 import { TestBrowser } from "./browser.ts";
 import { startWithPages } from "./cluster_with_pages.ts";
 
@@ -81,7 +82,7 @@ Deno.test("ten thousand queues are found, sorted and scrolled without a wait", a
   assertEquals(await table.getAttribute("aria-rowcount"), String(MANY + 1));
 });
 
-Deno.test("hundreds of dead letters go back in steps that one sees", async () => {
+Deno.test("Bring back all asks first, shows its progress, and ends while the worker still fails", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1 });
   stack.use(cluster);
@@ -93,10 +94,23 @@ Deno.test("hundreds of dead letters go back in steps that one sees", async () =>
   const browser = stack.use(await TestBrowser.open());
   const page = await browser.page(`${url(1)}#/queues/jobs/dead-letters`);
   await page.getByRole("button", { name: "Bring back all 600" }).click();
-  await page.getByText(/^(250|500) of 600 brought back/).waitFor();
+  assertEquals(await jobs.redrives(), [], "it asks first");
+  // The worker still fails: each job must run only once more.
+  let runs = 0;
+  const consumer = stack.use(jobs.consume());
+  const failing = (async () => {
+    for await (const delivery of consumer) {
+      runs++;
+      void delivery.reject("too old");
+    }
+  })();
+  await page.getByRole("button", { name: "Bring back 600 dead letters" }).click();
+  await page.getByText(/^\d+ of 600 brought back/).waitFor();
   await page.getByText("600 on their way back to their queue").waitFor();
-  await page.getByText("No dead letters").waitFor();
-  assertEquals((await jobs.info()).ready, 600);
+  await until("all have failed again", async () => (await jobs.info()).dead === 1_200);
+  await consumer.close();
+  await failing;
+  assertEquals([runs, (await jobs.redrives()).map(({ state }) => state)], [600, ["done"]]);
   assertEquals(browser.problems, []);
 });
 

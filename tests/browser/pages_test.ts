@@ -183,9 +183,11 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
       state: "detached",
     });
     await page.getByRole("button", { name: /^rejected/ }).click();
-    await press(page, "Bring back all 2", /^2 on their way back/);
+    await page.getByRole("button", { name: "Bring back all 2" }).click();
+    await press(page, "Bring back 2 dead letters", /^2 on their way back/);
     await page.getByRole("button", { name: /^All/ }).click();
-    await press(page, "Bring back all 2", /^2 on their way back/);
+    await page.getByRole("button", { name: "Bring back all 2" }).click();
+    await press(page, "Bring back 2 dead letters", /^2 on their way back/);
     await page.getByText("No dead letters").waitFor();
     assertEquals((await shop.client.queue("payments.dead").info()).ready, 0);
   });
