@@ -7,6 +7,7 @@ import {
   FEATURE_LEVEL,
   queueSettings,
   type Reply,
+  SettleOperation,
   ShardMachine,
 } from "../../queue/mod.ts";
 import { type Entry, EntryKind } from "../../raft/mod.ts";
@@ -312,4 +313,33 @@ Deno.test("MoveKeeper leaves out what has ended, and keeps the numbers of the re
   // Short gaps are filled with empty messages.
   assertEquals([...rig.arrived], [[3, "3"], [5, "5"], [6, ""], [7, "7"], [190, "190"]]);
   assertEquals(rig.target.stats(P), before);
+});
+
+/** Puts the first message into the outbox, as a dead letter. */
+function rejectFirst(rig: Rig): void {
+  rig.apply({ kind: "receive", partitionId: P, countMax: 1, leaseMs: 1_000 });
+  const lease = { sessionId: 0, consumerId: 0, partitionId: P, offsets: [0], deliveryCounts: [1] };
+  rig.apply({ kind: "settle", ...lease, operation: SettleOperation.reject });
+  assertEquals(rig.machine.outbox.size, 1);
+}
+
+Deno.test("MoveKeeper opens a partition in its new shard only after its transfers have arrived", async () => {
+  const rig = new Rig(["a", "b", "c"]);
+  rig.send();
+  rejectFirst(rig);
+  await rig.clock.advance(1_000);
+  assertEquals(rig.machine.whereabouts(P), "closed");
+  rig.apply({ kind: "transferDone", ids: [1] });
+  await rig.clock.advance(10);
+  assertEquals(rig.machine.whereabouts(P), NEW);
+});
+
+Deno.test("MoveKeeper keeps no partition closed for a transfer that was stuck before", async () => {
+  const rig = new Rig(["a", "b", "c"]);
+  rejectFirst(rig);
+  rig.send();
+  await rig.clock.advance(1_900);
+  assertEquals(rig.said, []);
+  await rig.clock.advance(200);
+  assertEquals(rig.machine.whereabouts(P), NEW);
 });
