@@ -6,7 +6,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { tell, tellError } from "../state/notices.ts";
+import { useRequest } from "../state/use_request.ts";
 import { Dialog } from "./dialog.tsx";
 
 interface ActionProps {
@@ -19,18 +19,7 @@ interface ActionProps {
 
 /** Does something at once. */
 export function Action({ run, kind, title, children }: ActionProps) {
-  const [isBusy, setBusy] = useState(false);
-  const start = async () => {
-    setBusy(true);
-    try {
-      const done = await run();
-      if (done !== undefined) tell(done);
-    } catch (error) {
-      tellError(error);
-    } finally {
-      setBusy(false);
-    }
-  };
+  const [start, isBusy] = useRequest(() => run());
   return (
     <button type="button" class={kind} title={title} disabled={isBusy} onClick={start}>
       {children}

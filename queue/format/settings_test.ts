@@ -154,3 +154,7 @@ Deno.test("Settings are whole numbers, words, or on or off", () => {
     "It must be 0 to 10, and not less than one a day: current value is 0.000001",
   );
 });
+
+Deno.test("a feed that is only a queue name is rejected with the form that it needs", () => {
+  assertStringIncludes(queueSettingsProblem({ feeds: ["a"] as never })!, '{ queue: "a" }');
+});
