@@ -22,7 +22,12 @@ function shardWith(consumers: number): Shard {
   }
   const rates = { published: 0, delivered: 0, acked: 0, windowMs: 0 };
   const bindings = { link: () => ({ name: "10.0.0.1:50000" }) };
-  return { machine, clients: { bindings }, flow: { rates: () => rates } } as unknown as Shard;
+  const waits = { receivers: () => 0 };
+  return {
+    machine,
+    clients: { bindings, waits },
+    flow: { rates: () => rates },
+  } as unknown as Shard;
 }
 
 Deno.test("what goes on in many partitions with many consumers fits into an answer", async () => {

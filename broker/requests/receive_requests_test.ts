@@ -10,6 +10,7 @@ import {
   encodeSettle,
   type ServerReply,
 } from "../../wire/mod.ts";
+import { ManualClock } from "../../runtime/_testing.ts";
 import { Permits } from "../clients/permits.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
@@ -58,7 +59,7 @@ class Rig {
       nowMs: 1_000,
       dateOf: (ms: number) => ms,
     } as unknown as Shard;
-    const clients = new ShardClients(shard, {} as ShardHost);
+    const clients = new ShardClients(shard, { clock: new ManualClock() } as unknown as ShardHost);
     Object.assign(shard, { clients, permits: new Permits(shard, { now: () => 0 }) });
     const host = { shards: { get: () => shard }, shardCount: () => 1 } as unknown as RequestHost;
     this.#handler = new RequestHandler(host);
