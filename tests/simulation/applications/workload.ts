@@ -401,6 +401,13 @@ async function manageQueues(application: Application, client: Client): Promise<v
             drawKeys(random),
             { historyMs: random.pick([0, 1_000, 30_000]) },
             { delayMs: random.pick([0, 0, 500]) },
+            {
+              ttlMs: random.pick([0, 2_000, 20_000]),
+              delayMs: random.pick([0, 500, 3_000]),
+              retroactiveTtl: true,
+              retroactiveDelay: true,
+              purgeDeduplication: true,
+            },
             { ratePerSecond: random.pick([0, 0, 300]) },
             { changeTags: { [random.pick(["a", "b"])]: random.pick(["1", "2", null]) } },
             { feeds: drawFeeds(random, own.indexOf(name), own.length) },

@@ -80,7 +80,10 @@ export interface ClusterModel {
   /** Which messages of a batch were not stored, by the place of the batch, as the first answer said. */
   readonly repeats: Map<string, string>;
   /** By queue, key and text: the message that was stored with it, to be unique for longer than a run lasts. */
-  readonly timedTexts: Map<string, { readonly id: string; readonly partitionId: number }>;
+  readonly timedTexts: Map<
+    string,
+    { readonly id: string; readonly queue: string; readonly partitionId: number }
+  >;
 }
 
 /** No run lasts so long. */
@@ -345,7 +348,14 @@ export class ShardModel implements PartitionHost, ShardHost {
         return;
       }
       case "purgePartition": {
-        const purged = this.partition(entry, command.partitionId).purge(command.leased);
+        const partition = this.partition(entry, command.partitionId);
+        const purged = partition.purge(command.leased);
+        if (partition.settings.purgeDeduplication) {
+          // After a growth, the partition may have had the keys of any other.
+          for (const [text, { queue }] of this.#cluster.timedTexts) {
+            if (queue === partition.queue) this.#cluster.timedTexts.delete(text);
+          }
+        }
         if (reply.kind === "purged" && reply.count === purged) return;
         const what = `${JSON.stringify(reply)} for ${purged} messages`;
         return this.violated("a purge removes what nobody holds", entry, what);
@@ -533,7 +543,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     if (before !== undefined) {
       this.violated("stored once within its time", entry, `${id} and ${before.id} have ${text}`);
     }
-    timedTexts.set(text, { id, partitionId: partition.id });
+    timedTexts.set(text, { id, queue: partition.queue, partitionId: partition.id });
   }
 
   /** Stores messages. Returns those that were not stored, as a unique one counts. */
