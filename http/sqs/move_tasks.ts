@@ -5,7 +5,12 @@
  */
 
 import { coreOf } from "../../client/client.ts";
-import { ErrorCode, type RedriveInfo, type RedriveState } from "../../client/mod.ts";
+import {
+  ErrorCode,
+  type QueueInfo,
+  type RedriveInfo,
+  type RedriveState,
+} from "../../client/mod.ts";
 import { hasCode } from "../../client/common/errors.ts";
 import { cancelRedrive, listRedrives, startRedrive } from "../../client/manage/redrive.ts";
 import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
@@ -13,7 +18,7 @@ import type { Call, Operations } from "./protocol/call.ts";
 import { badValue, SqsError } from "./protocol/errors.ts";
 import { queueNameOfArn } from "./protocol/queue_url.ts";
 import { isFifoName } from "./queues/fifo.ts";
-import { findQueue } from "./queues/find_queues.ts";
+import { findQueue, someQueue } from "./queues/find_queues.ts";
 
 /** How many messages a task may move in a second, and how many tasks an answer can have. */
 const RATE_MAX = 500;
@@ -37,7 +42,7 @@ export const moveTaskActions = {
     const { SourceArn, DestinationArn, MaxNumberOfMessagesPerSecond: ratePerSecond } = call.input;
     checkRange("MaxNumberOfMessagesPerSecond", ratePerSecond, RATE_MAX);
     const source = await queueOf(call, "SourceArn", SourceArn);
-    if (!isDeadLetterQueue(source.name, source.settings)) {
+    if (!await receivesDeadLetters(call, source)) {
       throw badValue("Source queue must be configured as a Dead Letter Queue.");
     }
     const to = DestinationArn === undefined
@@ -82,6 +87,13 @@ export const moveTaskActions = {
     return { Results: newest.map((redrive) => resultOf(call, SourceArn, redrive)) };
   },
 } satisfies Partial<Operations>;
+
+/** A queue in the middle of a dead-letter chain is not marked as a dead-letter queue. */
+async function receivesDeadLetters(call: Call, { name, settings }: QueueInfo): Promise<boolean> {
+  if (isDeadLetterQueue(name, settings)) return true;
+  return settings.deadLetterQueue !== "" &&
+    await someQueue(call, (queue) => queue.settings.deadLetterQueue === name);
+}
 
 function resultOf(call: Call, SourceArn: string, redrive: RedriveInfo) {
   const { id, state, to, ratePerSecond, moved, total, startedAtMs } = redrive;

@@ -40,7 +40,6 @@ export class RedriveListModel {
     if (command.kind === "startRedrive") {
       if (shard.level < 2) return refused("overloaded");
       const isInChain = hasFeature(shard.level, "selectiveRedrives") &&
-        command.diedIn !== undefined &&
         partition.settings.deadLetterQueue !== "";
       if (!partition.isForDead && !isInChain) return refused("invalidArgument");
       if (redrive !== undefined) return { kind: "redrive", redrive };

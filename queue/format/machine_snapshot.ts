@@ -444,7 +444,7 @@ export interface RememberedSnapshot {
 /** When messages expire: those from each offset on, up to the next one. */
 export interface ExpirySnapshot {
   readonly firstOffset: Float64Array;
-  /** 0 for never. */
+  /** 0 for never. Negated if a change of the TTL does not move it: see `expiry_index.ts`. */
   readonly expiresAtMs: Float64Array;
 }
 

@@ -250,11 +250,11 @@ function problemOf(
 function sourceProblem(
   { level }: ShardTables,
   partition: Partition,
-  { to, diedIn, awaited }: CommandOf<"startRedrive">,
+  { to, awaited }: CommandOf<"startRedrive">,
 ): string | undefined {
   const { queueName, settings } = partition.identity;
-  // A queue in the middle of a dead-letter chain also has messages of its own, which `diedIn` excludes.
-  const isInChain = hasFeature(level, "selectiveRedrives") && diedIn !== undefined &&
+  // A queue in the middle of a dead-letter chain is not marked `forDeadLetters`.
+  const isInChain = hasFeature(level, "selectiveRedrives") &&
     settings.deadLetterQueue !== "";
   if (!partition.isForDead && !isInChain) return `Queue "${queueName}" does not take dead letters`;
   return to === queueName && !awaited

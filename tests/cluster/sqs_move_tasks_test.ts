@@ -165,3 +165,21 @@ Deno.test("move tasks that cannot be are refused as SQS refuses them", async () 
   assertEquals((await start({ DestinationArn: SourceArn })).slice(0, 2), invalid);
   assertEquals(node.errors, []);
 });
+
+Deno.test("a move task can start in the middle of a dead-letter chain, but not at its head", async () => {
+  await using node = await HttpNode.start();
+  const { url } = node;
+  const QueueUrl = await withDead(url, 2);
+  await sqs(url, "CreateQueue", { QueueName: "last" });
+  const RedrivePolicy = JSON.stringify({ deadLetterTargetArn: arnOf("last"), maxReceiveCount: 1 });
+  await sqs(url, "SetQueueAttributes", { QueueUrl: "dead", Attributes: { RedrivePolicy } });
+  const { body } = await askJson(url, "StartMessageMoveTask", { SourceArn: arnOf("orders") });
+  assertEquals(body["message"], "Source queue must be configured as a Dead Letter Queue.");
+
+  await sqs(url, "StartMessageMoveTask", { SourceArn });
+  const task = await ended(url);
+  assertEquals([task.Status, task["ApproximateNumberOfMessagesMoved"]], ["COMPLETED", 2]);
+  const input = { QueueUrl, WaitTimeSeconds: 10 };
+  const { Messages } = await sqs<{ Messages: { Body: string }[] }>(url, "ReceiveMessage", input);
+  assertEquals(Messages[0]!.Body, "message-0");
+});

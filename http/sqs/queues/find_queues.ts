@@ -70,6 +70,12 @@ export async function listQueues(
   return { names, next: undefined };
 }
 
+/** Whether any queue that the caller can see meets a condition. */
+export async function someQueue(call: Call, fits: (queue: QueueInfo) => boolean): Promise<boolean> {
+  const { names } = await listQueues(call, { MaxResults: 1 }, "", fits);
+  return names.length > 0;
+}
+
 /** The queue with this very name, and those behind it. */
 async function* queuesFrom(call: Call, name: string): AsyncGenerator<QueueInfo> {
   const first = name === "" ? undefined : await findVisible(call, name);

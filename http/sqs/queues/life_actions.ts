@@ -17,7 +17,7 @@ import {
   retroactiveSettings,
 } from "./change_queue.ts";
 import { isFifo, isFifoName } from "./fifo.ts";
-import { findQueue, listQueues } from "./find_queues.ts";
+import { findQueue, listQueues, someQueue } from "./find_queues.ts";
 import { redriveSettingsOf } from "./redrive_policy.ts";
 import { checkTags } from "./tag_actions.ts";
 
@@ -104,8 +104,7 @@ async function isStandIn(call: Call, { name, settings }: QueueInfo): Promise<boo
   if (Object.keys(unusualSettings(settings)).join() !== "forDeadLetters") return false;
   const isSource = (queue: QueueInfo): boolean =>
     isCreatedBySqs(queue) && queue.settings.deadLetterQueue === name;
-  const { names } = await listQueues(call, { MaxResults: 1 }, "", isSource);
-  return names.length > 0;
+  return await someQueue(call, isSource);
 }
 
 /** Checks the name of a new queue. Those that exist may have others, as they can be made in other ways. */
