@@ -5,7 +5,6 @@
  */
 
 import { boolean, bytes, type Reader, text, uint, word } from "../format/readers.ts";
-import { needs } from "./message_table.ts";
 
 /** What is read of a state that was kept: its parts, or the log entries that they need. */
 const pieceKind: Reader<"state" | "entries"> = word("state", "entries");
@@ -15,17 +14,22 @@ export const backupRequests = {
    * Has a shard put off what other shards ask of it. With `ends` it goes on, and a mark is in its log where it stood
    * still.
    */
-  holdShard: needs("restores", [92, { mark: uint, "ends?": boolean }, "done"]),
+  holdShard: [92, { mark: uint, "ends?": boolean }, "done", { needs: "restores" }],
   /** Answered by the node itself, once its replica has applied the mark: it keeps the state for `readCapture`. */
-  captureState: needs("restores", [93, {
-    mark: uint,
-    /** Names and patterns of queues. Without them the state is whole; otherwise it has no users. */
-    "queues?": [text],
-  }, "stateCaptured"]),
+  captureState: [
+    93,
+    {
+      mark: uint,
+      /** Names and patterns of queues. Without them the state is whole; otherwise it has no users. */
+      "queues?": [text],
+    },
+    "stateCaptured",
+    { needs: "restores" },
+  ],
   /** Reads on in a state that the same node has kept. */
-  readCapture: needs("restores", [94, { mark: uint, what: pieceKind }, "capturePiece"]),
+  readCapture: [94, { mark: uint, what: pieceKind }, "capturePiece", { needs: "restores" }],
   /** Reports that a backup is complete and synced. `isPartial`: it has only selected queues. */
-  recordBackup: needs("backupTimes", [120, { isPartial: boolean }, "done"]),
+  recordBackup: [120, { isPartial: boolean }, "done", { needs: "backupTimes" }],
 } as const;
 
 export const backupReplies = {

@@ -93,7 +93,8 @@ export const RequestType = {
 
 /** The oldest version that all nodes need for a request that a node did not know. */
 export function versionFor(kind: ClientRequest["kind"]): string {
-  const { feature }: { feature?: Feature } = (requests as Record<string, object>)[kind] ?? {};
+  const last = (requests as Declarations)[kind]?.at(-1);
+  const feature = (last as { readonly needs?: Feature } | undefined)?.needs;
   // Without a feature, only 0.1.0 can lack it.
   return LEVEL_VERSIONS[FEATURES[feature ?? "storedLevel"]]!;
 }

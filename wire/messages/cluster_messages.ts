@@ -16,7 +16,6 @@ import {
   type TypeOf,
   uint,
 } from "../format/readers.ts";
-import { needs } from "./message_table.ts";
 
 /** The version of the client protocol that is spoken here. */
 export const clientProtocolVersion = 1;
@@ -312,7 +311,7 @@ export const clusterRequests = {
   /** Gives the cluster more shards, if there are not so many yet. Answered when they work. */
   editCluster: [7, { shards: uint }, "done"],
   /** Switches on what all nodes understand, also if some hold it off. */
-  finishUpgrade: needs("members", [8, { "lost?": [uint] }, "done"]),
+  finishUpgrade: [8, { "lost?": [uint] }, "done", { needs: "members" }],
 } as const;
 
 export const clusterReplies = {

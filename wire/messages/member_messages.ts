@@ -6,19 +6,18 @@
 
 import { memberList } from "../format/member_list.ts";
 import { boolean, text, uint } from "../format/readers.ts";
-import { needs } from "./message_table.ts";
 
 export const memberRequests = {
   /**
    * A node with an empty directory wants to belong to the cluster, and gets a number. It is known by its directory, and
    * may ask again.
    */
-  joinCluster: needs("members", [80, { peerAddress: text, incarnation: text }, "joinReply"]),
+  joinCluster: [80, { peerAddress: text, incarnation: text }, "joinReply", { needs: "members" }],
   /** Answered when it is on record: the shards let the node go one after the other. */
-  removeNode: needs("members", [81, { node: uint }, "done"]),
+  removeNode: [81, { node: uint }, "done", { needs: "members" }],
   /** The same: the node hands over what it leads. */
-  drainNode: needs("members", [82, { node: uint, isDrained: boolean }, "done"]),
-  listMembers: needs("members", [83, {}, "memberListReply", "reads"]),
+  drainNode: [82, { node: uint, isDrained: boolean }, "done", { needs: "members" }],
+  listMembers: [83, {}, "memberListReply", "reads", { needs: "members" }],
 } as const;
 
 export const memberReplies = {

@@ -19,14 +19,15 @@ import { type Plain, type Reader, readerOf, type Shape, type TypeOf } from "../f
 
 /**
  * The number of the frames of a message, which is never used again for another one, and its fields. A request also names
- * its reply, and says if it only reads: then surely nothing has happened when no reply comes.
+ * its reply, and says if it only reads: then surely nothing has happened when no reply comes. Its last note
+ * names the feature that it needs, if any.
  */
-export type Declaration = readonly [type: number, fields: Shape, reply?: string, effect?: "reads"];
-
-/** Declares a request that nodes serve only when a feature is switched on. */
-export function needs<const D extends Declaration>(feature: Feature, declaration: D): D {
-  return Object.assign(declaration, { feature });
-}
+export type Declaration = readonly [
+  type: number,
+  fields: Shape,
+  reply?: string,
+  ...notes: ("reads" | { readonly needs: Feature })[],
+];
 
 /** Messages by their names. */
 export type Declarations = { readonly [kind: string]: Declaration };

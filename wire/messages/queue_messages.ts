@@ -25,7 +25,6 @@ import {
   withDefault,
   word,
 } from "../format/readers.ts";
-import { needs } from "./message_table.ts";
 
 /** How far a partition is on its way to another shard. */
 export interface MoveProgress {
@@ -191,7 +190,7 @@ export const queueRequests = {
   cancelMove: [39, { name: text }, "queueReply"],
   purgePartition: [37, { partitionId: u32 }, "purged"],
   /** The same with messages that somebody holds. */
-  emptyPartition: needs("leasedPurges", [43, { partitionId: u32 }, "purged"]),
+  emptyPartition: [43, { partitionId: u32 }, "purged", { needs: "leasedPurges" }],
   removeMessage: [53, { partitionId: u32, offset: uint }, "done"],
   /** Brings acked messages back. */
   replay: [55, {

@@ -5,23 +5,27 @@
  */
 
 import { boolean, bytes, u32, uint } from "../format/readers.ts";
-import { needs } from "./message_table.ts";
 
 export const receiveRequests = {
   /** Leases messages of a partition that are ready. */
-  receive: needs("sessionlessLeases", [26, {
-    partitionId: u32,
-    /** The most messages: there may be fewer, or none. */
-    countMax: uint,
-    /** For how long; 0 for as long as the queue says. */
-    leaseMs: uint,
-    /** Whether the leases belong to everybody who receives the messages in this way. */
-    "shared?": boolean,
-    /** Whether several messages of a key may come together, in their order, where the queue is in order by key. */
-    "keyRuns?": boolean,
-  }, "received"]),
+  receive: [
+    26,
+    {
+      partitionId: u32,
+      /** The most messages: there may be fewer, or none. */
+      countMax: uint,
+      /** For how long; 0 for as long as the queue says. */
+      leaseMs: uint,
+      /** Whether the leases belong to everybody who receives the messages in this way. */
+      "shared?": boolean,
+      /** Whether several messages of a key may come together, in their order, where the queue is in order by key. */
+      "keyRuns?": boolean,
+    },
+    "received",
+    { needs: "sessionlessLeases" },
+  ],
   /** Waits until one of some partitions of a shard has messages that are ready. */
-  awaitMessages: needs("sessionlessLeases", [
+  awaitMessages: [
     27,
     {
       /** Chosen by the client, for `endWait`; no other wait of its connection has it. */
@@ -32,9 +36,10 @@ export const receiveRequests = {
     },
     "messagesAwaited",
     "reads",
-  ]),
+    { needs: "sessionlessLeases" },
+  ],
   /** Has a wait answered at once. Its client wants nothing any more. */
-  endWait: needs("sessionlessLeases", [28, { waitId: u32 }, "messagesAwaited", "reads"]),
+  endWait: [28, { waitId: u32 }, "messagesAwaited", "reads", { needs: "sessionlessLeases" }],
 } as const;
 
 export const receiveReplies = {

@@ -7,7 +7,6 @@
 import type { DeathReason } from "../../queue/format/transfer.ts";
 import type { RedriveDetails, RedriveInfo, SkippedLetters } from "../../queue/format/redrive.ts";
 import { boolean, type Reader, record, text, u32, uint, word } from "../format/readers.ts";
-import { needs } from "./message_table.ts";
 
 /** The reasons for which a message is dead-lettered. */
 export const DEATH_REASONS: readonly DeathReason[] = ["maxDeliveries", "rejected", "expired"];
@@ -57,16 +56,19 @@ const start = {
 };
 
 export const redriveRequests = {
-  startRedrive: needs("redrives", [84, start, "redriveReply"]),
+  startRedrive: [84, start, "redriveReply", { needs: "redrives" }],
   /** A request of its own, because older nodes would ignore the selection and move everything. */
-  startSelectiveRedrive: needs("selectiveRedrives", [
+  startSelectiveRedrive: [
     87,
     { ...start, "deathReason?": deathReason, "ids?": [text], "limit?": uint, "awaited?": boolean },
     "redriveReply",
-  ]),
-  cancelRedrive: needs("redrives", [85, name, "redriveReply"]),
+    { needs: "selectiveRedrives" },
+  ],
+  cancelRedrive: [85, name, "redriveReply", { needs: "redrives" }],
   /** The oldest come first. With `id`, only that redrive, with its details. */
-  listRedrives: needs("redrives", [86, { partitionId: u32, "id?": text }, "redriveList", "reads"]),
+  listRedrives: [86, { partitionId: u32, "id?": text }, "redriveList", "reads", {
+    needs: "redrives",
+  }],
 } as const;
 
 export const redriveReplies = {

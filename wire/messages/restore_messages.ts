@@ -7,7 +7,6 @@
 import { boolean, bytes, text, uint } from "../format/readers.ts";
 import { storedUser } from "./access_messages.ts";
 import { allSettings } from "./queue_messages.ts";
-import { needs } from "./message_table.ts";
 
 /** The leader aborts a restore that was begun with `stageQueue` and not renewed for this long, in milliseconds. */
 export const RESTORE_LEASE_MS = 15_000;
@@ -17,44 +16,64 @@ export const RESTORE_NAMES_MAX = 100;
 
 export const restoreRequests = {
   /** Makes a queue that nobody can use before `endRestoration`. Its partitions are still to arrive. */
-  restoreQueue: needs("restores", [95, {
-    name: text,
-    settings: allSettings,
-    paused: boolean,
-    "growingFrom?": uint,
-    /** A random text, the same for all queues that come back together. */
-    restoration: text,
-  }, "queueReply"]),
+  restoreQueue: [
+    95,
+    {
+      name: text,
+      settings: allSettings,
+      paused: boolean,
+      "growingFrom?": uint,
+      /** A random text, the same for all queues that come back together. */
+      restoration: text,
+    },
+    "queueReply",
+    { needs: "restores" },
+  ],
   /** Brings something of a partition. A repeat changes nothing. */
-  restorePartition: needs("restores", [96, {
-    /** A command `arriveMessages` or `arriveState`. */
-    arrival: bytes,
-  }, "arrivingReply"]),
+  restorePartition: [
+    96,
+    {
+      /** A command `arriveMessages` or `arriveState`. */
+      arrival: bytes,
+    },
+    "arrivingReply",
+    { needs: "restores" },
+  ],
   /** Lets the queues of a restoration be used. */
-  endRestoration: needs("restores", [97, { restoration: text }, "done"]),
+  endRestoration: [97, { restoration: text }, "done", { needs: "restores" }],
   /** Like `restoreQueue`, with a lease. With `replace`, a queue of this name stays in use until the commit. */
-  stageQueue: needs("atomicRestores", [121, {
-    name: text,
-    settings: allSettings,
-    paused: boolean,
-    "growingFrom?": uint,
-    restoration: text,
-    replace: boolean,
-  }, "queueReply"]),
+  stageQueue: [
+    121,
+    {
+      name: text,
+      settings: allSettings,
+      paused: boolean,
+      "growingFrom?": uint,
+      restoration: text,
+      replace: boolean,
+    },
+    "queueReply",
+    { needs: "atomicRestores" },
+  ],
   /** See the command. It also succeeds after an abort: the ids in `listQueues` show the outcome. */
-  commitRestoration: needs("atomicRestores", [122, {
-    restoration: text,
-    queues: uint,
-    lastQueueId: uint,
-  }, "done"]),
+  commitRestoration: [
+    122,
+    {
+      restoration: text,
+      queues: uint,
+      lastQueueId: uint,
+    },
+    "done",
+    { needs: "atomicRestores" },
+  ],
   /** Deletes the staged queues of a restore, unless it is committed. */
-  abortRestoration: needs("atomicRestores", [123, { restoration: text }, "done"]),
+  abortRestoration: [123, { restoration: text }, "done", { needs: "atomicRestores" }],
   /** Renews the lease of a restore. */
-  renewRestoration: needs("atomicRestores", [124, { restoration: text }, "done"]),
+  renewRestoration: [124, { restoration: text }, "done", { needs: "atomicRestores" }],
   /** Lists the restores that are neither committed nor aborted. */
-  listRestorations: needs("atomicRestores", [125, {}, "restorationList", "reads"]),
+  listRestorations: [125, {}, "restorationList", "reads", { needs: "atomicRestores" }],
   /** Adds users that are not there. */
-  restoreUsers: needs("restores", [98, { users: [storedUser] }, "done"]),
+  restoreUsers: [98, { users: [storedUser] }, "done", { needs: "restores" }],
 } as const;
 
 export const restoreReplies = {

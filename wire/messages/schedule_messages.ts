@@ -21,7 +21,6 @@ import {
   uint,
   word,
 } from "../format/readers.ts";
-import { needs } from "./message_table.ts";
 
 const everySoOften = readerOf({ everyMs: uint });
 const byCalendar = readerOf({ cron: text, timeZone: text });
@@ -74,11 +73,12 @@ export const scheduleRequests = {
     "scheduleReply",
   ],
   /** The same, for what older nodes would leave out: `replace`, and all that a message can ask for. */
-  ensureSchedule: needs("scheduleUpdates", [
+  ensureSchedule: [
     65,
     { ...name, timing: scheduleTiming, message: scheduledMessage, replace: boolean },
     "scheduleReply",
-  ]),
+    { needs: "scheduleUpdates" },
+  ],
   removeSchedule: [61, name, "done"],
   pauseSchedule: [62, name, "scheduleReply"],
   resumeSchedule: [63, name, "scheduleReply"],
