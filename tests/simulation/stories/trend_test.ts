@@ -52,7 +52,7 @@ Deno.test("the last hour is told minute by minute, and begins anew with another 
 
 /** A report without what only those get who watch. */
 function plain({ partitions, ...report }: QueueReport): unknown {
-  const withoutAge = (one: object) => ({ ...one, oldestAtMs: undefined });
+  const withoutAge = (one: object) => ({ ...one, oldestAtMs: undefined, progressAtMs: undefined });
   return { ...withoutAge(report), partitions: partitions.map(withoutAge) };
 }
 
