@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect, ConnectionLostError, FlowMQError } from "../../client/mod.ts";
-import { TestClient } from "../../tests/cluster/test_cluster.ts";
+import { TestClient, TestCluster } from "../../tests/cluster/test_cluster.ts";
 import {
   clientProtocolVersion,
   defaultLimits,
@@ -151,4 +151,16 @@ Deno.test("of too many strangers the oldest has to go, and not who has logged in
   await allTaken.promise;
   assertEquals(closed, [1, 2]);
   await clients.close();
+});
+
+Deno.test("repeated protocol errors of one host are logged once", async () => {
+  const warnings: string[] = [];
+  const log = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
+  await using cluster = await TestCluster.start(1, { log });
+  for (let i = 0; i < 3; i++) {
+    using connection = await Deno.connect({ ...cluster.address(1) });
+    await connection.write(new Uint8Array(32));
+    while (await connection.read(new Uint8Array(1_024)) !== null);
+  }
+  assertEquals(warnings, ["Closed a client's connection"]);
 });

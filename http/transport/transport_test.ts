@@ -197,6 +197,34 @@ Deno.test("a burst of uploads beyond the memory limit is stored, and a refused r
   );
 });
 
+Deno.test("SQS uploads leave memory for receives, and a refused response has the SQS error format", async () => {
+  await using node = await HttpNode.start({}, SMALL);
+  await node.json("PUT /v1/queues/q");
+  const body = "x".repeat(1e6);
+  for (let i = 0; i < 4; i++) await node.json("POST /v1/queues/q/messages", { body });
+  const send = "POST / HTTP/1.1\r\nHost: node\r\nX-Amz-Target: AmazonSQS.SendMessage\r\n";
+  using uploads = new DisposableStack();
+  const all: RawHttp[] = [];
+  const trickle = setInterval(() => all.forEach((raw) => raw.send("x").catch(() => {})), 50);
+  uploads.defer(() => clearInterval(trickle));
+  for (let i = 0; i < 20; i++) {
+    const raw = uploads.use(await RawHttp.open(node.url));
+    await raw.send(`${send}Content-Length: 1000000\r\n\r\n${"x".repeat(80_000)}`);
+    all.push(raw);
+  }
+  await until(
+    "the uploads hold memory",
+    async () => await metric(node, "http_buffered_bytes") >= 1e7,
+  );
+  const receive = (count: number) =>
+    node.json("POST /", {
+      headers: { "x-amz-target": "AmazonSQS.ReceiveMessage" },
+      body: { QueueUrl: `${node.url}/000000000000/q`, MaxNumberOfMessages: count },
+    });
+  assertEquals(((await receive(1)).Messages as unknown[]).length, 1);
+  assertMatch(`${(await receive(3)).__type}`, /^com\.amazonaws\.sqs#/);
+});
+
 Deno.test("a receive whose response is cut off for memory uses up no attempt", async () => {
   await using node = await HttpNode.start({}, SMALL);
   await node.json("PUT /v1/queues/q", { body: { maxDeliveries: 1, leaseMs: 600_000 } });
@@ -264,6 +292,33 @@ Deno.test("HTTP/2 has the same routes and limits", async () => {
   assertEquals(responses.map(({ status }) => status), [201, 413, 408]);
   const { messages } = await (await fetch(`${node.url}/v1/queues/q/messages`, { client })).json();
   assertEquals(messages.map(({ body }: { body: string }) => body.length), [1e6]);
+});
+
+Deno.test("an HTTP/2 connection serves 200 long polls at once, as in 0.3.0", async () => {
+  await using node = await HttpNode.start();
+  await node.json("PUT /v1/queues/q");
+  using client = Deno.createHttpClient({ http1: false, http2: true });
+  const post = async (path: string, body = "") =>
+    await (await fetch(`${node.url}/v1/queues/q/${path}`, { method: "POST", body, client })).text();
+  await post("messages:receive");
+  const polls = Array.from({ length: 199 }, () => post("messages:receive?wait=50s"));
+  // With fewer streams, these would wait behind the polls.
+  for (let i = 0; i < polls.length; i++) await post("messages", "job");
+  assertEquals(new Set(await Promise.all(polls)), new Set(["job"]));
+});
+
+Deno.test("at shutdown, the next request of a busy connection gets 503 instead of a reset", async () => {
+  await using node = await HttpNode.start();
+  await node.json("PUT /v1/queues/q");
+  const request = `${PUBLISH}Content-Length: 1\r\n\r\na`;
+  // On a busy machine the connection can go idle between the two requests.
+  await until("the second request is refused", async () => {
+    using raw = await RawHttp.open(node.open(1));
+    await raw.send(request);
+    assertMatch(await raw.readHead(), /^HTTP\/1.1 201 /);
+    const [, , rest] = await Promise.all([node.closePorts(), raw.send(request), raw.readToEnd()]);
+    return /HTTP\/1.1 503 [^]*"shuttingDown"/.test(rest);
+  });
 });
 
 Deno.test("the access log has a line for each request, without its query", async () => {

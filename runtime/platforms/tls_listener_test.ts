@@ -143,3 +143,19 @@ Deno.test("a server may ask for a certificate, and says why it refuses one", asy
   await ask(stream);
   stream.close();
 });
+
+Deno.test("an expired client certificate is refused even if TLS accepts it, as on a resumed session", async () => {
+  const authority = await createAuthority();
+  const settings = { caCerts: [authority.cert], ...await createCertificate(authority, []) };
+  await using server = await serve(authority, { clientCa: authority.cert });
+  // The TLS library has its own clock, for which the certificate stays valid.
+  const now = Date.now;
+  Date.now = () => now() + 400 * DAY_MS;
+  try {
+    const stream = await server.dial(settings);
+    await assertRejects(() => ask(stream).finally(() => stream.close()));
+  } finally {
+    Date.now = now;
+  }
+  assertMatch(server.refusals.pop() ?? "none", /has ended/);
+});

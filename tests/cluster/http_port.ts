@@ -72,8 +72,13 @@ export class HttpNode implements AsyncDisposable {
     return await (await this.ask(what, asked)).json();
   }
 
+  /** Shuts the HTTP ports down gracefully. */
+  async closePorts(): Promise<void> {
+    await Promise.all(this.#servers.splice(0).map((server) => server.close()));
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#servers.map((server) => server.close()));
+    await this.closePorts();
     await this.cluster[Symbol.asyncDispose]();
   }
 }
