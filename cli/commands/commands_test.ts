@@ -304,6 +304,15 @@ Deno.test("flowmq queue add and edit say what becomes of a back-off that is long
   });
 });
 
+Deno.test("flowmq queue add and edit warn of more partitions than a rate limit can be split among", async () => {
+  await withNode(async (call) => {
+    const { stderr } = await call("queue add calls --rate 3 --partitions 4");
+    assertMatch(stderr[0]!, /holds only on average, because each of the 4 partitions/);
+    assertEquals((await call("queue edit calls --rate 4")).stderr, []);
+    assertEquals((await call("queue add slow --rate 5/m")).stderr, []);
+  });
+});
+
 Deno.test("flowmq msg rm calls off a message, and may be repeated", async () => {
   await withNode(async (call) => {
     const pub = await call("pub mail later --delay 1h");

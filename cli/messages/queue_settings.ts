@@ -294,13 +294,6 @@ export function flagDifferences(is: QueueSettings, given: Partial<QueueSettings>
     .join("; ");
 }
 
-/** Explains settings whose first wait after a failure is longer than the longest one allowed. */
-export function backoffNote({ backoffFirstMs, backoffMaxMs }: QueueSettings): string | undefined {
-  if (backoffFirstMs <= backoffMaxMs) return undefined;
-  return `a message waits no longer than ${formatMs(backoffMaxMs)} after a failure: ` +
-    "--backoff-max changes that";
-}
-
 /** Tells the settings of a queue in a line: partitions and lease always, others where they are not the default. */
 export function describeSettings(settings: QueueSettings): string {
   const usual = queueSettings();

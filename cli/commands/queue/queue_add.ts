@@ -12,11 +12,10 @@ import {
   type QueueSettings,
 } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { missingFeedsNote } from "../../messages/missing_feeds.ts";
+import { settingsNotes } from "../../messages/settings_notes.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import {
-  backoffNote,
   describeSettings,
   flagDifferences,
   givenSettings,
@@ -41,14 +40,14 @@ export const queueAdd = clusterCommand({
   },
 
   async answer({ flags, positionals: [name] }, ask) {
-    const [{ settings, partitions }, missing] = await ask(async (client) => {
+    const [{ settings, partitions }, notes] = await ask(async (client) => {
       const queue = await makeQueue(client, name!, givenSettings(flags));
-      return [queue, await missingFeedsNote(client, queue.settings)] as const;
+      return [queue, await settingsNotes(client, queue.settings)] as const;
     });
     return {
       json: { name, settings, partitions },
       text: `queue ${name} is ready: ${describeSettings(settings)}`,
-      notes: [backoffNote(settings), missing],
+      notes,
     };
   },
 });

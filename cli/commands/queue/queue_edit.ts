@@ -9,13 +9,8 @@ import type { TagChanges } from "../../../mod.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 import { textsFlag } from "../../flags/flags.ts";
 import { UsageError } from "../../terminal/failures.ts";
-import {
-  backoffNote,
-  describeSettings,
-  editFlags,
-  givenSettings,
-} from "../../messages/queue_settings.ts";
-import { missingFeedsNote } from "../../messages/missing_feeds.ts";
+import { describeSettings, editFlags, givenSettings } from "../../messages/queue_settings.ts";
+import { settingsNotes } from "../../messages/settings_notes.ts";
 
 export const queueEdit = clusterCommand({
   name: "queue edit",
@@ -47,14 +42,14 @@ export const queueEdit = clusterCommand({
     if (Object.keys(given).length === 0) {
       throw new UsageError("there is nothing to change: name a setting, such as --lease 1m");
     }
-    const [{ settings, partitions }, missing] = await ask(async (client) => {
+    const [{ settings, partitions }, notes] = await ask(async (client) => {
       const queue = await client.editQueue(name!, given);
-      return [queue, await missingFeedsNote(client, queue.settings)] as const;
+      return [queue, await settingsNotes(client, queue.settings)] as const;
     });
     return {
       json: { name, settings, partitions },
       text: `queue ${name} has now: ${describeSettings(settings)}`,
-      notes: [backoffNote(settings), missing],
+      notes,
     };
   },
 });

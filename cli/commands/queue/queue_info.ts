@@ -25,7 +25,7 @@ import {
   queueJson,
   trafficLine,
 } from "../../messages/queue_report.ts";
-import { missingFeedsNote } from "../../messages/missing_feeds.ts";
+import { settingsNotes } from "../../messages/settings_notes.ts";
 import { describeSettings } from "../../messages/queue_settings.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 
@@ -55,7 +55,7 @@ export const queueInfo = clusterCommand({
   },
 
   async answer({ positionals: [name] }, ask, { stdout: { paint } }) {
-    const [report, activity, storage, incoming, dying, deadQueue, missing] = await ask(
+    const [report, activity, storage, incoming, dying, deadQueue, notes] = await ask(
       async (client) => {
         const queue = client.queue(name!);
         const place = await deadLetterPlaceBy(client, name!);
@@ -69,7 +69,7 @@ export const queueInfo = clusterCommand({
             ? NOTHING
             : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
           place.queue,
-          info.then(({ settings }) => missingFeedsNote(client, settings)),
+          info.then(({ settings }) => settingsNotes(client, settings)),
         ]);
       },
     );
@@ -100,7 +100,7 @@ export const queueInfo = clusterCommand({
         "",
         ...diskTable(storage, paint),
       ],
-      notes: [missing],
+      notes,
     };
   },
 });

@@ -1,0 +1,43 @@
+/**
+ * The warnings of `queue add`, `queue edit` and `queue info` about settings that will not work as expected.
+ *
+ * @module
+ */
+
+import { type Client, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
+import { formatMs } from "../terminal/format.ts";
+
+/** Returns the warnings that apply to a queue's settings. */
+export async function settingsNotes(client: Client, settings: QueueSettings): Promise<string[]> {
+  return [backoffNote(settings), rateNote(settings), await missingFeedsNote(client, settings)]
+    .filter((note) => note !== undefined);
+}
+
+function backoffNote({ backoffFirstMs, backoffMaxMs }: QueueSettings): string | undefined {
+  if (backoffFirstMs <= backoffMaxMs) return undefined;
+  return `a message waits no longer than ${formatMs(backoffMaxMs)} after a failure: ` +
+    "--backoff-max changes that";
+}
+
+/** Partitions do not coordinate their deliveries, and each needs a share of at least one. */
+function rateNote({ ratePerSecond, rateBurst, partitions }: QueueSettings): string | undefined {
+  if (ratePerSecond === 0 || partitions <= Math.max(1, ratePerSecond + rateBurst)) return undefined;
+  return `the rate limit holds only on average, because each of the ${partitions} partitions can ` +
+    "deliver a message in the same second. For a strict limit, use no more partitions than the rate";
+}
+
+async function missingFeedsNote(
+  client: Client,
+  { feeds }: QueueSettings,
+): Promise<string | undefined> {
+  if (feeds.length === 0) return undefined;
+  // The note is advice: a lookup that fails for another reason must not fail the command.
+  const isMissing = (queue: string) =>
+    client.queue(queue).info().then(() => false, (error) => error instanceof QueueNotFoundError);
+  const names = [...new Set(feeds.map(({ queue }) => queue))];
+  const answers = await Promise.all(names.map(isMissing));
+  const missing = names.filter((_, at) => answers[at]);
+  if (missing.length === 0) return undefined;
+  return `fan-out target not found: ${missing.map((name) => JSON.stringify(name)).join(", ")}. ` +
+    "It gets no copies until you create it with: flowmq queue add NAME";
+}
