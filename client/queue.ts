@@ -52,7 +52,8 @@ import {
   startQueueRedrive,
   type StartRedriveOptions,
 } from "./manage/redrive.ts";
-import type { RedriveReport } from "./manage/redrive_tally.ts";
+import { warnOnce } from "./common/warnings.ts";
+import { redriveFailure, type RedriveReport } from "./manage/redrive_tally.ts";
 import { type ReplayOptions, replayQueue, type ReplayReport } from "./manage/replay.ts";
 import { Schedules } from "./manage/schedules.ts";
 import type { RequestOptions } from "./request/requester.ts";
@@ -412,7 +413,7 @@ export class Queue<
 
   /**
    * Does the same as {@linkcode redriveDeadLetters}, but throws if a dead letter stays. By then all others
-   * are on their way.
+   * are on their way. Letters that a consumer has leased are skipped with a warning, unless `ids` names them.
    *
    * @param options Which, how many, and where to.
    * @returns How many are on their way back.
@@ -422,9 +423,13 @@ export class Queue<
    * @throws {RequestTimeoutError} when no answer comes in time.
    */
   async redrive(options: RedriveOptions = {}): Promise<number> {
-    const { moved, left: [first] } = await this.redriveDeadLetters(options);
-    if (first !== undefined) throw first.error;
-    return moved;
+    const report = await this.redriveDeadLetters(options);
+    const failure = redriveFailure(report, options.ids !== undefined);
+    if (failure !== undefined) throw failure;
+    if (report.left.length > 0) {
+      warnOnce("leased letters", "skipped leased dead letters: redriveDeadLetters() lists them.");
+    }
+    return report.moved;
   }
 
   /**

@@ -4,7 +4,13 @@
  * @module
  */
 
-import { type Client, type Delivery, UnrecoverableError, type WorkOptions } from "../../mod.ts";
+import {
+  type Client,
+  type Delivery,
+  RequestTimeoutError,
+  UnrecoverableError,
+  type WorkOptions,
+} from "../../mod.ts";
 import { coreOf } from "../../client/client.ts";
 import { bodyOf } from "../../http/common/json_forms.ts";
 import { writeDuration } from "../../text/times.ts";
@@ -30,7 +36,7 @@ export interface QueueWorkerOptions
 export async function workByCommand(
   client: Client,
   queue: string,
-  { command, reply, failEmpty, ...options }: QueueWorkerOptions,
+  { command, reply, failEmpty, create, ...options }: QueueWorkerOptions,
   patienceMs: number,
   terminal: Terminal,
 ): Promise<ExitCode> {
@@ -50,6 +56,7 @@ export async function workByCommand(
     stop.abort(interrupted.reason);
   });
   void watch.givenUp.then(() => stop.abort());
+  if (create) await createIfMissing(client, queue, stop.signal);
   const { returned, lost } = await client.queue(queue).work(async (job, signal) => {
     begun++;
     running++;
@@ -68,6 +75,8 @@ export async function workByCommand(
     }
   }, {
     ...options,
+    // Scripts rely on the exit code when the queue is deleted later.
+    create: false,
     signal: stop.signal,
     onFailure: (error, { id }) => stderr.line(`flowmq: ${id} has failed: ${firstLine(error)}`),
   });
@@ -93,6 +102,17 @@ export async function workByCommand(
   }
   if (lost > 0 && interrupted.aborted) return ExitCode.interrupted;
   return failEmpty && begun === 0 ? ExitCode.nothingCame : ExitCode.ok;
+}
+
+/** Waits out an outage, as the worker would. Resolves early when the signal is aborted. */
+async function createIfMissing(client: Client, queue: string, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      return void await coreOf(client).queues.findOrCreate(queue, { signal });
+    } catch (error) {
+      if (!signal.aborted && !(error instanceof RequestTimeoutError)) throw error;
+    }
+  }
 }
 
 /** Runs a command and returns its stdout: as a string if it is UTF-8. */

@@ -7,7 +7,12 @@
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import type { SkipCause } from "../../queue/format/redrive.ts";
 import { ErrorCode } from "../../wire/mod.ts";
-import { FlowMQError, MessageTooLargeError, QueueNotFoundError } from "../common/errors.ts";
+import {
+  FlowMQError,
+  hasCode,
+  MessageTooLargeError,
+  QueueNotFoundError,
+} from "../common/errors.ts";
 
 /** A dead letter that could not be moved. */
 export interface LeftDeadLetter {
@@ -80,6 +85,14 @@ export class RedriveTally {
     });
     return { moved, left: [...this.left, ...missing], ...(unlisted > 0 ? { unlisted } : {}) };
   }
+}
+
+/**
+ * The error that makes a redrive fail. A leased letter does so only if it was selected by id: other consumers may read a
+ * dead-letter queue, and redrives have always left their letters to them.
+ */
+export function redriveFailure({ left }: RedriveReport, isById: boolean): Error | undefined {
+  return left.find(({ error }) => isById || !hasCode(error, ErrorCode.messageLeased))?.error;
 }
 
 function cannot(id: string, problem: string, code: number): FlowMQError {

@@ -309,6 +309,8 @@ for (const heldLevel of [undefined, 2, 0]) {
       2,
       [messageLeased, queueFull, queueFull, queueFull].sort(),
     ]);
+    await mail.purge();
+    assertEquals(await mail.redrive(), 3, "a leased letter does not fail a redrive, as in 0.3.0");
     if (heldLevel === undefined) return;
     const refusal = await assertRejects(() => mail.startRedrive({ limit: 1 })) as FlowMQError;
     assertMatch(refusal.message, /before all nodes have FlowMQ 0.4.0/);

@@ -19,6 +19,7 @@ import {
   type DeadLetterPlace,
   deadLetterPlaceBy,
 } from "../../../client/manage/dead_letter_place.ts";
+import { redriveFailure } from "../../../client/manage/redrive_tally.ts";
 import { isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
 import { deadLetterJson, deathJson, withMoments } from "../../../http/common/json_forms.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
@@ -153,6 +154,7 @@ export const queueDlqRedrive = clusterCommand({
       if (report.moved === 0) await checkOrigin(client, name!, place);
       return report;
     });
+    const failure = redriveFailure({ moved, left }, letters.length > 0);
     const reasons = left.map(({ id, error }) => ({ id, reason: describeError(error).line }));
     return {
       json: { name, moved, left: left.length === 0 ? undefined : reasons, unlisted },
@@ -161,7 +163,7 @@ export const queueDlqRedrive = clusterCommand({
         ...explainLeft(left),
         unlisted === undefined ? undefined : `${formatMany(unlisted, "more message")} left`,
       ],
-      exitCode: left.length === 0 ? ExitCode.ok : describeError(left[0]!.error).exitCode,
+      exitCode: failure === undefined ? ExitCode.ok : describeError(failure).exitCode,
     };
   },
 });

@@ -96,6 +96,17 @@ Deno.test("flowmq sub --exec refuses flags that are about printing, and creates 
   });
 });
 
+Deno.test("flowmq sub --exec exits with 4 when its queue is deleted, as in 0.3.0", async () => {
+  await withNode(async (call) => {
+    const running = call("sub jobs --exec cat");
+    const isConsumed = async () =>
+      /"consumers":(1|\[\{)/.test((await call("queue info jobs --json")).stdout);
+    await until("the worker consumes", isConsumed);
+    await call("queue rm jobs");
+    assertEquals((await running).code, ExitCode.notFound);
+  });
+});
+
 Deno.test("flowmq sub --release gives messages back, which is no failure", async () => {
   await withNode(async (call) => {
     await call("queue add jobs --max-deliveries 1");
