@@ -185,15 +185,13 @@ export class MemberKeeper extends Keeper<"look"> {
   async #report(list: MemberList, missing: readonly NodeId[]): Promise<boolean> {
     const { id: shard, machine } = this.shard;
     // Below level 3, following a revision implies that the shard has every node.
-    if (missing.length > 0 && !hasFeature(machine.level, "failedJoins")) return false;
+    const reportsMissing = hasFeature(machine.level, "failedJoins");
+    if (missing.length > 0 && !reportsMissing) return false;
     const hasArrival = list.nodes.some(({ id, missingFrom }) =>
       missingFrom?.includes(shard) === true && !missing.includes(id)
     );
     if (!hasArrival && (list.followed[shard] ?? 0) >= list.revision) return false;
-    await this.#follow(
-      list.revision,
-      !hasFeature(machine.level, "failedJoins") ? undefined : missing,
-    );
+    await this.#follow(list.revision, reportsMissing ? missing : undefined);
     return true;
   }
 

@@ -216,9 +216,11 @@ class Move {
     while (this.#shard.machine.outbox.lanes.some(isPending)) {
       if (this.#clock.monotonic() < deadlineMs) {
         await sleep(this.#clock, OUTBOX_POLL_MS, this.#term);
-      } else {this.#shard.machine.outbox.lanes.filter(isPending).forEach((one) =>
-          this.#stuck.add(one)
-        );}
+      } else {
+        for (const lane of this.#shard.machine.outbox.lanes.filter(isPending)) {
+          this.#stuck.add(lane);
+        }
+      }
     }
   }
 

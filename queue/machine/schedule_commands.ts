@@ -104,9 +104,9 @@ export function resumeSchedule(tables: ShardTables, command: CommandOf<"resumeSc
     return scheduleNotFound(tables, command);
   }
   // It may have been fired for a date that has not come, while clocks were wrong.
-  const lastMs = !hasFeature(tables.level, "scheduleUpdates")
-    ? schedule.lastMs
-    : Math.min(schedule.lastMs, tables.calendarMs);
+  const lastMs = hasFeature(tables.level, "scheduleUpdates")
+    ? Math.min(schedule.lastMs, tables.calendarMs)
+    : schedule.lastMs;
   if (!isNextMs(nextMs, lastMs)) {
     return refused("invalidArgument", `Schedule "${id}" cannot be due at ${nextMs} next`);
   }

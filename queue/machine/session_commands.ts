@@ -34,7 +34,7 @@ export function openSession(
 ): Reply {
   const { timeoutMs, clientName, producer } = command;
   // Older nodes do not know of users before.
-  const user = !hasFeature(tables.level, "users") ? undefined : command.user;
+  const user = hasFeature(tables.level, "users") ? command.user : undefined;
   const { sessionTimeoutMsMin, sessionTimeoutMsMax, clientNameLengthMax } = COMMAND_BOUNDS;
   if (!isIntegerIn(timeoutMs, sessionTimeoutMsMin, sessionTimeoutMsMax)) {
     return refused(
@@ -187,11 +187,8 @@ export function beginTerm(tables: ShardTables): void {
  * many as one command may. The others stay due. On feature level 0, all end at once.
  */
 export function expireSessions(tables: ShardTables): void {
-  for (
-    let left = !hasFeature(tables.level, "boundedExpiry") ? Infinity : tables.limits.dueAtOnce;
-    left > 0;
-    left--
-  ) {
+  const countMax = hasFeature(tables.level, "boundedExpiry") ? tables.limits.dueAtOnce : Infinity;
+  for (let left = countMax; left > 0; left--) {
     const session = tables.sessions.due(tables.nowMs);
     if (session === undefined) return;
     if (session.state === "ended") {

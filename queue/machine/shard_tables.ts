@@ -248,9 +248,9 @@ export class ShardTables {
     const members = this.members?.list;
     const head: ShardPart = {
       kind: "shard",
-      version: !hasFeature(this.level, "storedLevel") ? SNAPSHOT_VERSION_0 : SNAPSHOT_VERSION,
+      version: hasFeature(this.level, "storedLevel") ? SNAPSHOT_VERSION : SNAPSHOT_VERSION_0,
       shard: this.shard,
-      ...(!hasFeature(this.level, "storedLevel") ? {} : { level: this.level }),
+      ...(hasFeature(this.level, "storedLevel") ? { level: this.level } : {}),
       ...(this.calendarAheadMs === 0 ? {} : { calendarAheadMs: this.calendarAheadMs }),
       appliedIndex: this.appliedIndex,
       timestampMs: this.nowMs,

@@ -357,9 +357,9 @@ export function userProblem(
   if (label !== undefined) return `The label of a token has ${labelLengthMax} characters at most`;
   const hash = tokens.find(({ hash }) => !/^[0-9a-f]{64}$/.test(hash));
   if (hash !== undefined) return "The hash of a token has 64 hexadecimal digits, in small letters";
-  const joins = !hasFeature(level, "members")
-    ? []
-    : allow.filter((permission) => joinsBy(permission) !== undefined);
+  const joins = hasFeature(level, "members")
+    ? allow.filter((permission) => joinsBy(permission) !== undefined)
+    : [];
   if (joins.length > 1) return `A user has one permission to join: ${name} would have ${joins}`;
   return userNameProblem(name) ??
     allow.filter((permission) => !joins.includes(permission)).map(permissionProblem).find((
