@@ -26,6 +26,8 @@ import {
   type MessageHistoryReport,
   messagePlace,
   type MessageReport,
+  promoteMessage,
+  type Promotion,
   type Removal,
   removeMessage,
 } from "./manage/message_by_id.ts";
@@ -480,6 +482,32 @@ export class Client implements AsyncDisposable {
   ): Promise<Removal> {
     const place = typeof message === "string" ? messagePlace(message) : message;
     return await removeMessage(this.#core, place, options);
+  }
+
+  /**
+   * Runs a delayed message now, or skips its retry backoff. Rate limits, key order and a pause still apply.
+   *
+   * @param message The id, `QUEUE/PARTITION/OFFSET`, or its parts.
+   * @param options How long to wait.
+   * @returns `promoted`, or the state of a message that was not delayed.
+   * @throws {TypeError} when the string is not a message id.
+   * @throws {FlowMQError} with code `messageBlocked` when the message would overtake an earlier delayed message of its key,
+   *   `messageNotFound` when it was never published. Also while a node is older than 0.4.0.
+   * @throws {QueueNotFoundError} when there is no such queue.
+   * @throws {RequestTimeoutError} when no response arrives in time; the message may have been promoted.
+   *
+   * @example Usage
+   * ```ts ignore
+   * const receipt = await client.queue("mails").publish("Your coffee is cold", { delayMs: 600_000 });
+   * await client.promoteMessage(receipt.id);
+   * ```
+   */
+  async promoteMessage(
+    message: string | MessagePlace,
+    options: WaitOptions = {},
+  ): Promise<Promotion> {
+    const place = typeof message === "string" ? messagePlace(message) : message;
+    return await promoteMessage(this.#core, place, options);
   }
 
   /**

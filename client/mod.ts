@@ -40,7 +40,12 @@ export {
 } from "./common/errors.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 export type { Explanation, ExplanationReason } from "./manage/explanation.ts";
-export type { MessageHistoryReport, MessageReport, Removal } from "./manage/message_by_id.ts";
+export type {
+  MessageHistoryReport,
+  MessageReport,
+  Promotion,
+  Removal,
+} from "./manage/message_by_id.ts";
 export type { ClusterNode, DrainOptions, EditClusterOptions } from "./manage/members.ts";
 export { formatMessageId, type MessagePlace, parseMessageId } from "./common/message_id.ts";
 export type { ConnectOptions, WaitOptions } from "./common/options.ts";

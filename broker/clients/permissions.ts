@@ -106,6 +106,7 @@ export const PERMISSIONS: {
   purgePartition: ["partition", "manage"],
   emptyPartition: ["partition", "manage"],
   removeMessage: ["partition", "manage"],
+  promoteMessage: ["partition", "manage"],
   replay: ["partition", "manage"],
 
   addSchedule: ["partition", "publish"],

@@ -152,6 +152,7 @@ function requestsOf(
     purgePartition: { kind: "purgePartition", partitionId },
     emptyPartition: { kind: "emptyPartition", partitionId },
     removeMessage: { kind: "removeMessage", partitionId, offset: 0 },
+    promoteMessage: { kind: "promoteMessage", partitionId, offset: 0 },
     replay: { kind: "replay", partitionId, sinceMs: 0, untilIndex: 1 },
     addSchedule: { kind: "addSchedule", partitionId, id: "daily", timing, message },
     ensureSchedule: {
@@ -244,6 +245,7 @@ Deno.test("each request is there for those who have the permission, and for nobo
     purgePartition: "manage admin",
     emptyPartition: "manage admin",
     removeMessage: "manage admin",
+    promoteMessage: "manage admin",
     replay: "manage admin",
     addSchedule: "publish admin",
     ensureSchedule: "publish admin",
@@ -440,6 +442,7 @@ Deno.test("a reply queue is for the user in its name, and for answers", () => {
     purgePartition: asker,
     emptyPartition: asker,
     removeMessage: asker,
+    promoteMessage: asker,
     replay: asker,
     addSchedule: "admin",
     ensureSchedule: "admin",

@@ -45,7 +45,7 @@ function setUp() {
 Deno.test("the permission table determines the audited requests", () => {
   const expected = `abortRestoration addSchedule cancelMove cancelRedrive captureState
     commitRestoration createQueue deleteQueue drainNode editCluster editQueue emptyPartition
-    endRestoration ensureSchedule finishUpgrade joinCluster moveQueue pauseSchedule purgePartition
+    endRestoration ensureSchedule finishUpgrade joinCluster moveQueue pauseSchedule promoteMessage purgePartition
     recordBackup removeMessage removeNode removeSchedule removeUser replay restoreQueue restoreUsers
     resumeSchedule setUser setUserWithKey stageQueue startRedrive startSelectiveRedrive`;
   assertEquals(AUDITED_KINDS.toSorted(), expected.split(/\s+/));

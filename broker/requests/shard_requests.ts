@@ -218,6 +218,7 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
   },
 
   removeMessage: (call, request) => call.propose(request),
+  promoteMessage: (call, request) => call.propose(request),
 
   peek: answerLook,
   findMessage: answerLook,

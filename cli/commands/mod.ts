@@ -35,7 +35,7 @@ import { logInspect } from "./log_inspect.ts";
 import { logVerify } from "./log_verify.ts";
 import { msgGet } from "./queue/msg_get.ts";
 import { msgHistory } from "./queue/msg_history.ts";
-import { msgRm } from "./queue/msg_rm.ts";
+import { msgPromote, msgRm } from "./queue/msg_change.ts";
 import { ping } from "./ping.ts";
 import { pub } from "./queue/pub.ts";
 import { queueAdd } from "./queue/queue_add.ts";
@@ -105,6 +105,7 @@ export const commands: readonly Command[] = [
   msgGet,
   msgHistory,
   msgRm,
+  msgPromote,
   explain,
   top,
   clusterStatus,

@@ -50,6 +50,7 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
   "queue schedule rm Q daily": ["publish", "manage"],
   "msg get Q/0/2": ["consume"],
   "msg history Q/0/0": ["consume"],
+  "msg promote Q/0/2": ["manage"],
   "msg rm Q/0/2": ["manage"],
   "explain Q": ALL,
   "explain Q/0/2": ["consume"],

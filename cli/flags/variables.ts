@@ -63,6 +63,7 @@ const released = keysByCommand({
   "msg get": `${cluster} raw`,
   "msg history": cluster,
   "msg rm": cluster,
+  "msg promote": cluster,
   "explain": cluster,
   "top": cluster,
   "cluster status": cluster,

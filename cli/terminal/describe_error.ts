@@ -70,6 +70,7 @@ const endings: Readonly<Record<number, readonly [exitCode: ExitCode, advice?: st
   [ErrorCode.requestFailed]: [ExitCode.failed, " (flowmq queue dlq ls has the request)"],
   [ErrorCode.queueGrowing]: [ExitCode.refused, " (flowmq queue info shows when it is over)"],
   [ErrorCode.messageLeased]: [ExitCode.refused, " (flowmq msg get shows who has it)"],
+  [ErrorCode.messageBlocked]: [ExitCode.refused],
   [ErrorCode.noHistory]: [ExitCode.refused, " (flowmq queue edit QUEUE --history 10m)"],
   [ErrorCode.loginRequired]: [ExitCode.refused],
   [ErrorCode.loginFailed]: [ExitCode.refused],

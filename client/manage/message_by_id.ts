@@ -1,5 +1,5 @@
 /**
- * Single messages, by their ids: looks at one, tells its history, removes it.
+ * Single messages, by their ids: inspection, history, removal and promotion.
  *
  * @module
  */
@@ -67,6 +67,15 @@ export interface MessageHistoryReport extends MessagePlace {
  */
 export type Removal = "removed" | "gone" | "unknown";
 
+/**
+ * The result of promoting a message. In each case it is not delayed any more.
+ *
+ * - `promoted`: it was delayed or in a retry backoff, and is now ready.
+ * - `ready`, `leased`, `gone`: it was in this state already, and nothing changed.
+ * - `unknown`: a response was lost, so this call may or may not have promoted it.
+ */
+export type Promotion = "promoted" | "ready" | "leased" | "gone" | "unknown";
+
 /** Reads the id of a message; throws a `TypeError` if it is none. */
 export function messagePlace(id: string): MessagePlace {
   const place = parseMessageId(id);
@@ -123,8 +132,31 @@ export async function removeMessage(
   }
 }
 
+const NOT_DELAYED = [
+  [ErrorCode.messageReady, "ready"],
+  [ErrorCode.messageLeased, "leased"],
+  [ErrorCode.messageGone, "gone"],
+] as const;
+
+/** Makes a delayed message ready now. */
+export async function promoteMessage(
+  core: ClientCore,
+  place: MessagePlace,
+  options: WaitOptions,
+): Promise<Promotion> {
+  try {
+    await ask(core, place, "promote", "promoteMessage", options);
+    return "promoted";
+  } catch (error) {
+    for (const [code, state] of NOT_DELAYED) {
+      if (hasCode(error, code)) return error.maybeApplied ? "unknown" : state;
+    }
+    throw error;
+  }
+}
+
 /** Asks the shard of a message. */
-async function ask<K extends "findMessage" | "messageHistory" | "removeMessage">(
+async function ask<K extends "findMessage" | "messageHistory" | "removeMessage" | "promoteMessage">(
   core: ClientCore,
   place: MessagePlace,
   verb: string,

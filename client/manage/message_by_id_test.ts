@@ -46,6 +46,22 @@ Deno.test("removeMessage() does not claim to know who removed it after an answer
   await client.close();
 });
 
+Deno.test("promoteMessage() does not report a message as not delayed after a lost response", async () => {
+  const { network, server, client } = await startClient();
+  let attempts = 0;
+  server.behaviour.other = ({ request, connection }) => {
+    if (request.kind !== "promoteMessage") return undefined;
+    if (attempts++ > 0) return refusal(ErrorCode.messageLeased, "Message orders/0/7 is leased");
+    connection.close();
+    return "silence";
+  };
+  const outcome = outcomeOf(client.promoteMessage("orders/0/7"));
+  await network.clock.advance(1_000);
+  assertEquals(outcome.value, "unknown");
+  assertEquals(await client.promoteMessage("orders/0/7"), "leased");
+  await client.close();
+});
+
 Deno.test("removeMessage() passes refusals on", async () => {
   const { network, client } = await startClient();
   network.servers[0]!.behaviour.other = ({ request }) =>

@@ -1,5 +1,5 @@
 /**
- * Operations that look at messages, and remove single ones.
+ * Operations that inspect messages, and remove or promote single ones.
  *
  * @module
  */
@@ -130,6 +130,24 @@ export const messageOperations = [
     },
     async answer({ client, path, wait }) {
       return json({ removal: await client.removeMessage(idOf(path), wait) });
+    },
+  }),
+  operation({
+    id: "promoteMessage",
+    method: "POST",
+    path: `${path}:promote`,
+    tag,
+    summary: "Run a delayed message now, or skip its retry backoff",
+    answers: {
+      200: jsonAnswer(
+        "promoted, or the state of a message that was not delayed; unknown if a response was lost",
+        object({
+          promotion: { type: "string", enum: ["promoted", "ready", "leased", "gone", "unknown"] },
+        }),
+      ),
+    },
+    async answer({ client, path, wait }) {
+      return json({ promotion: await client.promoteMessage(idOf(path), wait) });
     },
   }),
   operation({

@@ -52,6 +52,8 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   leaseLost: 409,
   messageLeased: 409,
   messageGone: 409,
+  messageReady: 409,
+  messageBlocked: 409,
   noHistory: 409,
   queueGrowing: 409,
   queueMoving: 409,

@@ -249,13 +249,15 @@ export class Model implements ModelShard {
       case "deletePartition":
         this.#deletePartition(command.partitionId);
         return { kind: "ok" };
-      case "removeMessage": {
+      case "removeMessage":
+      case "promoteMessage": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         const message = partition.messages[command.offset];
         if (message === undefined) return refused("messageNotFound");
         if (!isLive(message)) return refused("messageGone");
         if (!isWaiting(message)) return refused("messageLeased");
+        if (command.kind === "promoteMessage") return partition.promote(message);
         partition.remove(message);
         return { kind: "ok" };
       }

@@ -15,7 +15,7 @@ import type { MessageLabels } from "../format/feeds.ts";
 import { HistoryModel, type SomeHappening } from "./history_model.ts";
 import { KeyModel } from "./key_model.ts";
 import { isLive, isWaiting, type ModelConsumer, type ModelMessage } from "./message_model.ts";
-import type { ModelReply } from "./model_reply.ts";
+import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";
 import { OutcomesModel } from "./outcomes_model.ts";
 import type { PartitionStats } from "../partition/partition_stats.ts";
@@ -412,6 +412,21 @@ export class PartitionModel {
     message.state = "purged";
     this.#outcomes.wakeKey(message);
     this.note(HappeningKind.removed, message);
+  }
+
+  /** Ends the delay of a message that waits. */
+  promote(message: ModelMessage): ModelReply {
+    const { nowMs } = this.#shard;
+    if (message.state !== "delayed") return refused("messageReady");
+    if (message.expiresAtMs <= nowMs) return refused("messageGone");
+    const overtakes = this.settings.order === "key" && message.key !== undefined &&
+      this.messages.slice(0, message.offset).some((other) =>
+        other.key === message.key && other.state === "delayed" && other.dueMs <= message.dueMs &&
+        other.deliveryCount + message.deliveryCount === 0
+      );
+    if (overtakes) return refused("messageBlocked");
+    this.#outcomes.putBack(message);
+    return { kind: "ok" };
   }
 
   /** Takes note of what its queue is like now. */

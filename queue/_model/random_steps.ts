@@ -293,13 +293,12 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 8, arbitrary: setUser },
   { weight: 1, arbitrary: command(userName.map((name) => ({ kind: "removeUser", name }))) },
   {
-    weight: 4,
-    arbitrary: command(
-      fc.record({ partitionId: knownPartition, offset: fc.nat(40) }).map((fields) => ({
-        kind: "removeMessage",
-        ...fields,
-      })),
-    ),
+    weight: 10,
+    arbitrary: command(fc.record({
+      kind: fc.constantFrom("removeMessage", "promoteMessage"),
+      partitionId: knownPartition,
+      offset: fc.oneof(fc.nat(8), fc.nat(40)),
+    })),
   },
   {
     weight: 5,

@@ -87,6 +87,13 @@ export const COMMANDS = {
   },
   /** Remove a message that is ready or delayed. A repeat is refused, as the message is gone. */
   removeMessage: { code: 24, from: ["client"], fields: { partitionId: "uint", offset: "uint" } },
+  /** Make a delayed message ready now. Rejected if the message is not delayed. */
+  promoteMessage: {
+    code: 25,
+    from: ["client"],
+    level: FEATURES.promotions,
+    fields: { partitionId: "uint", offset: "uint" },
+  },
   /** Remove all messages of a partition that nobody holds. */
   purgePartition: {
     code: 18,

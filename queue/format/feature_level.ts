@@ -92,6 +92,8 @@ export const FEATURES = {
   strictRates: 3,
   /** A changed TTL or delay can apply to existing messages, and a purge can end deduplication windows (`partition.ts`). */
   retroactiveSettings: 3,
+  /** A delayed message can be made ready by its id (`promoteMessage`). */
+  promotions: 3,
 } as const;
 
 /** The name of a feature. */

@@ -33,6 +33,10 @@ export type RefusalReason =
   | "messageGone"
   /** A consumer holds the message. */
   | "messageLeased"
+  /** The message is ready, not delayed. */
+  | "messageReady"
+  /** The message would overtake an earlier one of its key. */
+  | "messageBlocked"
   /** The queue keeps no history. */
   | "noHistory"
   | "sequenceGap"

@@ -44,13 +44,13 @@ import {
 } from "./outbox_commands.ts";
 import { arriveMessages, arriveState, closePartition, leavePartition } from "./move_commands.ts";
 import {
+  changeMessage,
   createPartition,
   deletePartition,
   inheritTexts,
   publish,
   purgePartition,
   receive,
-  removeMessage,
   replay,
   settle,
   updatePartition,
@@ -533,7 +533,8 @@ export class ShardMachine {
       case "setCalendar":
         return setCalendar(tables, command.aheadMs);
       case "removeMessage":
-        return removeMessage(tables, command);
+      case "promoteMessage":
+        return changeMessage(tables, command);
       case "replay":
         return replay(tables, command);
       case "createPartition":

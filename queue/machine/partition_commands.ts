@@ -150,9 +150,13 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   return { kind: "settled", statuses };
 }
 
-/** Takes one message out of a partition, if nobody holds it. */
-export function removeMessage(tables: ShardTables, command: CommandOf<"removeMessage">): Reply {
+/** Removes or promotes one message, unless it is leased. */
+export function changeMessage(
+  tables: ShardTables,
+  command: CommandOf<"removeMessage" | "promoteMessage">,
+): Reply {
   const { partitionId, offset } = command;
+  const isRemoval = command.kind === "removeMessage";
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);
   const { queueName, number } = partition.identity;
@@ -167,11 +171,24 @@ export function removeMessage(tables: ShardTables, command: CommandOf<"removeMes
   if (partition.isLeased(offset)) {
     return refused(
       "messageLeased",
-      `Message ${id} is with a consumer: it can be removed when it has come back`,
+      `Message ${id} is with a consumer: it can be ${
+        isRemoval ? "removed" : "promoted"
+      } when it has come back`,
     );
   }
-  if (!partition.removeMessage(offset)) {
+  const outcome = isRemoval
+    ? partition.removeMessage(offset) ? "done" : "gone"
+    : partition.promoteMessage(offset, tables.nowMs);
+  if (outcome === "gone") {
     return refused("messageGone", `Message ${id} is gone: acked, or come to another end`);
+  }
+  if (outcome === "ready") return refused("messageReady", `Message ${id} is ready, not delayed`);
+  if (outcome !== "done") {
+    const earlier = `${queueName}/${number}/${outcome.behind}`;
+    return refused(
+      "messageBlocked",
+      `Message ${id} would overtake ${earlier}, a delayed message with the same key. Promote or remove ${earlier} first`,
+    );
   }
   tables.touch(partition);
   return OK;

@@ -263,6 +263,21 @@ export class Messages {
     return this.#isHolding && (this.#fresh.has(offset) || this.#table.hashOf(offset) !== NO_KEY);
   }
 
+  /**
+   * Finds the oldest message of the same key that precedes a delayed message and is due no later, where both wait for their
+   * first delivery. Retries need no such check: they block their key. Scans the delayed messages below `offset`.
+   */
+  delayedAhead(offset: number): number | undefined {
+    const table = this.#table;
+    const hash = table.hashOf(offset);
+    if (hash === NO_KEY || table.deliveryCountOf(offset) > 0) return undefined;
+    const dueMs = table.dueMsOf(offset)!;
+    return table.offsets(this.lowOffset, offset, MessageState.delayed).find((other) =>
+      table.hashOf(other) === hash && table.deliveryCountOf(other) === 0 &&
+      table.dueMsOf(other)! <= dueMs
+    );
+  }
+
   /** Finds the oldest fresh message from one offset up to another; `Infinity` where there is none. */
   nextFresh(from: number, end: number): number {
     return this.#fresh.next(from, end);

@@ -396,6 +396,24 @@ export class Partition {
   }
 
   /**
+   * Ends the delay or backoff of a message that is not leased, as if it were due now. With order by key, a message stays
+   * `behind` an earlier one that it would otherwise overtake.
+   */
+  promoteMessage(offset: number, nowMs: number): "done" | "ready" | "gone" | { behind: number } {
+    const messages = this.#messages;
+    if (!messages.has(offset)) return "gone";
+    if (messages.table.dueMsOf(offset) === undefined) return "ready";
+    // An expired message can remain for a while, as when the outbox is full, but is never delivered.
+    if (this.#ranges.isExpired(offset, nowMs)) return "gone";
+    if (this.#identity.settings.order === "key") {
+      const behind = messages.delayedAhead(offset);
+      if (behind !== undefined) return { behind };
+    }
+    messages.requeue(offset, messages.deliveryCountOf(offset), nowMs);
+    return "done";
+  }
+
+  /**
    * Ends a message that waits, as another queue gets it. Says where it is in the log; `undefined` where it does not wait.
    * The caller calls {@linkcode dropGone}.
    */

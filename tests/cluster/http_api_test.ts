@@ -45,6 +45,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Aske
   getMessage: ["GET /v1/queues/orders/messages/0/0", 200],
   getMessageHistory: ["GET /v1/queues/orders/messages/0/0/history", 200],
   explainMessage: ["GET /v1/queues/orders/messages/0/0/explanation", 200],
+  promoteMessage: ["POST /v1/queues/orders/messages/0/0:promote", 200],
   removeMessage: ["DELETE /v1/queues/orders/messages/0/0", 200],
   makeRequest: ["POST /v1/queues/orders/requests?timeout=300ms", 504, { body: "one" }],
   listQueues: ["GET /v1/queues?tag=team=bar", 200],

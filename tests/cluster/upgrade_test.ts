@@ -48,6 +48,9 @@ Deno.test("one node holds an upgrade off, and the commands say so, until any adm
     });
   }) as Error;
   assertMatch(`${early.message} ${early.cause}`, /finish ends that/);
+  const { id } = await client.queue("jobs").publish("later", { delayMs: 3_600_000 });
+  const promotion = await call(`msg promote ${id} --timeout 1s`);
+  assertMatch(promotion.stderr.join(), /FlowMQ 0\.4\.0 .* finish ends that/);
 
   await cluster.stopNode(3);
   const missing = await call("cluster upgrade finish");
@@ -73,6 +76,7 @@ Deno.test("one node holds an upgrade off, and the commands say so, until any adm
   await until("a node with the flag does not hold it off again", isFinished);
   assertMatch((await call("cluster upgrade finish")).stdout, /^nothing was held off/);
   await client.queue("jobs").publish("once", { unique: "a", uniqueForMs: 60_000 });
+  assertEquals(await client.promoteMessage(id), "promoted");
 });
 
 Deno.test("a node that is too old for what is stored is turned away, and its log says what to do", async () => {

@@ -95,6 +95,10 @@ export const ErrorCode = {
   redriveRunning: 52,
   /** There is no redrive of that id, or not any more. */
   redriveNotFound: 53,
+  /** The message is ready, not delayed. */
+  messageReady: 54,
+  /** The message would overtake an earlier one of its key. */
+  messageBlocked: 55,
   /** The cluster has users, and the client has no token. */
   loginRequired: 60,
   /** Nobody has this token, or not any more. */

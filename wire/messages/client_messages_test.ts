@@ -211,6 +211,7 @@ const requests: ClientRequest[] = [
   },
   { kind: "findMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "removeMessage", partitionId: 3, offset: 2 ** 40 },
+  { kind: "promoteMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "messageHistory", partitionId: 3, offset: 2 ** 40 },
   { kind: "replay", partitionId: 3, sinceMs: 2 ** 40, untilIndex: 2 ** 41 },
   { kind: "inspect", partitionIds: [4, 5] },

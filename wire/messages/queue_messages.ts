@@ -192,6 +192,7 @@ export const queueRequests = {
   /** The same with messages that somebody holds. */
   emptyPartition: [43, { partitionId: u32 }, "purged", { needs: "leasedPurges" }],
   removeMessage: [53, { partitionId: u32, offset: uint }, "done"],
+  promoteMessage: [57, { partitionId: u32, offset: uint }, "done", { needs: "promotions" }],
   /** Brings acked messages back. */
   replay: [55, {
     partitionId: u32,

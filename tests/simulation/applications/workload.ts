@@ -370,6 +370,8 @@ async function manageQueues(application: Application, client: Client): Promise<v
       "remove",
       "remove",
       "remove",
+      "promote",
+      "promote",
       "replay",
       "grow",
     ]);
@@ -380,6 +382,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
         else if (what === "resume") await queue.resume();
         else if (what === "purge") await queue.purge({ leased: random.chance(0.3) });
         else if (what === "remove") await removeOne(application, client);
+        else if (what === "promote") await promoteSome(application, client, name);
         else if (what === "grow") {
           const info = (await client.queues()).find((one) => one.name === name);
           const more = (info?.partitions.length ?? Infinity) + random.integer(1, 3);
@@ -435,6 +438,22 @@ async function removeOne({ random, workload, world }: Application, client: Clien
   const removal = await client.removeMessage({ queue, ...place! });
   queueChecker.removed(queue, { ...place!, id });
   world.counters.add(`client: messages removed: ${removal}`);
+}
+
+/** Promotes some of the delayed messages of a queue, in any order. Some are due by then. */
+async function promoteSome(
+  { random, world }: Application,
+  client: Client,
+  name: string,
+): Promise<void> {
+  const ids: string[] = [];
+  for await (const { id } of client.queue(name).peek({ state: "delayed" })) {
+    if (ids.push(id) === 10) break;
+  }
+  for (let left = Math.min(ids.length, 3); left > 0; left--) {
+    const promotion = await client.promoteMessage(random.pick(ids));
+    world.counters.add(`client: messages promoted: ${promotion}`);
+  }
 }
 
 /** Reads how many messages there are, and which queues. */

@@ -514,6 +514,21 @@ export class ModelPartition {
     return true;
   }
 
+  /** A delayed message becomes ready, unless it would overtake an earlier one of its key. */
+  promote(offset: number): boolean {
+    const message = this.messages[offset];
+    if (message?.state !== "delayed" || message.expiresAtMs <= this.#host.nowMs) return false;
+    const overtakes = this.settings.order === "key" && this.keys.has(offset) &&
+      [...this.#delayed].some((other) =>
+        other.offset < offset && this.keys.has(other.offset) && other.key === message.key &&
+        other.dueMs <= message.dueMs && other.deliveryCount + message.deliveryCount === 0
+      );
+    if (overtakes) return false;
+    this.#become(message, "ready");
+    this.#host.count("queue: messages promoted");
+    return true;
+  }
+
   /** Where there are too many messages, or bytes, the oldest that are ready are dropped. */
   dropOldest(): void {
     if (this.settings.overflow !== "dropOldest") return;

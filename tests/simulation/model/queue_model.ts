@@ -430,6 +430,13 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "removeMessage":
         if (this.partition(entry, command.partitionId).remove(command.offset)) return;
         return this.violated("only what waits is removed", entry, JSON.stringify(command));
+      case "promoteMessage":
+        if (this.partition(entry, command.partitionId).promote(command.offset)) return;
+        return this.violated(
+          "a promotion ends a delay, in key order",
+          entry,
+          JSON.stringify(command),
+        );
       case "replay": {
         const { partitionId, sinceMs, untilIndex } = command;
         const count = this.partition(entry, partitionId).history.replay(sinceMs, untilIndex);
