@@ -1,5 +1,6 @@
 /**
- * Key order for each source of messages while the target queue grows or the source moves, and dead-letter chains.
+ * Deduplication, limits and key order for each source of messages, also during growth and moves, and dead-letter chains.
+ * `docs/design/admission.md` maps these tests to its table of sources.
  *
  * @module
  */
@@ -7,7 +8,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { warningsOf } from "../../client/_testing.ts";
-import type { Client } from "../../mod.ts";
+import type { Client, Queue } from "../../mod.ts";
 import { partitionOfKey } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -163,12 +164,135 @@ Deno.test("a named producer stays in its partition when the queue grows, and wai
   await createFull(client, "lines");
   await using producer = await client.queue("lines").producer("importer");
   const stored = Promise.all(
-    numbered(0, KEYS).map(({ body, key }) => producer.publish(body, { key })),
+    numbered(0, 60).map(({ body, key }) => producer.publish(body, { key })),
   );
   await client.editQueue("lines", { partitions: 4 });
   assertEquals((await client.queue("lines").info()).published, 1);
   await growAndUnblock(client, "lines");
-  assertEquals((await stored).map((receipt) => receipt!.partition), Array(KEYS).fill(0));
+  assertEquals((await stored).map((receipt) => receipt!.partition), Array(60).fill(0));
+  await assertKeyOrder(client, "lines", 60);
+});
+
+/** Moves a queue with one partition to the other one of two shards. */
+async function moveAway(client: Client, name: string): Promise<void> {
+  const queue = client.queue(name);
+  const { shard } = (await queue.info()).partitions[0]!;
+  assertEquals((await queue.move({ shards: [1 - shard] })).length, 1);
+}
+
+async function settleAll(queue: Queue, operation: "ack" | "reject"): Promise<void> {
+  for await (const delivery of queue.consume({ drain: true })) await delivery[operation]();
+}
+
+const FORWARDED = numbered(0, 36);
+
+/** The sources that use the outbox. Each sends `FORWARDED` to "target", after `fill` has made that full. */
+const OUTBOX_SOURCES: Record<string, {
+  /** The queue that the messages leave. */
+  from: string;
+  checksSize?: true;
+  send(client: Client, fill: () => Promise<void>): Promise<unknown>;
+}> = {
+  "messages published with an ack": {
+    from: "source",
+    checksSize: true,
+    async send(client, fill) {
+      await fill();
+      await client.queue("source").publish("job");
+      await using consumer = client.queue("source").consume();
+      const publish = FORWARDED.map((message) => ({ queue: "target", ...message }));
+      await (await consumer.next()).value!.ack({ publish });
+    },
+  },
+  "fan-out copies": {
+    from: "source",
+    async send(client, fill) {
+      await fill();
+      await client.createQueue("source", { feeds: [{ queue: "target" }] });
+      await client.queue("source").publishBatch(FORWARDED);
+    },
+  },
+  "dead letters": {
+    from: "source",
+    async send(client, fill) {
+      await fill();
+      await client.createQueue("source", { deadLetterQueue: "target" });
+      await client.queue("source").publishBatch(FORWARDED);
+      await settleAll(client.queue("source"), "reject");
+    },
+  },
+  "redriven messages": {
+    from: "target.dead",
+    checksSize: true,
+    async send(client, fill) {
+      const target = client.queue("target");
+      await target.publishBatch(FORWARDED);
+      await settleAll(target, "reject");
+      const areDead = async () => (await target.deadLetters()).length === FORWARDED.length;
+      await until("all are dead", areDead);
+      await fill();
+      await target.startRedrive();
+    },
+  },
+  "replayed messages": {
+    from: "target",
+    async send(client, fill) {
+      const target = client.queue("target");
+      await target.publishBatch(FORWARDED);
+      await settleAll(target, "ack");
+      await fill();
+      await target.replay({ since: 0 });
+    },
+  },
+};
+
+for (const [name, { from, checksSize, send }] of Object.entries(OUTBOX_SOURCES)) {
+  Deno.test(`${name} wait for a full queue, and keep key order when source and target move`, async () => {
+    await using cluster = await TestCluster.start(1, { shards: 2 });
+    await using client = await cluster.connect();
+    // A queue with a dead-letter queue of its own may receive dead letters, and stays an ordinary queue.
+    await client.createQueue("target", { historyMs: 60_000, deadLetterQueue: "target.dead" });
+    const target = client.queue("target");
+    await send(client, async () => {
+      await target.publish("blocker");
+      await client.editQueue("target", { maxMessages: 1, messageBytesMax: checksSize ? 0 : 1 });
+    });
+    await until("all wait", async () => (await target.incoming()).count === FORWARDED.length);
+    for (const queue of new Set([from, "target"])) await moveAway(client, queue);
+    assertEquals((await target.info()).ready, 1);
+    await client.editQueue("target", { maxMessages: 0 });
+    await assertKeyOrder(client, "target", FORWARDED.length);
+  });
+}
+
+Deno.test("messages published with an ack are deduplicated on arrival", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  const next = client.queue("next");
+  await next.publish("first", { unique: "u" });
+  await client.queue("jobs").publish("job");
+  await using consumer = client.queue("jobs").consume();
+  const publish = ["u", "v", "v"].map((unique, at) => ({ queue: "next", body: `${at}`, unique }));
+  await (await consumer.next()).value!.ack({ publish });
+  await until("all have arrived", async () => (await next.info()).published === 4);
+  assertEquals(await Array.fromAsync(next.peek(), (one) => one.text()), ["first", "1"]);
+});
+
+Deno.test("a schedule fires into a full queue that has moved, behind earlier messages of its key", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("accounts", { order: "key", maxMessages: 1 });
+  const queue = client.queue("accounts");
+  await queue.publish("published", { key: "k" });
+  await queue.schedules.ensure("interest", { everyMs: 1_000, body: "scheduled", key: "k" });
+  await moveAway(client, "accounts");
+  const { ready } = await queue.info();
+  await until("it has fired", async () => (await queue.info()).ready > ready);
+  const received = await queue.receive({ max: 2 });
+  assertEquals(received.map((one) => one.text()), ["published"]);
+  await queue.settle([{ leaseId: received[0]!.leaseId, operation: "ack" }]);
+  const [next] = await queue.receive();
+  assertEquals([next!.text(), next!.key], ["scheduled", "k"]);
 });
 
 Deno.test("dead letters with the same deduplication key are all stored", async () => {

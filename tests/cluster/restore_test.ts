@@ -247,6 +247,22 @@ Deno.test("a copy beside the original has its own dead letters, schedules and pr
   assertEquals((await jobs.info()).ready, 2);
 });
 
+Deno.test("a restored schedule fires with its key and deduplication key", async () => {
+  const { cluster, inside } = await startNode(1);
+  await using old = cluster;
+  await using from = await old.connect();
+  const options = { everyMs: 1_000, body: "tick", key: "k", unique: "u" };
+  await from.queue("jobs").schedules.ensure("often", options);
+
+  await using other = await TestCluster.start(1, { shards: 2 });
+  await using to = await other.connect();
+  await restoreInto(to, backupOf(inside));
+  const jobs = to.queue("jobs");
+  await jobs.purge();
+  const [message] = await jobs.receive({ waitMs: 20_000 });
+  assertEquals([message!.text(), message!.key, message!.options.unique], ["tick", "k", "u"]);
+});
+
 Deno.test("a restoration goes on when leaders stop, and nobody uses a queue before its end", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;
