@@ -1,20 +1,21 @@
 /**
- * Looks at the dead letters of a queue, and removes them. `redrive.ts` brings them back.
+ * Lists, scans and removes the dead letters of a queue. `redrive.ts` brings them back.
  *
  * @module
  */
 
 import type { ClientCore } from "../cluster/core.ts";
 import { ErrorCode } from "../../wire/mod.ts";
-import { hasCode, QueueNotFoundError } from "../common/errors.ts";
+import { FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positive, type WaitOptions } from "../common/options.ts";
 import { decodeText, valueOf } from "../consume/received_message.ts";
 import { type DeadLetterPlace, deadLetterPlace, inEachPlace } from "./dead_letter_place.ts";
 import { asPublished, type IncomingMessage } from "./incoming.ts";
-import { removeMessage } from "./message_by_id.ts";
-import { type PeekedMessage, type PeekOptions, peekQueue } from "./peek.ts";
+import { findMessage, messagePlace, removeMessage } from "./message_by_id.ts";
+import { peekBackward, type PeekedMessage, type PeekOptions, peekQueue } from "./peek.ts";
 import { purgeQueue } from "./purge_queue.ts";
+import type { LeftDeadLetter } from "./redrive_tally.ts";
 
 /** A message in a dead-letter queue. `death` is `undefined` if it was published to that queue. */
 export interface DeadLetter extends IncomingMessage {
@@ -92,6 +93,99 @@ export async function listDeadLetters(
     if (letters.length === limit) break;
   }
   return letters;
+}
+
+/** The position of a backward scan: for each unfinished partition, by its id, the offset below which to continue. */
+export type ScanCursor = ReadonlyMap<number, number>;
+
+/** The messages that a scan requests at once, from all partitions together. */
+const SCAN_PAGE = 500;
+
+/**
+ * Scans a queue's dead-letter queues, the newest message first, until `visit` returns `false`.
+ *
+ * @param visit Also gets the messages of other queues in a shared dead-letter queue, so that it can bound the work.
+ * @param hold As for `peekQueue()`.
+ * @returns Where to continue; empty at the end.
+ */
+export async function scanDeadLetters(
+  core: ClientCore,
+  queue: string,
+  cursor: ScanCursor | undefined,
+  visit: (message: PeekedMessage, isOwn: boolean) => boolean,
+  wait: WaitOptions,
+  hold?: (bytes: number) => void,
+): Promise<ScanCursor> {
+  const lanes = (await inEachPlace(await placeOfDead(core, queue, wait), async (place) => {
+    const { partitions } = await ifThere(core.queues.refresh(place.queue, wait), {
+      partitions: [],
+    });
+    const options = { ...wait, pageSize: Math.ceil(SCAN_PAGE / partitions.length) };
+    return await Promise.all(partitions.map(async (partition) => {
+      const first = { queue: place.queue, partition: partition.number, offset: 0 };
+      const end = cursor === undefined
+        ? (await findMessage(core, first, wait)).nextOffset
+        : cursor.get(partition.id) ?? 0;
+      const messages = peekBackward(core, place.queue, partition, end, options, hold);
+      return { place, id: partition.id, messages, head: (await messages.next()).value };
+    }));
+  })).flat();
+  for (let isWanted = true; isWanted;) {
+    let newest: typeof lanes[number] | undefined;
+    for (const lane of lanes) {
+      if (!lane.head) continue;
+      if (!newest?.head || lane.head.publishedAtMs >= newest.head.publishedAtMs) newest = lane;
+    }
+    if (!newest?.head) break;
+    isWanted = visit(newest.head, newest.place.has(newest.head));
+    newest.head = (await newest.messages.next()).value;
+  }
+  return new Map(lanes.flatMap(({ id, head }) => head ? [[id, head.offset + 1]] : []));
+}
+
+/**
+ * Deletes dead letters of a queue by their ids in the dead-letter queue. Each id is either counted or in `left`.
+ *
+ * @throws If the user has no permission, or the cluster does not respond. Some letters may be deleted by then.
+ */
+export async function deleteDeadLetters(
+  core: ClientCore,
+  queue: string,
+  ids: readonly string[],
+  wait: WaitOptions,
+): Promise<{ deleted: number; left: LeftDeadLetter[] }> {
+  const letters = [...new Set(ids)].map((id) => ({ id, at: messagePlace(id) }));
+  const current = await placeOfDead(core, queue, wait);
+  const left: LeftDeadLetter[] = [];
+  let deleted = 0;
+  const remove = async ({ id, at }: typeof letters[number]): Promise<void> => {
+    const place = [current, current.former].find((one) => one?.queue === at.queue);
+    try {
+      let isOwn = place !== undefined;
+      if (place?.only !== undefined) {
+        const { message } = await findMessage(core, at, wait);
+        isOwn = message !== undefined && place.has(message);
+      }
+      if (isOwn && await removeMessage(core, at, wait) !== "gone") return void deleted++;
+      const problem = `queue ${JSON.stringify(queue)} has no such dead letter`;
+      throw new FlowMQError(`Cannot delete ${id}: ${problem}`, { code: ErrorCode.messageNotFound });
+    } catch (error) {
+      const { messageLeased, messageNotFound, partitionNotFound, queueNotFound } = ErrorCode;
+      if (hasCode(error, messageLeased, messageNotFound, partitionNotFound, queueNotFound)) {
+        return void left.push({ id, error });
+      }
+      if (deleted === 0 || !(error instanceof FlowMQError)) throw error;
+      throw new FlowMQError(`Deleted at least ${deleted} dead letters, then: ${error.message}`, {
+        code: error.code,
+        maybeApplied: true,
+        cause: error,
+      });
+    }
+  };
+  for (let i = 0; i < letters.length; i += REMOVED_AT_ONCE) {
+    await Promise.all(letters.slice(i, i + REMOVED_AT_ONCE).map(remove));
+  }
+  return { deleted, left };
 }
 
 /** Removes the dead letters of a queue, and gives their number. */

@@ -1,5 +1,3 @@
-const FIRST_PAGE_BYTES = 1 << 20;
-
 /**
  * Looks at the messages of a queue without taking them.
  *
@@ -21,6 +19,8 @@ import type { OptionNames } from "../common/option_names.ts";
 import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { ReceivedMessage } from "../consume/received_message.ts";
+
+const FIRST_PAGE_BYTES = 1 << 20;
 
 /** Which messages to look at. Without options: all that are in the queue. */
 export interface PeekOptions extends WaitOptions {
@@ -168,5 +168,45 @@ async function* peekPartition(
     for (const message of page.messages) yield new PeekedMessage(name, number, message);
     hold?.(-bytes);
     next = page.nextOffset;
+  }
+}
+
+/** A window of {@linkcode peekBackward} grows only while its page is smaller than this. */
+const WINDOW_BYTES_SOFT = 256 * 1024;
+
+/**
+ * Looks at the messages of a partition below the offset `end`, the newest first. Nodes only read forward, so this reads
+ * windows of offsets, which widen over gaps and narrow until they fit into one page.
+ *
+ * @param hold As for `peekQueue()`.
+ */
+export async function* peekBackward(
+  core: ClientCore,
+  name: string,
+  { id: partitionId, number, shard }: PartitionInfo,
+  end: number,
+  options: WaitOptions & { readonly pageSize: number },
+  hold?: (bytes: number) => void,
+): AsyncGenerator<PeekedMessage, void> {
+  const what = `look into queue ${JSON.stringify(name)}`;
+  const { pageSize } = options;
+  for (let width = pageSize; end > 0;) {
+    const fromOffset = Math.max(0, end - width);
+    const count = Math.min(pageSize, end - fromOffset);
+    const request = { kind: "peek", partitionId, fromOffset, count } as const;
+    const page: PeekedPage = await core.shards.ask(what, request, waitOf(options), shard);
+    if ((page.nextOffset ?? end) < end) {
+      width = Math.ceil((end - fromOffset) / 2);
+      continue;
+    }
+    const messages = page.messages.filter(({ offset }) => offset < end).reverse();
+    const bytes = messages.reduce((sum, { record }) => sum + record.length, 0);
+    hold?.(bytes);
+    for (const message of messages) yield new PeekedMessage(name, number, message);
+    hold?.(-bytes);
+    end = fromOffset;
+    if (messages.length <= pageSize / 2 && bytes < WINDOW_BYTES_SOFT) {
+      width = Math.min(2 * width, end);
+    }
   }
 }

@@ -9,21 +9,30 @@ import {
   type DeathReason,
   ErrorCode,
   type IncomingMessage,
+  type LeftDeadLetter,
   QueueNotFoundError,
   type WaitOptions,
 } from "../../client/mod.ts";
 import { coreOf } from "../../client/client.ts";
 import { hasCode } from "../../client/common/errors.ts";
-import { peekDeadLetters, placeOfDead } from "../../client/manage/dead_letters.ts";
+import {
+  deleteDeadLetters,
+  peekDeadLetters,
+  placeOfDead,
+  type ScanCursor,
+  scanDeadLetters,
+} from "../../client/manage/dead_letters.ts";
 import { DEATH_REASONS } from "../../wire/mod.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { asPublished } from "../../client/manage/incoming.ts";
-import { describeProblem } from "../common/problem.ts";
-import { deadLetterJson, withMoments } from "../common/json_forms.ts";
+import type { HttpHost, HttpRequest } from "../common/host.ts";
+import { httpLimits } from "../common/limits.ts";
+import { describeProblem, RequestError } from "../common/problem.ts";
+import { bodyOf, deadLetterJson, deathJson, withMoments } from "../common/json_forms.ts";
 import { jsonList } from "./json_list.ts";
 import { max, preview } from "./messages.ts";
 import { json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
-import { choice } from "./parameters.ts";
+import { choice, text as textParameter } from "./parameters.ts";
 import { count, listOf, moment, named, object, text } from "./schemas.ts";
 
 const tag = "Dead letters";
@@ -114,6 +123,44 @@ async function* deadLettersOf(
   }
 }
 
+/** One search request ends after scanning this many messages or bytes. */
+const SEARCH_MESSAGES_MAX = 5_000;
+const SEARCH_BYTES_MAX = 16 * 1024 * 1024;
+
+/** The bytes of each body that a search returns. */
+const SEARCH_PREVIEW_BYTES = 200;
+
+const decoder = new TextDecoder();
+
+/** Whether a dead letter contains a lowercase string in its error, original id, key or body. */
+function contains(letter: IncomingMessage, wanted: string): boolean {
+  const { detail, stack, reason, message } = deathJson(letter);
+  const has = (part: string | undefined) => part?.toLowerCase().includes(wanted) === true;
+  return [detail, stack, reason, message, letter.key].some(has) || has(decoder.decode(letter.body));
+}
+
+function formatCursor(cursor: ScanCursor): string | undefined {
+  return cursor.size === 0 ? undefined : [...cursor].map((pair) => pair.join("-")).join(".");
+}
+
+function parseCursor(cursor: string): ScanCursor {
+  return new Map(
+    cursor.split(".").map((pair) => {
+      const [, id, end] = /^(\d{1,10})-(\d{1,15})$/.exec(pair) ?? [];
+      if (id !== undefined) return [Number(id), Number(end)];
+      throw new RequestError(
+        `Invalid cursor ${JSON.stringify(cursor)}. Pass the "cursor" of the previous response`,
+      );
+    }),
+  );
+}
+
+const leftLetters = listOf(object({ id: text, error: named("Problem") }));
+
+function leftJson(left: readonly LeftDeadLetter[], request: HttpRequest, host: HttpHost): object[] {
+  return left.map(({ id, error }) => ({ id, error: describeProblem(error, request, host.log) }));
+}
+
 export const deadLetterOperations = [
   operation({
     id: "listDeadLetters",
@@ -139,6 +186,85 @@ export const deadLetterOperations = [
     },
   }),
   operation({
+    id: "searchDeadLetters",
+    method: "GET",
+    path: "/v1/queues/{queue}/dead-letters:search",
+    tag,
+    summary: "Search the dead letters of a queue, the newest first",
+    description: `One request scans up to ${SEARCH_MESSAGES_MAX} messages or ` +
+      `${SEARCH_BYTES_MAX >> 20} MiB. The search is complete when the response has no cursor.`,
+    query: {
+      text: textParameter(
+        "Only those whose error, stack, original id, key or body contains this, ignoring case.",
+      ),
+      message: textParameter("Only the one that had this id in its queue."),
+      cursor: textParameter("Continue after the response that had this cursor."),
+      max,
+    },
+    answers: {
+      200: jsonAnswer(
+        "The matches, without headers and with the start of each body",
+        object({
+          deadLetters: listOf(object({
+            id: text,
+            "message?": { ...text, description: "The id that it had in its queue." },
+            "reason?": text,
+            "deliveries?": count,
+            "died?": moment,
+            "detail?": text,
+            "body?": text,
+            "bodyBase64?": text,
+            "bodyBytes?": count,
+          })),
+          scanned: { ...count, description: "How many messages this request examined." },
+          "cursor?": { ...text, description: "Present if older messages remain to be searched." },
+        }),
+      ),
+    },
+    async answer({ request, client, path, query, wait }) {
+      const { message: original, max = 100 } = query;
+      const wanted = query.text?.toLowerCase() ?? "";
+      const start = query.cursor === undefined ? undefined : parseCursor(query.cursor);
+      await requireQueue(client, path.queue, wait);
+      const hold = (bytes: number) => request.hold?.(bytes);
+      const deadLetters: object[] = [];
+      let scanned = 0;
+      let bytes = 0;
+      const end = await scanDeadLetters(
+        coreOf(client),
+        path.queue,
+        start,
+        (peeked, isOwn) => {
+          const letter = asPublished(peeked);
+          const { message, reason, deliveries, died, detail } = deathJson(letter);
+          const isMatch = isOwn && (original === undefined || original === message) &&
+            (wanted === "" || contains(letter, wanted));
+          // A publisher to the dead-letter queue can put text of any length into the headers.
+          const textBytes = (detail?.length ?? 0) + (message?.length ?? 0);
+          if (isMatch) {
+            hold(textBytes + SEARCH_PREVIEW_BYTES);
+            const preview = bodyOf(letter.body, SEARCH_PREVIEW_BYTES);
+            deadLetters.push({
+              id: peeked.id,
+              message,
+              reason,
+              deliveries,
+              died,
+              detail,
+              ...preview,
+            });
+          }
+          bytes += letter.body.length + textBytes;
+          return ++scanned < SEARCH_MESSAGES_MAX && bytes < SEARCH_BYTES_MAX &&
+            deadLetters.length < max;
+        },
+        wait,
+        hold,
+      );
+      return json({ deadLetters, scanned, cursor: formatCursor(end) });
+    },
+  }),
+  operation({
     id: "redriveDeadLetters",
     method: "POST",
     path: "/v1/queues/{queue}/dead-letters:redrive",
@@ -158,7 +284,7 @@ export const deadLetterOperations = [
         "How many are on their way, and which stay",
         object({
           moved: count,
-          left: listOf(object({ id: text, error: named("Problem") })),
+          left: leftLetters,
           "unlisted?": { ...count, description: "How many more stay than are listed." },
         }),
       ),
@@ -174,11 +300,7 @@ export const deadLetterOperations = [
           `${left.length + (unlisted ?? 0)} dead letters were not moved: see "left"`,
         );
       }
-      const reasons = left.map(({ id, error }) => ({
-        id,
-        error: describeProblem(error, request, host.log),
-      }));
-      return json({ moved, left: reasons, unlisted });
+      return json({ moved, left: leftJson(left, request, host), unlisted });
     },
   }),
   operation({
@@ -232,6 +354,42 @@ export const deadLetterOperations = [
     async answer({ client, path, wait }) {
       const cancelled = await client.queue(path.queue).cancelRedrive(path.redrive, wait);
       return json(withMoments({ queue: path.queue, ...cancelled }));
+    },
+  }),
+  operation({
+    id: "deleteDeadLetters",
+    method: "POST",
+    path: "/v1/queues/{queue}/dead-letters:delete",
+    tag,
+    summary: "Delete selected dead letters of a queue",
+    json: {
+      schema: {
+        type: "object",
+        properties: {
+          ids: {
+            type: "array",
+            items: text,
+            maxItems: httpLimits.messagesMax,
+            description: "Their ids in the dead-letter queue.",
+          },
+        },
+        required: ["ids"],
+        additionalProperties: false,
+      },
+    } as JsonOf<{ ids: string[] }>,
+    answers: {
+      200: jsonAnswer(
+        "How many were deleted, and the error for each of the others",
+        object({ deleted: count, left: leftLetters }),
+      ),
+    },
+    async answer({ request, host, client, path, body, wait, warn }) {
+      await requireQueue(client, path.queue, wait);
+      const { deleted, left } = await deleteDeadLetters(coreOf(client), path.queue, body.ids, wait);
+      if (left.length > 0) {
+        warn("partial-failure", `${left.length} dead letters were not deleted: see "left"`);
+      }
+      return json({ deleted, left: leftJson(left, request, host) });
     },
   }),
   operation({

@@ -165,6 +165,7 @@ export interface DeathJson {
   readonly died?: string;
   readonly published?: string | undefined;
   readonly detail?: string | undefined;
+  readonly stack?: string | undefined;
 }
 
 /** A dead letter. `place` says where it is, or what keeps it from arriving. */
@@ -187,6 +188,7 @@ export function deathJson({ death }: Pick<IncomingMessage, "death">): DeathJson 
     ...(Number.isNaN(death.atMs) ? {} : { died: isoOf(death.atMs) }),
     published: death.publishedAtMs === undefined ? undefined : isoOf(death.publishedAtMs),
     detail: death.detail,
+    stack: death.stack,
   };
 }
 

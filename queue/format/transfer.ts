@@ -48,6 +48,8 @@ export interface Death {
   readonly reason: DeathReason;
   /** What the consumer said about it last. */
   readonly detail?: string;
+  /** The stack trace of `detail`. Needs the feature `errorStacks`. */
+  readonly stack?: string;
   /** When it died. */
   readonly atMs: number;
 }

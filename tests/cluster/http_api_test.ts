@@ -63,6 +63,10 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Aske
   cancelMove: ["POST /v1/queues/orders:cancelMove", 200],
   spreadQueues: ["POST /v1/cluster:spread", 200],
   listDeadLetters: ["GET /v1/queues/orders/dead-letters?max=5&reason=expired", 200],
+  searchDeadLetters: ["GET /v1/queues/orders/dead-letters:search?text=timeout", 200],
+  deleteDeadLetters: ["POST /v1/queues/orders/dead-letters:delete", 200, {
+    body: { ids: ["orders.dead/0/99"] },
+  }],
   redriveDeadLetters: ["POST /v1/queues/orders/dead-letters:redrive", 200, {
     body: { ids: ["orders/0/99"] },
   }],

@@ -31,6 +31,8 @@ export const DeadLetterHeader = {
   at: `${prefix}at`,
   /** What the consumer said about it last; not always there. */
   detail: `${prefix}detail`,
+  /** The stack trace of the last error, if the consumer passed an `Error`. */
+  stack: `${prefix}stack`,
   /** How long it was to live, if it said so itself: a dead letter does not expire by that. */
   ttlMs: `${prefix}ttl-ms`,
   /** When it was published to the queue that it was in: ISO 8601. */
@@ -69,6 +71,8 @@ export interface DeathNote extends FormerMessage {
   readonly atMs: number;
   /** The last reason that a consumer gave. */
   readonly detail?: string;
+  /** The stack trace of that reason, if it was an `Error`: the names and top frames of the error and its causes. */
+  readonly stack?: string;
 }
 
 /** Writes down a death in the headers of a message. */
@@ -77,7 +81,7 @@ export function withDeathNote(
   death: Omit<Death, "entryIndex" | "position">,
   was: { readonly [Name in keyof FormerMessage]: FormerMessage[Name] | undefined } = {},
 ): MessageHeaders {
-  const { queue, partition, offset, deliveryCount, reason, detail, atMs } = death;
+  const { queue, partition, offset, deliveryCount, reason, detail, stack, atMs } = death;
   const { ttlMs, publishedAtMs, unique, partitionId } = was;
   return {
     ...withoutDeathNote(headers),
@@ -88,6 +92,7 @@ export function withDeathNote(
     [DeadLetterHeader.deliveries]: String(deliveryCount),
     [DeadLetterHeader.at]: new Date(atMs).toISOString(),
     ...(detail === undefined ? {} : { [DeadLetterHeader.detail]: detail }),
+    ...(stack === undefined ? {} : { [DeadLetterHeader.stack]: stack }),
     ...(ttlMs === undefined ? {} : { [DeadLetterHeader.ttlMs]: String(ttlMs) }),
     ...(publishedAtMs === undefined
       ? {}
@@ -114,6 +119,7 @@ export function deathNoteOf(headers: MessageHeaders): DeathNote | undefined {
   const reason = headers[DeadLetterHeader.reason];
   if (queue === undefined || !isDeathReason(reason)) return undefined;
   const detail = headers[DeadLetterHeader.detail];
+  const stack = headers[DeadLetterHeader.stack];
   const unique = headers[DeadLetterHeader.unique];
   // Whoever can publish to a dead-letter queue can write any text there.
   const ttlMs = Number(headers[DeadLetterHeader.ttlMs]);
@@ -127,6 +133,7 @@ export function deathNoteOf(headers: MessageHeaders): DeathNote | undefined {
     deliveryCount: Number(headers[DeadLetterHeader.deliveries]),
     atMs: Date.parse(headers[DeadLetterHeader.at] ?? ""),
     ...(detail === undefined ? {} : { detail }),
+    ...(stack === undefined ? {} : { stack }),
     ...(ttlMs >= 1 && ttlMs <= messageTimeMsMax && Number.isInteger(ttlMs) ? { ttlMs } : {}),
     ...(Number.isNaN(publishedAtMs) ? {} : { publishedAtMs }),
     ...(unique === undefined ? {} : { unique }),
