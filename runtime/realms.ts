@@ -12,6 +12,11 @@ export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || isNamed(value, "Uint8Array");
 }
 
+/** Whether a parsed JSON value is an object, and not an array or `null`. */
+export function isJsonObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
 export function isDate(value: unknown): value is Date {
   return isNamed(value, "Date");
 }

@@ -4,6 +4,8 @@
  * @module
  */
 
+import { percentDecode } from "./tags.ts";
+
 /** Another queue that gets copies of new messages: of all, or of those that fit. */
 export interface TypedFeed {
   readonly queue: string;
@@ -31,18 +33,10 @@ function parseFeed(text: string): TypedFeed {
     else throw new SyntaxError(`it takes key=TEXT and header.NAME=TEXT behind the ?, not ${field}`);
   }
   return {
-    queue: decodeName(name),
+    queue: percentDecode(name),
     ...(key === undefined ? {} : { key }),
     ...(Object.keys(headers).length === 0 ? {} : { headers }),
   };
-}
-
-function decodeName(name: string): string {
-  try {
-    return decodeURIComponent(name);
-  } catch {
-    throw new SyntaxError(`in ${JSON.stringify(name)}, write %25 for a percent sign`);
-  }
 }
 
 /**

@@ -14,10 +14,11 @@ export function parseTag(text: string): readonly [name: string, value: string] {
 /** Reads tags with commas between them. Special characters are written as in an address: `%2C` is a comma. */
 export function parseTags(text: string): { readonly [name: string]: string } {
   const parts = text.split(",").filter((part) => part.trim() !== "");
-  return Object.fromEntries(parts.map((part) => parseTag(part.trim()).map(decode)));
+  return Object.fromEntries(parts.map((part) => parseTag(part.trim()).map(percentDecode)));
 }
 
-function decode(text: string): string {
+/** Decodes one item of a comma-separated list. The error explains how to escape a percent sign. */
+export function percentDecode(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {

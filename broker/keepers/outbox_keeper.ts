@@ -39,6 +39,7 @@ import {
   type MessageOptions,
   PublishArena,
   PublishBatch,
+  requestNoteOf,
   withDeathNote,
   withoutDeathNote,
   withoutRequestNote,
@@ -46,7 +47,6 @@ import {
 } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { LogDates } from "../common/running_shard.ts";
-import { replyQueueFor } from "./dead_requests.ts";
 import { Keeper } from "./keeper.ts";
 import { KeyRouting } from "./key_routing.ts";
 import { sleep } from "../../runtime/waiting.ts";
@@ -340,3 +340,19 @@ function placeIn(queue: QueueInfo | undefined, partition: number): Place | undef
 
 /** Dead letters are kept, however often they are delivered. */
 const DEAD_LETTER_SETTINGS = queueSettings({ maxDeliveries: 0 });
+
+/**
+ * The reply queue of a dead-lettered request. Its letter goes there after it has arrived in the dead-letter queue, so the
+ * requester is notified exactly once, when the letter is visible.
+ *
+ * @param data The entry that has the message.
+ * @returns `undefined` if the message is not a request, or is on its way to a reply queue already.
+ */
+function replyQueueFor(
+  { target, death }: Transfer,
+  data: Uint8Array,
+  { start, end }: MessageBounds,
+): string | undefined {
+  if (death === undefined || isReplyQueue(target.queue)) return undefined;
+  return requestNoteOf(decodeMessage(data, start, end).headers)?.replyTo;
+}

@@ -11,8 +11,11 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
 import { formatCount } from "../terminal/format.ts";
 import { readLines } from "../terminal/lines.ts";
-import { ignoredFieldNote, type SourceMessage } from "../../http/common/published_message.ts";
-import { parsePublished } from "./published_record.ts";
+import {
+  ignoredFieldNote,
+  publishedMessage,
+  type SourceMessage,
+} from "../../http/common/published_message.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { readText } from "../terminal/text_input.ts";
 import { onlyOneOf } from "../flags/common_arguments.ts";
@@ -146,4 +149,41 @@ async function readAll(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> 
     }
   }
   return concat(chunks);
+}
+
+const utf8 = new TextDecoder("utf-8", { fatal: true });
+
+/**
+ * Reads a line that `flowmq sub --json` has printed. Empty lines are skipped: editors leave them.
+ *
+ * @example
+ * ```ts
+ * import { assertEquals } from "@std/assert";
+ *
+ * const line = new TextEncoder().encode('{"bodyBase64":"//4=","key":"a"}');
+ * assertEquals(parsePublished(line, 1, () => {}), {
+ *   body: Uint8Array.of(255, 254),
+ *   properties: { key: "a", headers: {} },
+ * });
+ * ```
+ */
+export function parsePublished(
+  line: Uint8Array,
+  number: number,
+  onIgnored: (field: string) => void,
+): SourceMessage | undefined {
+  let text = "";
+  try {
+    text = utf8.decode(line).trim();
+    return text === "" ? undefined : publishedMessage(JSON.parse(text), onIgnored);
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new CommandError(
+      `line ${number} is no message as flowmq sub --json prints it: ${reason}` +
+        (text.startsWith("[") ? " (jq -c '.[]' makes lines of an array)" : "") +
+        (text === "{" ? " (jq -c . puts each message on one line)" : ""),
+      undefined,
+      { cause: error },
+    );
+  }
 }

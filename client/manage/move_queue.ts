@@ -116,7 +116,8 @@ async function arrived(
   });
 }
 
-function isMoving({ partitions }: QueueInfo): boolean {
+/** Whether a partition of the queue is moving to another shard. */
+export function isMoving({ partitions }: QueueInfo): boolean {
   return partitions.some(({ movingTo }) => movingTo !== undefined);
 }
 

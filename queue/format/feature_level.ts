@@ -47,7 +47,7 @@ export const FEATURES = {
   fanOut: 2,
   /** Several queues use one dead-letter queue. */
   sharedDeadLetterQueues: 2,
-  /** A request that is dead-lettered gets a reply (`dead_requests.ts`). */
+  /** A request that is dead-lettered gets a reply (`outbox_keeper.ts`). */
   replies: 2,
   /** Tags of queues. */
   tags: 2,

@@ -15,24 +15,9 @@ const float = new Float64Array(1);
 const words = new Uint32Array(float.buffer);
 
 /**
- * Hashes numbers, texts, booleans, lists, typed arrays and records. Throws a `TypeError` for
- * anything else.
- *
- * @example
- * ```ts
- * import { assertEquals, assertNotEquals } from "@std/assert";
- *
- * assertEquals(hashPlainData({ a: [1, 2] }), hashPlainData({ a: [1, 2] }));
- * assertNotEquals(hashPlainData({ a: [1, 2] }), hashPlainData({ a: [2, 1] }));
- * ```
+ * Hashes a sequence of numbers, strings, booleans, arrays, typed arrays and records, without having all of it in memory.
+ * Throws a `TypeError` for anything else.
  */
-export function hashPlainData(value: unknown): string {
-  const hasher = new Hasher();
-  hasher.add(value);
-  return hasher.digest();
-}
-
-/** Hashes a sequence of plain data, without having all of it in memory. */
 export function hashAll(values: Iterable<unknown>): string {
   const hasher = new Hasher();
   for (const value of values) hasher.add(value);

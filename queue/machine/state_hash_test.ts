@@ -1,7 +1,9 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { hashPlainData } from "./state_hash.ts";
+import { hashAll } from "./state_hash.ts";
 
-Deno.test("hashPlainData() tells values, types, orders and names apart", () => {
+const hashOf = (value: unknown) => hashAll([value]);
+
+Deno.test("hashAll() tells values, types, orders and names apart", () => {
   const values: unknown[] = [
     undefined,
     null,
@@ -31,20 +33,20 @@ Deno.test("hashPlainData() tells values, types, orders and names apart", () => {
     new Float64Array([1, 2]),
     new Uint32Array([2, 1]),
   ];
-  const hashes = values.map(hashPlainData);
+  const hashes = values.map(hashOf);
   assertEquals(new Set(hashes).size, values.length);
   for (const hash of hashes) assertMatch(hash, /^[0-9a-f]{16}$/);
 });
 
-Deno.test("hashPlainData() gives every of many similar values a hash of its own", () => {
+Deno.test("hashAll() gives every of many similar values a hash of its own", () => {
   const hashes = new Set<string>();
   for (let at = 0; at < 20_000; at++) {
-    hashes.add(hashPlainData({ offset: at, list: [at % 7, at >> 3] }));
+    hashes.add(hashOf({ offset: at, list: [at % 7, at >> 3] }));
   }
   assertEquals(hashes.size, 20_000);
 });
 
-Deno.test("hashPlainData() throws on what is not plain data", () => {
-  assertThrows(() => hashPlainData({ f: () => {} }), TypeError, "Cannot hash a function");
-  assertThrows(() => hashPlainData([1n]), TypeError);
+Deno.test("hashAll() throws on what is not plain data", () => {
+  assertThrows(() => hashOf({ f: () => {} }), TypeError, "Cannot hash a function");
+  assertThrows(() => hashOf([1n]), TypeError);
 });

@@ -29,8 +29,6 @@ export interface Rewritten {
   readonly segments: number;
   /** How many of them were sparse before. */
   readonly merged: number;
-  readonly bytesBefore: number;
-  readonly bytesAfter: number;
 }
 
 export interface RewriteWork {
@@ -245,13 +243,6 @@ function publish({ writer }: Rewriting): boolean {
   }
 }
 
-function summary({ sources, result }: Rewriting): Rewritten {
-  let bytesBefore = 0;
-  for (const { bytes } of sources) bytesBefore += bytes;
-  return {
-    segments: sources.length,
-    merged: sources.filter(({ sparse }) => sparse).length,
-    bytesBefore,
-    bytesAfter: result.bytes,
-  };
+function summary({ sources }: Rewriting): Rewritten {
+  return { segments: sources.length, merged: sources.filter(({ sparse }) => sparse).length };
 }

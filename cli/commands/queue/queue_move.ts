@@ -4,8 +4,9 @@
  * @module
  */
 
-import type { Client, MovedPartition, QueueInfo } from "../../../mod.ts";
+import type { Client, MovedPartition } from "../../../mod.ts";
 import { SHARDS_MAX } from "../../../broker/common/config.ts";
+import { isMoving } from "../../../client/manage/move_queue.ts";
 import type { Answer } from "../../terminal/answer.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
@@ -129,10 +130,6 @@ async function cancelMoves(
       ? "no queue is moving"
       : `queue ${name} is not moving: ${await home(client, name, signal)}`,
   };
-}
-
-function isMoving({ partitions }: QueueInfo): boolean {
-  return partitions.some(({ movingTo }) => movingTo !== undefined);
 }
 
 /** Says where a queue lives: it may have arrived just before somebody wanted it to stay. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isJsonObject } from "../../../runtime/realms.ts";
 import type { HttpRequest } from "../../common/host.ts";
 import { badValue, SqsError } from "./errors.ts";
 import { type ActionName, type Members, type Shape, shapeOf } from "./shapes.ts";
@@ -37,7 +38,7 @@ export function readJsonInput(action: ActionName, body: Uint8Array): Record<stri
 
 /** Reads what is known of an object. The rest is left alone, as new SDKs may send more. */
 function readMembers(value: unknown, members: Members, place: string): Record<string, unknown> {
-  if (!isObject(value)) throw wrong(place, "a record");
+  if (!isJsonObject(value)) throw wrong(place, "a record");
   for (const [name, member] of Object.entries(value)) {
     if (!Object.hasOwn(members, name)) continue;
     if (member === null) delete value[name];
@@ -66,15 +67,11 @@ function readValue(value: unknown, shape: Shape, place: string): unknown {
     return value.map((item, at) => readValue(item, shape.list, `${place}.${at + 1}`));
   }
   if ("members" in shape) return readMembers(value, shape.members, place);
-  if (!isObject(value)) throw wrong(place, "names with values");
+  if (!isJsonObject(value)) throw wrong(place, "names with values");
   for (const [name, one] of Object.entries(value)) {
     value[name] = readValue(one, shape.map, `${place}.${name}`);
   }
   return value;
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function wrong(place: string, wanted: string): SqsError {

@@ -5,6 +5,7 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { isJsonObject } from "../../../runtime/realms.ts";
 import { SqsError } from "../protocol/errors.ts";
 
 /** The error for a value that an attribute cannot have. */
@@ -50,8 +51,7 @@ export function checkObject(text: string, name: string): string {
 export function readObject(text: string): Record<string, unknown> | undefined {
   try {
     const value: unknown = JSON.parse(text);
-    const isObject = typeof value === "object" && value !== null && !Array.isArray(value);
-    return isObject ? value as Record<string, unknown> : undefined;
+    return isJsonObject(value) ? value : undefined;
   } catch {
     return undefined;
   }
