@@ -218,7 +218,13 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
   },
 
   removeMessage: (call, request) => call.propose(request),
-  promoteMessage: (call, request) => call.propose(request),
+
+  promoteMessage(call, request) {
+    if (!hasFeature(call.shard.machine.level, "promotions")) {
+      return refuseUnknown(call.link, call.frame, call.shard, "promotions");
+    }
+    call.propose(request);
+  },
 
   peek: answerLook,
   findMessage: answerLook,

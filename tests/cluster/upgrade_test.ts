@@ -49,8 +49,8 @@ Deno.test("one node holds an upgrade off, and the commands say so, until any adm
   }) as Error;
   assertMatch(`${early.message} ${early.cause}`, /finish ends that/);
   const { id } = await client.queue("jobs").publish("later", { delayMs: 3_600_000 });
-  const promotion = await call(`msg promote ${id} --timeout 1s`);
-  assertMatch(promotion.stderr.join(), /FlowMQ 0\.4\.0 .* finish ends that/);
+  const promotion = await call(`msg promote ${id}`);
+  assertMatch(promotion.stderr.join(), /cannot promote \S+ before all nodes have FlowMQ 0\.4\.0/);
 
   await cluster.stopNode(3);
   const missing = await call("cluster upgrade finish");
