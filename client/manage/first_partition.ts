@@ -1,6 +1,5 @@
 /**
- * Asks about what the first partition of a queue keeps for all of it: its schedules, and the redrives of its dead
- * letters.
+ * Asks about what the first partition of a queue keeps for all of it: its schedules.
  *
  * @module
  */

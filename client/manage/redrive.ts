@@ -4,19 +4,25 @@
  * @module
  */
 
-import type { RedriveDetails, RedriveInfo } from "../../queue/format/redrive.ts";
+import type { RedriveDetails, RedriveInfo, RedriveState } from "../../queue/format/redrive.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
 import { sleep } from "../../runtime/waiting.ts";
-import { DEATH_REASONS, ErrorCode, type PartitionInfo } from "../../wire/mod.ts";
+import {
+  belongsTo,
+  DEATH_REASONS,
+  deathNoteOf,
+  ErrorCode,
+  type PartitionInfo,
+} from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
+import { asFlowMQError, FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { formatMessageId, parseMessageId } from "../common/message_id.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { randomId } from "../common/random_id.ts";
 import { type DeadLetterPlace, inEachPlace } from "./dead_letter_place.ts";
 import { ifThere, peekDeadLetters, placeOfDead } from "./dead_letters.ts";
-import { askFirstPartition } from "./first_partition.ts";
+import { peekQueue } from "./peek.ts";
 import { queueReport } from "./queue_report.ts";
 import { redriveByConsuming } from "./redrive_fallback.ts";
 import { type RedriveReport, RedriveTally } from "./redrive_tally.ts";
@@ -194,7 +200,10 @@ export async function cancelQueueRedrive(
   }
 }
 
-/** Starts a background redrive in one dead-letter queue. */
+/**
+ * Starts a background redrive in one dead-letter queue. It has a part in each partition that has letters, all with the same
+ * id. Usually that is only the first partition.
+ */
 export async function startRedrive(
   core: ClientCore,
   place: Place,
@@ -209,22 +218,83 @@ export async function startRedrive(
   if (to !== undefined) await core.queues.refresh(to, wait);
   // Older nodes would ignore a selection in `startRedrive`, and move everything.
   const isSelective = ids !== undefined || reason !== undefined || limit !== Infinity;
-  const request = {
-    kind: isSelective ? "startSelectiveRedrive" : "startRedrive",
-    // Makes retries idempotent.
-    id: randomId(core.runtime.random),
-    ...selectionOf(place, options),
-    ...(ratePerSecond === undefined ? {} : { ratePerSecond }),
-  } as const;
+  const kind = isSelective ? "startSelectiveRedrive" : "startRedrive";
+  // Makes retries idempotent.
+  const id = randomId(core.runtime.random);
   const what = `redrive the dead letters in queue ${JSON.stringify(place.queue)}`;
-  const { redrive } = await askFirstPartition<typeof request.kind>(
-    core,
-    place.queue,
-    what,
-    (partitionId) => ({ ...request, partitionId }),
-    wait,
-  );
-  return redrive;
+  const { partitions } = await core.queues.refresh(place.queue, wait);
+  const shares = partitions.length === 1
+    ? [{ partition: 0 }]
+    : await sharesOf(core, place, options);
+  const parts: RedriveInfo[] = [];
+  try {
+    for (const [at, { partition, ...share }] of shares.entries()) {
+      const { id: partitionId, shard } = partitions[partition]!;
+      // The shares of the rate add up to it, but each part needs at least 1.
+      const rate = ratePerSecond === undefined
+        ? {}
+        : { ratePerSecond: Math.max(1, Math.floor((ratePerSecond + at) / shares.length)) };
+      const selection = selectionOf(place, { ...options, ...share });
+      const start = { kind, partitionId, id, ...selection, ...rate } as const;
+      parts.push((await core.shards.ask<typeof kind>(what, start, wait, shard)).redrive);
+    }
+  } catch (error) {
+    if (parts.length === 0) throw error;
+    await cancelRedrive(core, place, id, { timeoutMs: CANCEL_MS }).catch(() => {});
+    const { message, code } = asFlowMQError(error);
+    throw new FlowMQError(`${message}. Some letters of other partitions may have moved`, {
+      code,
+      maybeApplied: true,
+      cause: error,
+    });
+  }
+  return parts.reduce(merged);
+}
+
+/** What a background redrive selects in one partition, where that differs from its options. */
+interface Share {
+  readonly partition: number;
+  ids?: string[];
+  limit?: number;
+}
+
+/** Divides a background redrive among the partitions that have letters. To divide `ids` or `limit`, it reads the letters. */
+async function sharesOf(
+  core: ClientCore,
+  { queue, only }: Place,
+  { ids, reason, limit = Infinity, ...options }: RedriveOptions,
+): Promise<Share[]> {
+  const wait = waitOf(options);
+  const filled = (await queueReport(core, queue, wait)).partitions
+    .filter(({ ready, delayed, leased }) => ready + delayed + leased > 0)
+    .map(({ partition }) => ({ partition }));
+  if (filled.length === 0) return [{ partition: 0 }];
+  if (filled.length === 1 || ids === undefined && limit === Infinity) return filled;
+  const wanted = ids && new Set(ids);
+  const shares = new Map<number, Required<Share>>();
+  let remaining = limit;
+  for await (const { id, partition, headers, state } of peekQueue(core, queue, wait)) {
+    const death = deathNoteOf(headers);
+    if (only !== undefined && !belongsTo(only, death, queue)) continue;
+    if (state === "leased" || reason !== undefined && death?.reason !== reason) continue;
+    const found = [id, ...death ? [formatMessageId(death)] : []].filter((id) => wanted?.delete(id));
+    if (wanted !== undefined && found.length === 0) continue;
+    const share = shares.get(partition) ?? { partition, ids: [], limit: 0 };
+    shares.set(partition, share);
+    share.ids.push(...found);
+    share.limit++;
+    if (--remaining === 0 || wanted?.size === 0) break;
+  }
+  const [first] = shares.values();
+  if (first === undefined) return [{ partition: 0 }];
+  // One part gets the rest, so that the redrive reports its whole limit and the ids that were not found.
+  first.limit += remaining;
+  first.ids.push(...wanted ?? []);
+  return Array.from(shares.values(), (share) => ({
+    partition: share.partition,
+    ...(ids === undefined ? {} : { ids: share.ids }),
+    ...(limit === Infinity ? {} : { limit: share.limit }),
+  }));
 }
 
 /** Lists the redrives of a queue's dead letters, the oldest first. */
@@ -234,18 +304,23 @@ export async function listRedrives(
   options: WaitOptions,
 ): Promise<readonly RedriveInfo[]> {
   const what = `list the redrives in queue ${JSON.stringify(queue)}`;
-  const list = askFirstPartition(
-    core,
-    queue,
-    what,
-    (partitionId) => ({ kind: "listRedrives", partitionId }),
-    options,
+  const { partitions } = await ifThere(core.queues.refresh(queue, options), { partitions: [] });
+  const lists = await Promise.all(
+    partitions.map(({ id: partitionId, shard }) =>
+      core.shards.ask(what, { kind: "listRedrives", partitionId }, options, shard)
+    ),
   );
-  const { redrives } = await ifThere(list, { redrives: [] });
-  return redrives.filter(({ diedIn = only }) => only === undefined || diedIn === only);
+  const redrives = new Map<string, RedriveInfo>();
+  for (const part of lists.flatMap((list) => list.redrives)) {
+    const other = redrives.get(part.id);
+    redrives.set(part.id, other === undefined ? part : merged(other, part));
+  }
+  return [...redrives.values()]
+    .filter(({ diedIn = only }) => only === undefined || diedIn === only)
+    .sort((a, b) => a.startedAtMs - b.startedAtMs);
 }
 
-/** Stops a redrive. Messages that it has moved stay where they are. */
+/** Stops a redrive in all partitions. Messages that it has moved stay where they are. */
 export async function cancelRedrive(
   core: ClientCore,
   { queue }: Place,
@@ -253,14 +328,43 @@ export async function cancelRedrive(
   options: WaitOptions,
 ): Promise<RedriveInfo> {
   const what = `cancel a redrive in queue ${JSON.stringify(queue)}`;
-  const { redrive } = await askFirstPartition(
-    core,
-    queue,
-    what,
-    (partitionId) => ({ kind: "cancelRedrive", partitionId, id }),
-    options,
+  const { partitions } = await core.queues.refresh(queue, options);
+  const results = await Promise.allSettled(
+    partitions.map(({ id: partitionId, shard }) =>
+      core.shards.ask(what, { kind: "cancelRedrive", partitionId, id }, options, shard)
+    ),
   );
-  return redrive;
+  const parts: RedriveInfo[] = [];
+  let notFound: unknown;
+  for (const result of results) {
+    if (result.status === "fulfilled") parts.push(result.value.redrive);
+    else if (hasCode(result.reason, ErrorCode.redriveNotFound)) notFound = result.reason;
+    else throw result.reason;
+  }
+  if (parts.length === 0) throw notFound;
+  return parts.reduce(merged);
+}
+
+/** A redrive has the first of these states that one of its parts has. */
+const STATES: readonly RedriveState[] = ["running", "failed", "cancelled", "done"];
+
+/** Combines two parts of a redrive. */
+function merged(a: RedriveInfo, b: RedriveInfo): RedriveInfo {
+  const leading = STATES.indexOf(a.state) <= STATES.indexOf(b.state) ? a : b;
+  const sum = (name: "total" | "moved" | "left" | "limit" | "ratePerSecond") =>
+    leading[name] === undefined ? {} : { [name]: (a[name] ?? 0) + (b[name] ?? 0) };
+  return {
+    ...leading,
+    ...sum("total"),
+    ...sum("moved"),
+    ...sum("left"),
+    ...sum("limit"),
+    ...sum("ratePerSecond"),
+    startedAtMs: Math.min(a.startedAtMs, b.startedAtMs),
+    ...(leading.state === "running"
+      ? {}
+      : { endedAtMs: Math.max(a.endedAtMs ?? 0, b.endedAtMs ?? 0) }),
+  };
 }
 
 function checkSelection({ limit = Infinity, ids = [], reason }: RedriveOptions): void {

@@ -6,6 +6,7 @@ import {
   type FlowMQError,
   QueueNotFoundError,
   type RedriveReport,
+  type StartRedriveOptions,
 } from "../../mod.ts";
 import { DeadLetterHeader, withDeathNote } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
@@ -326,6 +327,37 @@ Deno.test("a redrive covers all partitions and more ids than one request takes",
   const ids = Array.from({ length: 1_200 }, (_, offset) => `mail/0/${offset}`);
   assertEquals(await client.queue("mail").redrive({ ids }), 1_200);
   assertEquals(await client.queue("mail").redrive(), 100);
+});
+
+Deno.test("a background redrive covers all partitions, and is listed and cancelled as one", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("mail");
+  await client.createQueue("mail.dead", { partitions: 3 });
+  await bury(client, "mail", 90);
+  const mail = client.queue("mail");
+  const run = async (options: StartRedriveOptions) => {
+    await mail.startRedrive(options);
+    const { state, moved, left, limit } = await ended(client, "mail");
+    return [state, moved, left, limit];
+  };
+  const ids = [0, 1, 2, 3, 4, 5, 999].map((offset) => `mail/0/${offset}`);
+  assertEquals(await run({ ids }), ["done", 6, 1, undefined]);
+  assertEquals(await run({ limit: 50 }), ["done", 50, 0, 50]);
+
+  await bury(client, "mail", 60);
+  const { id, total, ratePerSecond } = await mail.startRedrive({ ratePerSecond: 4 });
+  assertEquals([total, ratePerSecond], [94, 4]);
+  const { state, moved } = await mail.cancelRedrive(id);
+  assertEquals(state, "cancelled");
+  assertEquals(await run({}), ["done", 94 - moved, 0, undefined]);
+  assertEquals((await mail.redrives()).map(({ state }) => state), [
+    "done",
+    "done",
+    "cancelled",
+    "done",
+  ]);
+  assertEquals((await client.queue("mail.dead").info()).ready, 0);
 });
 
 Deno.test("a redrive leaves a letter that is too large, and counts what it cannot list", async () => {
