@@ -87,7 +87,7 @@ interface Waiting {
 export class Publisher implements ProducerEvents, ClientPart {
   readonly #core: ClientCore;
   readonly #queue: string;
-  /** The setting of the queue when it was last looked up. */
+  /** Whether the queue removed the messages that it fans out, when it was last looked up. */
   feedsOnly = false;
   #producers: PartitionProducer[] = [];
   /** Retired producers that still wait for the answers to what they have sent. */
@@ -482,7 +482,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   #bind({ partitions, growingFrom, settings }: QueueInfo): void {
-    this.feedsOnly = settings.feedsOnly;
+    this.feedsOnly = settings.feedsOnly && settings.feeds.length > 0;
     this.#heldBack = growingFrom === undefined
       ? undefined
       : new HeldBack(growingFrom, this.#core.nowMs);

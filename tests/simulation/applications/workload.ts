@@ -489,7 +489,8 @@ async function publish(application: Application, client: Client): Promise<void> 
     counts.set(queue, number + 1);
     const id = `${publisher}-${queue}-${number}`;
     const padding = " ".repeat(1 + random.below(settings.bodyBytesMax));
-    const asked = withTime(ask(application), random);
+    const { feedsOnly = false } = settings.queues.find(({ name }) => name === queue)!;
+    const asked = withTime(ask(application), random, feedsOnly);
     const record = queueChecker.publishing(queue, publisher, number, id, asked, call);
     const body = random.chance(0.5) ? id + padding : encoder.encode(id + padding);
     return { record, message: { body, ...asked } };
@@ -537,9 +538,10 @@ export function ask({ random, workload, machine }: Application): MessageProperti
 }
 
 /** Most unique messages are so for a moment, for longer than a run lasts, or until they are delivered. */
-function withTime(asked: MessageProperties, random: Random): MessageProperties {
+function withTime(asked: MessageProperties, random: Random, feedsOnly: boolean): MessageProperties {
   if (asked.unique === undefined) return asked;
-  const uniqueForMs = random.pick([0, 0, 1, 2_000, 86_400_000]);
+  // With `feedsOnly`, the client warns about a deduplication key without a window.
+  const uniqueForMs = random.pick([...feedsOnly ? [] : [0, 0, 1], 2_000, 86_400_000]);
   if (uniqueForMs === 1) return { ...asked, uniqueUntil: "delivery" };
   return uniqueForMs === 0 ? asked : { ...asked, uniqueForMs };
 }
