@@ -4,12 +4,22 @@
  * @module
  */
 
-import { type Client, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
+import { deduplicationWarning } from "../../http/sqs/queues/fifo.ts";
+import { type Client, type QueueInfo, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
 import { formatMs } from "../terminal/format.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
-export async function settingsNotes(client: Client, settings: QueueSettings): Promise<string[]> {
-  return [backoffNote(settings), rateNote(settings), await missingFeedsNote(client, settings)]
+export async function settingsNotes(
+  client: Client,
+  queue: Pick<QueueInfo, "name" | "settings">,
+): Promise<string[]> {
+  const { settings } = queue;
+  return [
+    backoffNote(settings),
+    rateNote(settings),
+    deduplicationWarning(queue),
+    await missingFeedsNote(client, settings),
+  ]
     .filter((note) => note !== undefined);
 }
 

@@ -6,6 +6,7 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { flowmq } from "../../cli/_testing.ts";
 import type { Client } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
@@ -700,6 +701,32 @@ Deno.test("the SequenceNumber of a group keeps rising when its queue grows", asy
     received.push(...messages.map(({ Attributes }) => Attributes!["SequenceNumber"]!));
   }
   assertEquals(received.sort(), after.sort());
+});
+
+Deno.test("a FIFO queue with several partitions warns that it deduplicates by partition", async () => {
+  const warnings: string[] = [];
+  const ignore = () => {};
+  const warn = (message: string) => void warnings.push(message);
+  await using node = await HttpNode.start({}, {
+    log: { debug: ignore, info: ignore, warn, error: warn },
+  });
+  const notes: string[] = [];
+  for (const DeduplicationScope of ["queue", "messageGroup"]) {
+    const name = `${DeduplicationScope}.fifo`;
+    const queue = await SqsQueue.make(node, name, { ...CONTENT_BASED, DeduplicationScope });
+    const edit = ["queue", "edit", name, "--partitions", "2", "-s", node.cluster.server()];
+    notes.push(...(await flowmq(edit)).stderr);
+    await until(`${name} has grown`, async () => {
+      const { stdout } = await flowmq(["queue", "info", name, "--json", ...edit.slice(-2)]);
+      return JSON.parse(stdout).partitions.length === 2;
+    });
+    await queue.do("SetQueueAttributes", { Attributes: { VisibilityTimeout: "10" } });
+    for (const body of ["one", "two"]) await queue.send(body, { MessageGroupId: "g" });
+  }
+  for (const lines of [notes, warnings]) {
+    assertEquals(lines.length, 1);
+    assertMatch(lines[0]!, /FIFO queue "queue.fifo" has 2 partitions, so a deduplication ID/);
+  }
 });
 
 Deno.test("a FIFO batch is rejected as a whole if an entry lacks an ID", async () => {

@@ -42,7 +42,7 @@ export const queueAdd = clusterCommand({
   async answer({ flags, positionals: [name] }, ask) {
     const [{ settings, partitions }, notes] = await ask(async (client) => {
       const queue = await makeQueue(client, name!, givenSettings(flags));
-      return [queue, await settingsNotes(client, queue.settings)] as const;
+      return [queue, await settingsNotes(client, queue)] as const;
     });
     return {
       json: { name, settings, partitions },

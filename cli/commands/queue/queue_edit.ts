@@ -44,7 +44,7 @@ export const queueEdit = clusterCommand({
     }
     const [{ settings, partitions }, notes] = await ask(async (client) => {
       const queue = await client.editQueue(name!, given);
-      return [queue, await settingsNotes(client, queue.settings)] as const;
+      return [queue, await settingsNotes(client, queue)] as const;
     });
     return {
       json: { name, settings, partitions },

@@ -69,7 +69,7 @@ export const queueInfo = clusterCommand({
             ? NOTHING
             : client.queue(place.queue).incoming({ limit: 0, diedIn: place.only }),
           place.queue,
-          info.then(({ settings }) => settingsNotes(client, settings)),
+          info.then((report) => settingsNotes(client, report)),
         ]);
       },
     );

@@ -9,7 +9,7 @@
  */
 
 import { coreOf } from "../../../client/client.ts";
-import type { Client, QueueInfo, WaitOptions } from "../../../client/mod.ts";
+import type { Client, QueueInfo, QueueSettings, WaitOptions } from "../../../client/mod.ts";
 import { QueueNotFoundError } from "../../../client/mod.ts";
 import { inTime } from "../../../runtime/waiting.ts";
 
@@ -42,6 +42,29 @@ export function isFifo(
   { name, settings }: Pick<QueueInfo, "name" | "settings">,
 ): boolean {
   return isFifoName(name) && settings.order === "key";
+}
+
+/** Whether the `DeduplicationScope` of a queue is `messageGroup`. */
+export function isDeduplicatedByGroup({ tags }: QueueSettings): boolean {
+  return tags["sqs:DeduplicationScope"] === "messageGroup";
+}
+
+/**
+ * Returns a warning if a FIFO queue cannot deduplicate as its `DeduplicationScope` promises. A group chooses the partition,
+ * and each partition deduplicates on its own. Version 0.3.0 allows such queues, so they are not rejected.
+ */
+export function deduplicationWarning(
+  queue: Pick<QueueInfo, "name" | "settings">,
+): string | undefined {
+  const { settings } = queue;
+  if (!isFifo(queue) || settings.partitions === 1 || isDeduplicatedByGroup(settings)) {
+    return undefined;
+  }
+  return `FIFO queue ${
+    JSON.stringify(queue.name)
+  } has ${settings.partitions} partitions, so a deduplication ID ` +
+    "that is sent in two message groups may be stored twice. Use a queue with one partition, or set the SQS " +
+    "attribute DeduplicationScope to messageGroup";
 }
 
 /** Whether a name is one for a FIFO queue. */
