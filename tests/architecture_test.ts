@@ -54,6 +54,7 @@ const constants = new Set([
   "SettleOperation",
   "SettleStatus",
   "QUEUE_SETTINGS",
+  "SETTING_DESCRIPTIONS",
   "queueSettings",
   "sharedSettings",
   "unusualSettings",

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
 import { isSameSetting, QUEUE_SETTINGS, queueSettings } from "../../queue/format/settings.ts";
 import type { QueueSettings } from "../../mod.ts";
 import { parseFeeds, writeFeeds } from "../../text/feeds.ts";
@@ -31,190 +32,100 @@ type Name = keyof QueueSettings;
 interface Row<T> {
   /** The key of its flag. */
   readonly flag: string;
-  readonly help: string;
+  /** How a value is written, if that is not obvious. Help shows it after the description. */
+  readonly syntax?: string;
   /** Tells its value to people. */
   readonly show: (value: T) => string;
 }
 
 /** Every setting, in the order in which help and `queue info` have them. */
 const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
-  partitions: {
-    flag: "partitions",
-    help: "Order holds within a partition; more of them share the work of a busy queue.",
-    show: (count) => formatMany(count, "partition"),
-  },
-  leaseMs: {
-    flag: "lease",
-    help: "How long a consumer may hold a message before it goes to another.",
-    show: (ms) => `lease ${formatMs(ms)}`,
-  },
-  maxMessages: {
-    flag: "maxMessages",
-    help:
-      "How many messages may wait and be leased, shared evenly by the partitions; 0 is without limit.",
-    show: (count) => `at most ${formatMany(count, "message")}`,
-  },
-  maxBytes: {
-    flag: "maxBytes",
-    help:
-      "How many bytes the messages may have that wait and are leased, shared evenly; 0 is without limit.",
-    show: (bytes) => `at most ${formatBytes(bytes)}`,
-  },
-  overflow: {
-    flag: "overflow",
-    help:
-      "At these limits publishers wait, or the oldest messages that no consumer holds are dropped.",
-    show: (choice) => `overflow ${choice}`,
-  },
+  partitions: { flag: "partitions", show: (count) => formatMany(count, "partition") },
+  leaseMs: { flag: "lease", show: (ms) => `lease ${formatMs(ms)}` },
+  maxMessages: { flag: "maxMessages", show: (count) => `at most ${formatMany(count, "message")}` },
+  maxBytes: { flag: "maxBytes", show: (bytes) => `at most ${formatBytes(bytes)}` },
+  overflow: { flag: "overflow", show: (choice) => `overflow ${choice}` },
   maxDeliveries: {
     flag: "maxDeliveries",
-    help: "After how many failed deliveries a message becomes a dead letter; 0 for never.",
     show: (count) =>
       count === 0
         ? "no limit of deliveries"
         : `${formatMany(count, "delivery", "deliveries")} at most`,
   },
-  backoffFirstMs: {
-    flag: "backoff",
-    help: "How long a message waits after its first failure.",
-    show: (ms) => `back-off from ${formatMs(ms)}`,
-  },
-  backoffMaxMs: {
-    flag: "backoffMax",
-    help: "The longest it waits after a failure.",
-    show: (ms) => `back-off to ${formatMs(ms)}`,
-  },
-  backoffFactor: {
-    flag: "backoffFactor",
-    help: "How many times longer it waits after each further failure.",
-    show: (factor) => `back-off × ${factor}`,
-  },
-  backoffJitterPercent: {
-    flag: "backoffJitter",
-    help: "By how many percent that wait is spread, up and down.",
-    show: (percent) => `back-off ± ${percent} %`,
-  },
-  ttlMs: {
-    flag: "ttl",
-    help: "How long messages live that nobody acks; 0 for ever.",
-    show: (ms) => `time to live ${formatMs(ms)}`,
-  },
+  backoffFirstMs: { flag: "backoff", show: (ms) => `back-off from ${formatMs(ms)}` },
+  backoffMaxMs: { flag: "backoffMax", show: (ms) => `back-off to ${formatMs(ms)}` },
+  backoffFactor: { flag: "backoffFactor", show: (factor) => `back-off × ${factor}` },
+  backoffJitterPercent: { flag: "backoffJitter", show: (percent) => `back-off ± ${percent} %` },
+  ttlMs: { flag: "ttl", show: (ms) => `time to live ${formatMs(ms)}` },
   deadLetterExpired: {
     flag: "deadLetterExpired",
-    help: "Messages that expire are dead letters, too.",
     show: (on) => on ? "expired messages to the dead letters" : "expired messages go",
   },
-  starvationLimit: {
-    flag: "starvationLimit",
-    help:
-      "How many deliveries in a row may pass over an older message of less priority; 0 for any.",
-    show: (count) => `an older message after ${count}`,
-  },
+  starvationLimit: { flag: "starvationLimit", show: (count) => `an older message after ${count}` },
   order: {
     flag: "order",
-    help:
-      "With key, messages with the same key are delivered one after the other, whichever consumer " +
-      "takes them.",
     show: (order) => order === "key" ? "in the order of each key" : "first in first out",
   },
-  keyConcurrency: {
-    flag: "keyConcurrency",
-    help: "How many messages of a key may be with consumers at a time; 0 is any number.",
-    show: (count) => `${count} of a key at a time`,
-  },
-  keyRatePerSecond: {
-    flag: "keyRate",
-    help: "How many messages of a key may be delivered in a second; 0 is any number.",
-    show: (rate) => `${showRate(rate)} of a key`,
-  },
-  fairKeys: {
-    flag: "fairKeys",
-    help:
-      "Keys take turns, so that many messages of one do not make others wait. They do anyway with " +
-      "--order key and with limits for keys.",
-    show: (on) => on ? "keys take turns" : "keys take no turns",
-  },
+  keyConcurrency: { flag: "keyConcurrency", show: (count) => `${count} of a key at a time` },
+  keyRatePerSecond: { flag: "keyRate", show: (rate) => `${showRate(rate)} of a key` },
+  fairKeys: { flag: "fairKeys", show: (on) => on ? "keys take turns" : "keys take no turns" },
   historyMs: {
     flag: "history",
-    help:
-      "How long the queue remembers what happened to messages, and keeps acked ones on disk for a " +
-      "replay; 0 for no history.",
     show: (ms) => ms === 0 ? "no history" : `history of ${formatMs(ms)}`,
   },
-  delayMs: {
-    flag: "delay",
-    help: "How long new messages wait that are published without a delay.",
-    show: (ms) => `delay ${formatMs(ms)}`,
-  },
+  delayMs: { flag: "delay", show: (ms) => `delay ${formatMs(ms)}` },
   ratePerSecond: {
     flag: "rate",
-    help:
-      "How many messages may be delivered in a second, shared evenly by the partitions; 0 is any " +
-      "number. 5/m is five a minute.",
+    syntax: "5/m is five per minute.",
     show: (rate) => showRate(rate),
   },
   rateBurst: {
     flag: "rateBurst",
-    help:
-      "How many messages may be delivered at once after a pause, on top of --rate and --key-rate.",
     show: (count) => count === 0 ? "no bursts" : `bursts of ${count}`,
   },
   deadLetterQueue: {
     flag: "deadLetterQueue",
-    help: "The queue that its dead letters go to. Several queues may have the same one.",
     show: (name) => name === "" ? "dead letters in a queue of its own" : `dead letters in ${name}`,
   },
   forDeadLetters: {
     flag: "forDeadLetters",
-    help: "The queue is for dead letters: nothing dies in it.",
     show: (on) => on ? "for dead letters" : "not for dead letters",
   },
   feeds: {
     flag: "feeds",
-    help: "Other queues that get copies of new messages: orders,mails?key=eu-*&header.type=paid.",
+    syntax: "Example: orders,mails?key=eu-*&header.type=paid.",
     show: (feeds) => feeds.length === 0 ? "feeds no queue" : `feeds ${writeFeeds(feeds)}`,
   },
   feedsOnly: {
     flag: "feedsOnly",
-    help: "Messages that go to one of these queues do not stay in this one.",
     show: (on) => on ? "keeps only what no other queue gets" : "keeps all messages",
   },
   removeUnusedMs: {
     flag: "removeUnused",
-    help: "The queue is removed when nobody has consumed from it for so long; 0 for never.",
     show: (ms) => ms === 0 ? "stays when unused" : `removed when unused for ${formatMs(ms)}`,
   },
   messageBytesMax: {
     // The variable of `messageBytesMax` is one of the node.
     flag: "maxMessageBytes",
-    help:
-      "How many bytes key, headers and body of a message may have; 0 is as many as a node takes.",
     show: (bytes) =>
       bytes === 0 ? "messages as large as a node takes" : `messages to ${formatBytes(bytes)}`,
   },
-  receiveWaitMs: {
-    flag: "receiveWait",
-    help: "How long those wait for a message who receive over HTTP, or by receive() of the client.",
-    show: (ms) => `receivers wait ${formatMs(ms)}`,
-  },
+  receiveWaitMs: { flag: "receiveWait", show: (ms) => `receivers wait ${formatMs(ms)}` },
   retroactiveTtl: {
     flag: "retroactiveTtl",
-    help: "Apply a change of the TTL to existing messages too.",
     show: (on) => on ? "retroactive TTL" : "TTL fixed at publish",
   },
   retroactiveDelay: {
     flag: "retroactiveDelay",
-    help: "Apply a change of the delay to messages that are already delayed too.",
     show: (on) => on ? "retroactive delay" : "delay fixed at publish",
   },
   purgeDeduplication: {
     flag: "purgeDeduplication",
-    help: "A purge also ends all deduplication windows.",
     show: (on) => on ? "purge resets deduplication" : "purge keeps deduplication",
   },
   tags: {
     flag: "tag",
-    help: "A note about the queue, for people and programs. queue ls --tag finds queues by it.",
+    syntax: "queue ls --tag filters by them.",
     show: (tags) => `tags ${oneLine(writeTags(tags), 80)}`,
   },
 };
@@ -240,7 +151,7 @@ function flagsWith(defaultText: (name: Name) => string): Flags {
 }
 
 function flagOf(name: Name, defaultText: string): Flag {
-  const { help } = ROWS[name];
+  const help = [SETTING_DESCRIPTIONS[name], ROWS[name].syntax].join(" ").trimEnd();
   const setting = QUEUE_SETTINGS[name];
   if ("choices" in setting) return choiceFlag<string>(setting.choices, { help, defaultText });
   if (name === "tags") return tagsFlag({ help });

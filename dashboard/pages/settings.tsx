@@ -16,6 +16,7 @@ import { may } from "../state/session.ts";
 import {
   choicesOf,
   GROUPS,
+  helpOf,
   kindOf,
   lossesBy,
   read,
@@ -110,7 +111,6 @@ interface SettingProps {
 }
 
 function Setting({ name, text, usual, problem, isFixed, onChange }: SettingProps) {
-  const { name: title, help } = SETTINGS[name];
   const kind = kindOf(name);
   const common = {
     id: `setting-${name}`,
@@ -120,7 +120,7 @@ function Setting({ name, text, usual, problem, isFixed, onChange }: SettingProps
   };
   return (
     <div class={`setting ${text === usual ? "" : "unusual"}`}>
-      <label for={common.id}>{title}</label>
+      <label for={common.id}>{SETTINGS[name].name}</label>
       {kind === "switch"
         ? (
           <input
@@ -150,8 +150,8 @@ function Setting({ name, text, usual, problem, isFixed, onChange }: SettingProps
         )}
       <small id={`help-${name}`}>
         {problem !== undefined && <strong role="alert">{problem}.</strong>}
-        {help}
-        {text !== usual && usual !== "" && <>{" "}Usual: {usual}.</>}
+        {helpOf(name)}
+        {text !== usual && usual !== "" && <>{" "}Default: {usual}.</>}
       </small>
     </div>
   );

@@ -1,9 +1,10 @@
 /**
- * The settings of a queue, explained; and how each is written and read.
+ * The settings of a queue as form fields: their labels, and how each value is formatted and parsed.
  *
  * @module
  */
 
+import { SETTING_DESCRIPTIONS } from "../../queue/format/setting_descriptions.ts";
 import { QUEUE_SETTINGS, type QueueSettings } from "../../queue/format/settings.ts";
 import { parseFeeds, writeFeeds } from "../../text/feeds.ts";
 import { parseRate, writeRate } from "../../text/rates.ts";
@@ -16,187 +17,60 @@ export type SettingName = keyof QueueSettings;
 /** The parts of the page, in their order. */
 export const GROUPS = {
   delivery: "Delivery",
-  failure: "When a delivery fails",
+  failure: "Retries",
   limits: "Limits",
   order: "Order and keys",
   others: "Other queues",
-  memory: "History and end",
+  memory: "History and cleanup",
   notes: "Notes",
 } as const;
 
-interface Told {
+interface Row {
   readonly group: keyof typeof GROUPS;
   readonly name: string;
-  readonly help: string;
+  readonly example?: string;
 }
 
 /** Every setting has a place here: without one the pages do not compile. */
-export const SETTINGS: { readonly [N in SettingName]: Told } = {
-  leaseMs: {
-    group: "delivery",
-    name: "Lease",
-    help: "How long a consumer may hold a message before it goes to another.",
-  },
-  partitions: {
-    group: "delivery",
-    name: "Partitions",
-    help:
-      "More of them share the work of a busy queue. Order holds within one. There can only be more.",
-  },
-  delayMs: {
-    group: "delivery",
-    name: "Delay",
-    help: "How long new messages wait that do not say so themselves.",
-  },
-  retroactiveDelay: {
-    group: "delivery",
-    name: "Retroactive delay",
-    help: "Apply a change of the delay to messages that are already delayed too.",
-  },
-  ratePerSecond: {
-    group: "delivery",
-    name: "Rate",
-    help:
-      "How many messages may be delivered in a second, or as in 5/m in a minute. 0 is any number.",
-  },
-  rateBurst: {
-    group: "delivery",
-    name: "Burst",
-    help: "How many messages may be delivered at once after a pause, on top of the rate limits.",
-  },
-  receiveWaitMs: {
-    group: "delivery",
-    name: "Wait",
-    help: "How long those wait for a message who receive over HTTP and do not say it.",
-  },
-  maxDeliveries: {
-    group: "failure",
-    name: "Deliveries",
-    help: "After so many failed ones a message becomes a dead letter. 0 is never.",
-  },
-  backoffFirstMs: {
-    group: "failure",
-    name: "First wait",
-    help: "How long a message waits after its first failure.",
-  },
-  backoffFactor: {
-    group: "failure",
-    name: "Growth",
-    help: "How many times longer it waits after each further failure.",
-  },
-  backoffMaxMs: {
-    group: "failure",
-    name: "Longest wait",
-    help: "It never waits longer than this after a failure.",
-  },
-  backoffJitterPercent: {
-    group: "failure",
-    name: "Spread",
-    help: "By how many percent the wait differs, so that not all come again at once.",
-  },
-  maxMessages: {
-    group: "limits",
-    name: "Most messages",
-    help: "How many may wait and be leased. 0 is without limit.",
-  },
-  maxBytes: {
-    group: "limits",
-    name: "Most bytes",
-    help: "How many bytes they may have together. 0 is without limit.",
-  },
-  overflow: {
-    group: "limits",
-    name: "When it is full",
-    help: "reject: publishers wait. dropOldest: the oldest messages are thrown away.",
-  },
-  messageBytesMax: {
-    group: "limits",
-    name: "Largest message",
-    help: "How many bytes key, headers and body may have. 0 is as many as a node takes.",
-  },
-  ttlMs: {
-    group: "limits",
-    name: "Time to live",
-    help: "Messages expire that nobody has acked for so long. 0 is never.",
-  },
-  retroactiveTtl: {
-    group: "limits",
-    name: "Retroactive TTL",
-    help: "Apply a change of the TTL to existing messages too.",
-  },
-  deadLetterExpired: {
-    group: "limits",
-    name: "Keep expired messages",
-    help: "They become dead letters, instead of being thrown away.",
-  },
-  order: {
-    group: "order",
-    name: "Order",
-    help: "fifo: the first goes first. key: and messages of the same key go one after the other.",
-  },
-  keyConcurrency: {
-    group: "order",
-    name: "At a time, of a key",
-    help: "How many messages of a key may be with consumers. 0 is any number.",
-  },
-  keyRatePerSecond: {
-    group: "order",
-    name: "Rate of a key",
-    help: "How many messages of a key may be delivered in a second. 0 is any number.",
-  },
-  fairKeys: {
-    group: "order",
-    name: "Keys take turns",
-    help: "So many messages of one key do not make the others wait.",
-  },
-  starvationLimit: {
-    group: "order",
-    name: "Patience",
-    help:
-      "After so many of a higher priority, an older message goes first. 0: priority always wins.",
-  },
-  deadLetterQueue: {
-    group: "others",
-    name: "Queue for dead letters",
-    help: "Where they go. Empty: a queue of its own, with .dead behind the name.",
-  },
-  forDeadLetters: {
-    group: "others",
-    name: "Is for dead letters",
-    help: "Nothing dies here: other queues keep theirs in it.",
-  },
-  feeds: {
-    group: "others",
-    name: "Feeds",
-    help: "Queues that get copies of new messages, with commas: invoices,mails?key=eu-*",
-  },
-  feedsOnly: {
-    group: "others",
-    name: "Only feeds",
-    help: "Messages that go to one of these do not stay here.",
-  },
-  historyMs: {
-    group: "memory",
-    name: "History",
-    help:
-      "How long it remembers what happened, and keeps acked messages for a replay. 0 is not at all.",
-  },
-  purgeDeduplication: {
-    group: "memory",
-    name: "Purge resets deduplication",
-    help: "A purge also ends all deduplication windows.",
-  },
-  removeUnusedMs: {
-    group: "memory",
-    name: "Remove when unused",
-    help: "The queue ends when nobody has consumed from it for so long. 0 is never.",
-  },
-  tags: {
-    group: "notes",
-    name: "Tags",
-    help: "What people and programs note down about the queue: team=mail,cost=12",
-  },
+export const SETTINGS: { readonly [N in SettingName]: Row } = {
+  leaseMs: { group: "delivery", name: "Lease" },
+  partitions: { group: "delivery", name: "Partitions" },
+  delayMs: { group: "delivery", name: "Delay" },
+  retroactiveDelay: { group: "delivery", name: "Retroactive delay" },
+  ratePerSecond: { group: "delivery", name: "Rate limit", example: "5/m" },
+  rateBurst: { group: "delivery", name: "Burst" },
+  receiveWaitMs: { group: "delivery", name: "Long-poll time" },
+  maxDeliveries: { group: "failure", name: "Max deliveries" },
+  backoffFirstMs: { group: "failure", name: "Initial backoff" },
+  backoffFactor: { group: "failure", name: "Backoff multiplier" },
+  backoffMaxMs: { group: "failure", name: "Max backoff" },
+  backoffJitterPercent: { group: "failure", name: "Jitter" },
+  maxMessages: { group: "limits", name: "Max messages" },
+  maxBytes: { group: "limits", name: "Max bytes" },
+  overflow: { group: "limits", name: "Overflow" },
+  messageBytesMax: { group: "limits", name: "Max message size" },
+  ttlMs: { group: "limits", name: "Time to live" },
+  retroactiveTtl: { group: "limits", name: "Retroactive TTL" },
+  deadLetterExpired: { group: "limits", name: "Dead-letter expired messages" },
+  order: { group: "order", name: "Order" },
+  keyConcurrency: { group: "order", name: "Concurrency per key" },
+  keyRatePerSecond: { group: "order", name: "Rate limit per key" },
+  fairKeys: { group: "order", name: "Fair keys" },
+  starvationLimit: { group: "order", name: "Starvation limit" },
+  deadLetterQueue: { group: "others", name: "Dead-letter queue" },
+  forDeadLetters: { group: "others", name: "Is a dead-letter queue" },
+  feeds: { group: "others", name: "Fan-out", example: "invoices,mails?key=eu-*" },
+  feedsOnly: { group: "others", name: "Fan-out only" },
+  historyMs: { group: "memory", name: "History" },
+  purgeDeduplication: { group: "memory", name: "Purge resets deduplication" },
+  removeUnusedMs: { group: "memory", name: "Delete when unused" },
+  tags: { group: "notes", name: "Tags", example: "team=mail,cost=12" },
 };
+
+export function helpOf(name: SettingName): string {
+  const { example } = SETTINGS[name];
+  return SETTING_DESCRIPTIONS[name] + (example === undefined ? "" : ` Example: ${example}`);
+}
 
 /** How a setting is chosen. */
 export function kindOf(name: SettingName): "switch" | "choice" | "text" {
@@ -234,7 +108,7 @@ function isFeeds(value: QueueSettings["feeds" | "tags"]): value is QueueSettings
 export function read(name: SettingName, text: string): QueueSettings[SettingName] {
   const setting = QUEUE_SETTINGS[name];
   const value = parse(name, text.trim());
-  const problem = setting.problem(value as never);
+  const problem = setting.problem(value, name);
   if (problem !== undefined) throw new SyntaxError(problem);
   return value;
 }

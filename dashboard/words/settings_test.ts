@@ -14,7 +14,7 @@ Deno.test("every setting is read as it is written", () => {
 
 Deno.test("what cannot be a setting is refused with what to write", () => {
   assertThrows(() => read("leaseMs", "30"), SyntaxError, "it needs a unit");
-  assertThrows(() => read("leaseMs", "3 days"), SyntaxError, "A lease must last");
+  assertThrows(() => read("leaseMs", "3 days"), SyntaxError, "leaseMs must be an integer from 100");
   assertThrows(() => read("maxDeliveries", "many"), SyntaxError, "it takes a number");
 });
 

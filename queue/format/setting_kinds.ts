@@ -14,8 +14,8 @@ export interface Setting<T> {
   readonly default: T;
   /** The feature level from which on a queue may have a value; 0 if this is missing. */
   levelOf?(value: T): number;
-  /** Says what is wrong with a value, `undefined` where nothing is. */
-  problem(value: unknown): string | undefined;
+  /** The error message for an invalid value of the setting `name`; `undefined` for a valid one. */
+  problem(value: unknown, name: string): string | undefined;
   /** Gives values that say the same one form, if they can have several. */
   normal?(value: T): T;
 }
@@ -34,27 +34,21 @@ export interface ChoiceSetting<T extends string> extends Setting<T> {
 }
 
 export function wholeNumber(
-  { rule, ...setting }: {
-    readonly default: number;
-    readonly min: number;
-    readonly max: number;
-    readonly rule: (range: string) => string;
-  },
+  setting: Pick<NumberSetting, "default" | "min" | "max">,
 ): NumberSetting {
   const { min, max } = setting;
   return {
     ...setting,
-    problem(value) {
+    problem(value, name) {
       if (Number.isSafeInteger(value) && value as number >= min && value as number <= max) return;
-      return wrong(rule(`${min} to ${max}`), value);
+      const unit = name.endsWith("Ms") ? " milliseconds" : "";
+      return wrong(name, `an integer from ${min} to ${max}${unit}`, value);
     },
   };
 }
 
-/** Deliveries in a second: 0, or from one a day on. */
-export function perSecond(
-  { rule, max }: { readonly max: number; readonly rule: (range: string) => string },
-): NumberSetting {
+/** A rate limit: 0 for none, or at least one delivery per day. */
+export function perSecond(max: number): NumberSetting {
   const least = 1 / 86_400;
   return {
     default: 0,
@@ -62,18 +56,21 @@ export function perSecond(
     max,
     isRate: true,
     levelOf: (value) => Number.isInteger(value) ? 0 : FEATURES.fractionalRates,
-    problem(value) {
+    problem(value, name) {
       if (typeof value === "number" && (value === 0 || value >= least && value <= max)) return;
-      return wrong(rule(`0 to ${max}, and not less than one a day`), value);
+      return wrong(name, `0, or from one per day to ${max} per second`, value);
     },
   };
 }
 
 /** The name of another queue; empty for none. */
-export function queueName({ what }: { readonly what: string }): Setting<string> {
+export function queueName(): Setting<string> {
   return {
     default: "",
-    problem: (value) => value === "" ? undefined : problemOf(what, queueNameProblem(value)),
+    problem(value, name) {
+      const problem = value === "" ? undefined : queueNameProblem(value);
+      return problem && `Setting ${name} must be a queue name: ${problem}`;
+    },
   };
 }
 
@@ -87,44 +84,31 @@ export function tagMap(): Setting<Tags> {
   return { default: {}, problem: tagsProblem, normal: sortedTags };
 }
 
-export function onOrOff(
-  { rule, ...setting }: {
-    readonly default: boolean;
-    readonly rule: (range: string) => string;
-  },
-): Setting<boolean> {
+/** Off by default. */
+export function onOrOff(): Setting<boolean> {
   return {
-    ...setting,
-    problem: (value) =>
-      typeof value === "boolean" ? undefined : wrong(rule("true or false"), value),
+    default: false,
+    problem: (value, name) =>
+      typeof value === "boolean" ? undefined : wrong(name, "true or false", value),
   };
 }
 
-export function oneOf<const T extends string>(
-  choices: readonly T[],
-  { rule, ...setting }: {
-    readonly default: NoInfer<T>;
-    readonly rule: (range: string) => string;
-  },
-): ChoiceSetting<T> {
+/** The first choice is the default. */
+export function oneOf<const T extends string>(...choices: readonly [T, ...T[]]): ChoiceSetting<T> {
   return {
-    ...setting,
+    default: choices[0],
     choices,
-    problem: (value) =>
-      choices.some((one) => one === value) ? undefined : wrong(rule(choices.join(" or ")), value),
+    problem: (value, name) =>
+      choices.includes(value as T) ? undefined : wrong(name, choices.join(" or "), value),
   };
 }
 
-function problemOf(what: string, problem: string | undefined): string | undefined {
-  return problem === undefined ? undefined : `${what}: ${problem}`;
-}
-
-function wrong(rule: string, value: unknown): string {
+function wrong(name: string, expected: string, value: unknown): string {
   // Of what comes from a client, not every object can be made a text.
   const shown = typeof value === "string"
     ? JSON.stringify(value)
     : typeof value === "object" && value !== null
     ? "an object"
     : String(value);
-  return `${rule}: current value is ${shown}`;
+  return `Setting ${name} must be ${expected}: current value is ${shown}`;
 }

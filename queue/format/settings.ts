@@ -1,10 +1,11 @@
 /**
  * The settings of a queue: their names, defaults and limits.
  *
- * They are listed only here. A new setting is a field of {@linkcode QueueSettings} and a row of
- * {@linkcode QUEUE_SETTINGS} (and a row in `cli/messages/queue_settings.ts`): commands, snapshots, requests
- * and replies carry every row, and what lacks a field, because it was written before there was one, has the
- * default.
+ * A new setting is a field of {@linkcode QueueSettings}; the compiler then asks for its row in each table. Commands,
+ * snapshots, requests and replies carry every row of {@linkcode QUEUE_SETTINGS}, and a missing field has the default.
+ *
+ * The JSDoc of the fields is generated from `setting_descriptions.ts`:
+ * `deno test -A queue/format/settings_test.ts -- --update`.
  *
  * @module
  */
@@ -26,90 +27,102 @@ import { type Feature, FEATURES } from "./feature_level.ts";
 
 /** Settings of a queue. Every field has a value: see {@linkcode queueSettings}. */
 export interface QueueSettings {
-  /** How many partitions it has: more of them spread the load over more shards. @default {1} */
-  readonly partitions: number;
-  /** How long a consumer holds a message before it goes to another. @default {30_000} */
-  readonly leaseMs: number;
   /**
-   * How many messages may wait and be leased, shared evenly by the partitions; 0 is without limit.
-   * @default {0}
+   * Number of partitions. More partitions spread the load over more shards; order holds within a partition. It can
+   * only be increased. @default {1}
    */
+  readonly partitions: number;
+  /** How long a consumer may hold a message before it is redelivered (the visibility timeout). @default {30000} */
+  readonly leaseMs: number;
+  /** Maximum number of unacked messages, split evenly across the partitions. 0 means no limit. @default {0} */
   readonly maxMessages: number;
   /**
-   * How many bytes the messages may have that wait and are leased, shared evenly by the partitions; 0 is
-   * without limit. @default {0}
-   */
-  readonly maxBytes: number;
-  /** What happens when there are so many: new ones wait at the publisher, or old ones go. @default {"reject"} */
-  readonly overflow: "reject" | "dropOldest";
-  /** A message that has failed so often goes to the dead-letter queue; 0 for never. @default {10} */
-  readonly maxDeliveries: number;
-  /** How long a message waits after its first failure; 0 for not at all. @default {100} */
-  readonly backoffFirstMs: number;
-  /** The longest it waits after a failure. @default {60_000} */
-  readonly backoffMaxMs: number;
-  /** How many times longer it waits after each further failure. @default {2} */
-  readonly backoffFactor: number;
-  /** By how much the wait is spread, up and down. @default {20} */
-  readonly backoffJitterPercent: number;
-  /** How long a message lives that nobody acks; 0 for ever. @default {0} */
-  readonly ttlMs: number;
-  /** Whether a message that expires goes to the dead-letter queue. @default {false} */
-  readonly deadLetterExpired: boolean;
-  /**
-   * After so many deliveries in a row that passed over an older message of less priority, the oldest one
-   * is delivered; 0 for strict priority. @default {0}
-   */
-  readonly starvationLimit: number;
-  /** What is delivered one after the other: nothing, or the messages of each key. @default {"fifo"} */
-  readonly order: "fifo" | "key";
-  /** How many messages of a key may be with consumers at a time; 0 for any number. @default {0} */
-  readonly keyConcurrency: number;
-  /**
-   * How many messages of a key may be delivered in a second; 0 for any number. 0.5 is one in two seconds.
+   * Maximum total size of unacked messages in bytes, split evenly across the partitions. 0 means no limit.
    * @default {0}
    */
+  readonly maxBytes: number;
+  /**
+   * What happens when the queue is full: reject makes publishers wait, and dropOldest drops the oldest messages that
+   * are not leased. @default {"reject"}
+   */
+  readonly overflow: "reject" | "dropOldest";
+  /** Number of failed deliveries after which a message is dead-lettered. 0 means no limit. @default {10} */
+  readonly maxDeliveries: number;
+  /** Delay before the first retry of a failed message. @default {100} */
+  readonly backoffFirstMs: number;
+  /** Maximum delay between retries. @default {60000} */
+  readonly backoffMaxMs: number;
+  /** Multiplier applied to the retry delay after each further failure. @default {2} */
+  readonly backoffFactor: number;
+  /** Jitter of the retry delay, in percent above and below it. @default {20} */
+  readonly backoffJitterPercent: number;
+  /** Default TTL: a message that is not acked within this time expires. 0 means no TTL. @default {0} */
+  readonly ttlMs: number;
+  /** Dead-letter expired messages instead of dropping them. @default {false} */
+  readonly deadLetterExpired: boolean;
+  /**
+   * Number of consecutive deliveries that may skip an older message of lower priority before it is delivered. 0
+   * means strict priority. @default {0}
+   */
+  readonly starvationLimit: number;
+  /**
+   * Delivery order: fifo delivers the oldest message first, and key also delivers the messages of each key one at a
+   * time. @default {"fifo"}
+   */
+  readonly order: "fifo" | "key";
+  /** Maximum number of leased messages per key. 0 means no limit. @default {0} */
+  readonly keyConcurrency: number;
+  /** Rate limit per key, in deliveries per second. It may be a fraction. 0 means no limit. @default {0} */
   readonly keyRatePerSecond: number;
-  /** Whether keys take turns. They do anyway in an order by key, and with limits. @default {false} */
+  /**
+   * Deliver round-robin across keys, so that a busy key does not delay the others. Key order and per-key limits
+   * imply it. @default {false}
+   */
   readonly fairKeys: boolean;
   /**
-   * For how long it is remembered what happened to messages, and for how long acked ones can be brought
-   * back; 0 for not at all. @default {0}
+   * How long message history is kept, and how long acked messages stay on disk for replay. 0 disables history.
+   * @default {0}
    */
   readonly historyMs: number;
-  /** How long a new message waits that does not say so itself. @default {0} */
+  /** Delivery delay for messages that are published without one. @default {0} */
   readonly delayMs: number;
   /**
-   * How many messages may be delivered in a second, shared evenly by the partitions; 0 for any number. 0.5 is one in
-   * two seconds. @default {0}
+   * Rate limit of the queue, in deliveries per second, split evenly across the partitions. It may be a fraction. 0
+   * means no limit. @default {0}
    */
   readonly ratePerSecond: number;
-  /** The queue for its dead letters; empty for the one with its own name and `.dead`. @default {""} */
+  /**
+   * The dead-letter queue, which several queues may share. If empty, it is the queue's name followed by .dead.
+   * @default {""}
+   */
   readonly deadLetterQueue: string;
-  /** Whether it is for dead letters, as those are whose names end in `.dead`: nothing dies there. @default {false} */
+  /**
+   * Marks the queue as a dead-letter queue, as a name that ends in .dead does. Messages that fail in it are not
+   * dead-lettered again. @default {false}
+   */
   readonly forDeadLetters: boolean;
-  /** Other queues that get copies of its new messages. @default {[]} */
+  /** Fan-out: queues that receive a copy of each new message, optionally filtered by key or headers. @default {[]} */
   readonly feeds: readonly Feed[];
-  /** Whether messages that other queues get do not stay in this one. @default {false} */
+  /** Do not keep messages in this queue that were fanned out to another one. @default {false} */
   readonly feedsOnly: boolean;
-  /** The queue ends when nobody has consumed from it for so long; 0 for never. @default {0} */
+  /** Delete the queue and its messages after this long without consumer activity. 0 means never. @default {0} */
   readonly removeUnusedMs: number;
-  /** What people and programs note down about it, as names with texts. The cluster only keeps them. @default {{}} */
+  /** Name-value pairs for labeling and finding queues. They do not affect delivery. @default {{}} */
   readonly tags: Tags;
   /**
-   * How many bytes key, headers and body of a message may have together; 0 for as many as a node takes. It is for
-   * those who publish here: messages that come from other queues are never refused. @default {0}
+   * Maximum size of a published message (key, headers and body) in bytes. Messages from other queues are exempt. 0
+   * means the node's limit. @default {0}
    */
   readonly messageBytesMax: number;
-  /** How long those wait for a message who receive without a consumer, and do not say it. @default {0} */
+  /** Default long-poll time for receives over HTTP, SQS and receive(). @default {0} */
   readonly receiveWaitMs: number;
-  /** How many messages may be delivered at once after a pause, on top of `ratePerSecond` and `keyRatePerSecond`. @default {0} */
+  /** Number of messages that may be delivered at once after an idle period, on top of the rate limits. @default {0} */
   readonly rateBurst: number;
-  /** Whether a change of `ttlMs` also applies to existing messages without a TTL of their own. @default {false} */
+  /** Apply a change of the TTL to existing messages that have no TTL of their own. @default {false} */
   readonly retroactiveTtl: boolean;
-  /** Whether a change of `delayMs` also applies to delayed messages that were never delivered. @default {false} */
+  /** Apply a change of the delay to delayed messages that were never delivered. @default {false} */
   readonly retroactiveDelay: boolean;
-  /** Whether a purge also ends all deduplication windows (`uniqueForMs`). @default {false} */
+  /** A purge also ends all deduplication windows. @default {false} */
   readonly purgeDeduplication: boolean;
 }
 
@@ -126,193 +139,45 @@ const DAY_MS = 24 * 60 * 60 * 1_000;
 
 /** Every setting. Snapshots have the fields in this order: add at the end. */
 export const QUEUE_SETTINGS = {
-  partitions: wholeNumber({
-    default: 1,
-    min: 1,
-    max: 1_024,
-    rule: (range) => `A queue must have ${range} partitions`,
-  }),
-  leaseMs: wholeNumber({
-    default: 30_000,
-    min: 100,
-    max: DAY_MS,
-    rule: (range) => `A lease must last ${range} milliseconds`,
-  }),
-  maxMessages: wholeNumber({
-    default: 0,
-    min: 0,
-    max: 1_000_000_000_000,
-    rule: (range) => `The most messages of a queue must be ${range} (0: without limit)`,
-  }),
-  overflow: oneOf(["reject", "dropOldest"], {
-    default: "reject",
-    rule: (range) => `What happens when a queue is full must be ${range}`,
-  }),
-  maxDeliveries: wholeNumber({
-    default: 10,
-    min: 0,
-    max: 1_000_000,
-    rule: (range) => `A message must be delivered ${range} times at most, where 0 is no limit`,
-  }),
-  backoffFirstMs: wholeNumber({
-    default: 100,
-    min: 0,
-    max: DAY_MS,
-    rule: (range) => `The first back-off must last ${range} milliseconds`,
-  }),
-  backoffMaxMs: wholeNumber({
-    default: 60_000,
-    min: 0,
-    max: DAY_MS,
-    rule: (range) => `The longest back-off must last ${range} milliseconds`,
-  }),
-  backoffFactor: wholeNumber({
-    default: 2,
-    min: 1,
-    max: 10,
-    rule: (range) => `A back-off must grow by a factor of ${range}`,
-  }),
-  backoffJitterPercent: wholeNumber({
-    default: 20,
-    min: 0,
-    max: 100,
-    rule: (range) => `A back-off must be spread by ${range} percent`,
-  }),
-  ttlMs: wholeNumber({
-    default: 0,
-    min: 0,
-    max: COMMAND_BOUNDS.commandTimeMsMax,
-    rule: (range) => `Messages must live for ${range} milliseconds, where 0 is for ever`,
-  }),
-  deadLetterExpired: onOrOff({
-    default: false,
-    rule: (range) => `Whether expired messages become dead letters must be ${range}`,
-  }),
-  starvationLimit: wholeNumber({
-    default: 0,
-    min: 0,
-    max: 1_000_000,
-    rule: (range) =>
-      `An older message must be passed over ${range} times at most, where 0 is no limit`,
-  }),
-  maxBytes: wholeNumber({
-    default: 0,
-    min: 0,
-    max: 1_000_000_000_000_000,
-    rule: (range) => `The most bytes of a queue must be ${range} (0: without limit)`,
-  }),
-  order: oneOf(["fifo", "key"], {
-    default: "fifo",
-    rule: (range) => `The order of a queue must be ${range}`,
-  }),
-  keyConcurrency: wholeNumber({
-    default: 0,
-    min: 0,
-    max: 1_000_000,
-    rule: (range) =>
-      `Of a key, ${range} messages may be with consumers at a time, where 0 is any number`,
-  }),
-  keyRatePerSecond: perSecond({
-    max: 1_000_000,
-    rule: (range) =>
-      `Of a key, ${range} messages may be delivered in a second, where 0 is any number`,
-  }),
-  fairKeys: onOrOff({
-    default: false,
-    rule: (range) => `Whether keys take turns must be ${range}`,
-  }),
-  historyMs: wholeNumber({
-    default: 0,
-    min: 0,
-    max: 30 * DAY_MS,
-    rule: (range) => `A history must reach back ${range} milliseconds, where 0 is none`,
-  }),
+  partitions: wholeNumber({ default: 1, min: 1, max: 1_024 }),
+  leaseMs: wholeNumber({ default: 30_000, min: 100, max: DAY_MS }),
+  maxMessages: wholeNumber({ default: 0, min: 0, max: 1_000_000_000_000 }),
+  overflow: oneOf("reject", "dropOldest"),
+  maxDeliveries: wholeNumber({ default: 10, min: 0, max: 1_000_000 }),
+  backoffFirstMs: wholeNumber({ default: 100, min: 0, max: DAY_MS }),
+  backoffMaxMs: wholeNumber({ default: 60_000, min: 0, max: DAY_MS }),
+  backoffFactor: wholeNumber({ default: 2, min: 1, max: 10 }),
+  backoffJitterPercent: wholeNumber({ default: 20, min: 0, max: 100 }),
+  ttlMs: wholeNumber({ default: 0, min: 0, max: COMMAND_BOUNDS.commandTimeMsMax }),
+  deadLetterExpired: onOrOff(),
+  starvationLimit: wholeNumber({ default: 0, min: 0, max: 1_000_000 }),
+  maxBytes: wholeNumber({ default: 0, min: 0, max: 1_000_000_000_000_000 }),
+  order: oneOf("fifo", "key"),
+  keyConcurrency: wholeNumber({ default: 0, min: 0, max: 1_000_000 }),
+  keyRatePerSecond: perSecond(1_000_000),
+  fairKeys: onOrOff(),
+  historyMs: wholeNumber({ default: 0, min: 0, max: 30 * DAY_MS }),
   delayMs: since(
     "queueDelays",
-    wholeNumber({
-      default: 0,
-      min: 0,
-      max: COMMAND_BOUNDS.commandTimeMsMax,
-      rule: (range) => `New messages must wait for ${range} milliseconds`,
-    }),
+    wholeNumber({ default: 0, min: 0, max: COMMAND_BOUNDS.commandTimeMsMax }),
   ),
-  ratePerSecond: since(
-    "queueRates",
-    perSecond({
-      max: 1_000_000,
-      rule: (range) => `In a second, ${range} messages may be delivered, where 0 is any number`,
-    }),
-  ),
-  deadLetterQueue: since(
-    "sharedDeadLetterQueues",
-    queueName({ what: "The queue for dead letters" }),
-  ),
-  forDeadLetters: since(
-    "sharedDeadLetterQueues",
-    onOrOff({
-      default: false,
-      rule: (range) => `Whether a queue is for dead letters must be ${range}`,
-    }),
-  ),
+  ratePerSecond: since("queueRates", perSecond(1_000_000)),
+  deadLetterQueue: since("sharedDeadLetterQueues", queueName()),
+  forDeadLetters: since("sharedDeadLetterQueues", onOrOff()),
   feeds: since("fanOut", feedList()),
-  feedsOnly: since(
-    "fanOut",
-    onOrOff({
-      default: false,
-      rule: (range) => `Whether messages go that other queues get must be ${range}`,
-    }),
-  ),
-  removeUnusedMs: since(
-    "queueExpiry",
-    wholeNumber({
-      default: 0,
-      min: 0,
-      max: 366 * DAY_MS,
-      rule: (range) => `An unused queue must end after ${range} milliseconds, where 0 is never`,
-    }),
-  ),
+  feedsOnly: since("fanOut", onOrOff()),
+  removeUnusedMs: since("queueExpiry", wholeNumber({ default: 0, min: 0, max: 366 * DAY_MS })),
   tags: since("tags", tagMap()),
   messageBytesMax: since(
     "queueMessageSizes",
-    wholeNumber({
-      default: 0,
-      min: 0,
-      max: 1_000_000_000,
-      rule: (range) =>
-        `A message must have ${range} bytes at most, where 0 is as many as a node takes`,
-    }),
+    wholeNumber({ default: 0, min: 0, max: 1_000_000_000 }),
   ),
-  receiveWaitMs: since(
-    "sessionlessLeases",
-    wholeNumber({
-      default: 0,
-      min: 0,
-      // A request over HTTP can wait for so long.
-      max: 50_000,
-      rule: (range) => `Who receives must wait for ${range} milliseconds`,
-    }),
-  ),
-  rateBurst: since(
-    "strictRates",
-    wholeNumber({
-      default: 0,
-      min: 0,
-      max: 1_000_000,
-      rule: (range) => `A burst must have ${range} messages, where 0 is no burst`,
-    }),
-  ),
-  retroactiveTtl: since(
-    "retroactiveSettings",
-    onOrOff({ default: false, rule: (range) => `retroactiveTtl must be ${range}` }),
-  ),
-  retroactiveDelay: since(
-    "retroactiveSettings",
-    onOrOff({ default: false, rule: (range) => `retroactiveDelay must be ${range}` }),
-  ),
-  purgeDeduplication: since(
-    "retroactiveSettings",
-    onOrOff({ default: false, rule: (range) => `purgeDeduplication must be ${range}` }),
-  ),
+  // The limit is the longest wait of an HTTP request.
+  receiveWaitMs: since("sessionlessLeases", wholeNumber({ default: 0, min: 0, max: 50_000 })),
+  rateBurst: since("strictRates", wholeNumber({ default: 0, min: 0, max: 1_000_000 })),
+  retroactiveTtl: since("retroactiveSettings", onOrOff()),
+  retroactiveDelay: since("retroactiveSettings", onOrOff()),
+  purgeDeduplication: since("retroactiveSettings", onOrOff()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
 /** A setting that older versions do not know: a queue can have it once its feature is switched on. */
@@ -434,7 +299,7 @@ export function queueSettingsProblem(given: GivenSettings): string | undefined {
     if (!isKnown) return `A queue has no setting "${name}"`;
     const problem = name === "changeTags"
       ? tagChangesProblem(value)
-      : QUEUE_SETTINGS[name as keyof QueueSettings].problem(value);
+      : QUEUE_SETTINGS[name as keyof QueueSettings].problem(value, name);
     if (problem !== undefined) return problem;
   }
   return undefined;

@@ -12,6 +12,7 @@ import {
   sharedSettings,
   unusualSettings,
 } from "./settings.ts";
+import { SETTING_DESCRIPTIONS } from "./setting_descriptions.ts";
 import { oneOf, onOrOff, perSecond, wholeNumber } from "./setting_kinds.ts";
 
 Deno.test("queueSettings() fills in defaults that are fine, and leaves out what is no setting", () => {
@@ -41,7 +42,7 @@ Deno.test("queueSettingsProblem() has bounds for every field, and knows every na
   for (const partitions of [0, 1_025, 1.5, NaN, -1]) {
     assertEquals(
       queueSettingsProblem({ partitions }),
-      `A queue must have 1 to 1024 partitions: current value is ${partitions}`,
+      `Setting partitions must be an integer from 1 to 1024: current value is ${partitions}`,
     );
   }
   for (const leaseMs of [100, day]) {
@@ -136,25 +137,52 @@ Deno.test("Tags are names with texts, and have room for all that SQS knows of a 
 });
 
 Deno.test("Settings are whole numbers, words, or on or off", () => {
-  const rule = (range: string) => `It must be ${range}`;
-  const size = wholeNumber({ default: 0, min: 0, max: 9, rule });
-  const word = oneOf(["fifo", "key"], { default: "fifo", rule });
-  const light = onOrOff({ default: false, rule });
-  assertEquals([0, 9].map((value) => size.problem(value)), [undefined, undefined]);
-  assertEquals(size.problem(10), "It must be 0 to 9: current value is 10");
-  assertEquals(size.problem("3"), 'It must be 0 to 9: current value is "3"');
-  assertEquals(word.problem("key"), undefined);
-  assertEquals(word.problem("lifo"), 'It must be fifo or key: current value is "lifo"');
-  assertEquals(light.problem(true), undefined);
-  assertEquals(light.problem(0), "It must be true or false: current value is 0");
-  const rate = perSecond({ max: 10, rule });
-  assertEquals([0, 1 / 86_400, 0.5, 10].map((value) => rate.problem(value)).join(""), "");
-  assertEquals(
-    rate.problem(0.000001),
-    "It must be 0 to 10, and not less than one a day: current value is 0.000001",
-  );
+  const size = wholeNumber({ default: 0, min: 0, max: 9 });
+  const word = oneOf("fifo", "key");
+  const rate = perSecond(10);
+  const cases = [
+    [size, [0, 9], 10, "an integer from 0 to 9: current value is 10"],
+    [size, [], "3", 'an integer from 0 to 9: current value is "3"'],
+    [word, ["key"], "lifo", 'fifo or key: current value is "lifo"'],
+    [onOrOff(), [true], 0, "true or false: current value is 0"],
+    [
+      rate,
+      [0, 1 / 86_400, 0.5, 10],
+      0.000001,
+      "0, or from one per day to 10 per second: current value is 0.000001",
+    ],
+  ] as const;
+  for (const [setting, valid, invalid, message] of cases) {
+    for (const value of valid) assertEquals(setting.problem(value, "x"), undefined);
+    assertEquals(setting.problem(invalid, "x"), `Setting x must be ${message}`);
+  }
 });
 
 Deno.test("a feed that is only a queue name is rejected with the form that it needs", () => {
   assertStringIncludes(queueSettingsProblem({ feeds: ["a"] as never })!, '{ queue: "a" }');
+});
+
+Deno.test("the JSDoc of QueueSettings has the description and the default of each setting", () => {
+  const path = new URL("./settings.ts", import.meta.url);
+  const source = Deno.readTextFileSync(path);
+  const fields = /(?<=export interface QueueSettings \{\n).*?(?=^\})/ms;
+  const documented = [...source.match(fields)![0].matchAll(/^ {2}readonly (\w+): .*\n/gm)]
+    .map(([field, key]) => {
+      const name = key as keyof typeof QUEUE_SETTINGS;
+      const text = `${SETTING_DESCRIPTIONS[name]} @default\0{${
+        JSON.stringify(QUEUE_SETTINGS[name].default)
+      }}`;
+      const lines = text.match(/\S.{0,111}(?= |$)/g)!.map((line) => line.replace("\0", " "));
+      return lines.length === 1
+        ? `  /** ${lines[0]} */\n${field}`
+        : `  /**\n${lines.map((line) => `   * ${line}\n`).join("")}   */\n${field}`;
+    }).join("");
+  if (Deno.args.includes("--update")) {
+    return Deno.writeTextFileSync(path, source.replace(fields, () => documented));
+  }
+  assertEquals(
+    source.match(fields)![0],
+    documented,
+    "deno test -A queue/format/settings_test.ts -- --update",
+  );
 });

@@ -140,7 +140,7 @@ export function attachConsumer(tables: ShardTables, command: CommandOf<"attachCo
   if (!isIntegerIn(consumerId, 0, COMMAND_BOUNDS.u32Max)) {
     return refused("invalidArgument", `A consumer cannot have the id ${consumerId}`);
   }
-  const problem = leaseMs === 0 ? undefined : QUEUE_SETTINGS.leaseMs.problem(leaseMs);
+  const problem = leaseMs === 0 ? undefined : QUEUE_SETTINGS.leaseMs.problem(leaseMs, "leaseMs");
   if (problem !== undefined) return refused("invalidArgument", problem);
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);

@@ -138,7 +138,7 @@ Deno.test("settings of keys are checked, and changed while in use", async () => 
   await assertRejects(
     () => client.createQueue("jobs", { order: "lifo" as "fifo" }),
     FlowMQError,
-    "The order of a queue must be fifo or key",
+    "Setting order must be fifo or key",
   );
   await client.createQueue("jobs", { keyConcurrency: 1 });
   const queue = client.queue("jobs");

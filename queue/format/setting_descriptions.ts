@@ -1,0 +1,63 @@
+/**
+ * The description of each queue setting. `--help`, `/openapi.json` and the dashboard show it as it is, and
+ * `settings_test.ts` writes it into the JSDoc of `QueueSettings`. So it names no flag, field or unit of time.
+ *
+ * The table is separate from `QUEUE_SETTINGS` to keep it out of the client module.
+ *
+ * @module
+ */
+
+import type { QueueSettings } from "./settings.ts";
+
+export const SETTING_DESCRIPTIONS: { readonly [Name in keyof QueueSettings]: string } = {
+  partitions:
+    "Number of partitions. More partitions spread the load over more shards; order holds within a partition. It can only be increased.",
+  leaseMs:
+    "How long a consumer may hold a message before it is redelivered (the visibility timeout).",
+  maxMessages:
+    "Maximum number of unacked messages, split evenly across the partitions. 0 means no limit.",
+  maxBytes:
+    "Maximum total size of unacked messages in bytes, split evenly across the partitions. 0 means no limit.",
+  overflow:
+    "What happens when the queue is full: reject makes publishers wait, and dropOldest drops the oldest messages that are not leased.",
+  maxDeliveries:
+    "Number of failed deliveries after which a message is dead-lettered. 0 means no limit.",
+  backoffFirstMs: "Delay before the first retry of a failed message.",
+  backoffMaxMs: "Maximum delay between retries.",
+  backoffFactor: "Multiplier applied to the retry delay after each further failure.",
+  backoffJitterPercent: "Jitter of the retry delay, in percent above and below it.",
+  ttlMs: "Default TTL: a message that is not acked within this time expires. 0 means no TTL.",
+  deadLetterExpired: "Dead-letter expired messages instead of dropping them.",
+  starvationLimit:
+    "Number of consecutive deliveries that may skip an older message of lower priority before it is delivered. 0 means strict priority.",
+  order:
+    "Delivery order: fifo delivers the oldest message first, and key also delivers the messages of each key one at a time.",
+  keyConcurrency: "Maximum number of leased messages per key. 0 means no limit.",
+  keyRatePerSecond:
+    "Rate limit per key, in deliveries per second. It may be a fraction. 0 means no limit.",
+  fairKeys:
+    "Deliver round-robin across keys, so that a busy key does not delay the others. Key order and per-key limits imply it.",
+  historyMs:
+    "How long message history is kept, and how long acked messages stay on disk for replay. 0 disables history.",
+  delayMs: "Delivery delay for messages that are published without one.",
+  ratePerSecond:
+    "Rate limit of the queue, in deliveries per second, split evenly across the partitions. It may be a fraction. 0 means no limit.",
+  deadLetterQueue:
+    "The dead-letter queue, which several queues may share. If empty, it is the queue's name followed by .dead.",
+  forDeadLetters:
+    "Marks the queue as a dead-letter queue, as a name that ends in .dead does. Messages that fail in it are not dead-lettered again.",
+  feeds:
+    "Fan-out: queues that receive a copy of each new message, optionally filtered by key or headers.",
+  feedsOnly: "Do not keep messages in this queue that were fanned out to another one.",
+  removeUnusedMs:
+    "Delete the queue and its messages after this long without consumer activity. 0 means never.",
+  tags: "Name-value pairs for labeling and finding queues. They do not affect delivery.",
+  messageBytesMax:
+    "Maximum size of a published message (key, headers and body) in bytes. Messages from other queues are exempt. 0 means the node's limit.",
+  receiveWaitMs: "Default long-poll time for receives over HTTP, SQS and receive().",
+  rateBurst:
+    "Number of messages that may be delivered at once after an idle period, on top of the rate limits.",
+  retroactiveTtl: "Apply a change of the TTL to existing messages that have no TTL of their own.",
+  retroactiveDelay: "Apply a change of the delay to delayed messages that were never delivered.",
+  purgeDeduplication: "A purge also ends all deduplication windows.",
+};
