@@ -4,12 +4,8 @@
  * @module
  */
 
-import type {
-  ClusterNumbers,
-  NodeNumbers,
-  Overview,
-  QueueNumbers,
-} from "../../http/common/overview.ts";
+import type { Overview } from "../../http/common/overview.ts";
+import type { ClusterNumbers, NodeNumbers, QueueNumbers } from "../../http/common/shapes.ts";
 import {
   formatBytes,
   formatCount,

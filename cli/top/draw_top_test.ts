@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { NodeNumbers, Overview, QueueNumbers } from "../../http/common/overview.ts";
+import type { Overview } from "../../http/common/overview.ts";
+import type { NodeNumbers, QueueNumbers } from "../../http/common/shapes.ts";
 import { visibleLength } from "../terminal/format.ts";
 import { drawColors } from "../terminal/safe_text.ts";
 import { paintFor } from "../terminal/terminal.ts";

@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { Overview, QueueNumbers } from "../../http/common/overview.ts";
+import type { Overview } from "../../http/common/overview.ts";
+import type { QueueNumbers } from "../../http/common/shapes.ts";
 
 /** The columns, from left to right, by which the queues can be sorted. */
 export const COLUMNS = [

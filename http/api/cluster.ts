@@ -7,9 +7,9 @@
 import type { Client, NodeInfo, WaitOptions } from "../../client/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { RequestError } from "../common/problem.ts";
-import { withMoments } from "../common/json_forms.ts";
-import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
-import { listOf, named, object } from "./schemas.ts";
+import { done, json, jsonAnswer, jsonBody, operation } from "./operation.ts";
+import { boolean, positive, withTimestamps } from "../common/json_schema.ts";
+import * as shapes from "../common/shapes.ts";
 
 const tag = "Cluster";
 
@@ -21,7 +21,7 @@ async function nodesJson(
   client: Client,
   nodes: readonly NodeInfo[],
   { timeoutMs = PATIENCE_MS, signal }: WaitOptions,
-): Promise<object[]> {
+): Promise<shapes.Node[]> {
   const wait = { timeoutMs: Math.min(timeoutMs, PATIENCE_MS), signal };
   // Without a majority nobody knows.
   const members = client.nodes(wait).catch(() => []);
@@ -39,9 +39,9 @@ async function nodeJson(
   client: Client,
   { id: nodeId, address }: NodeInfo,
   wait: WaitOptions,
-): Promise<object> {
+): Promise<shapes.Node> {
   try {
-    return await client.nodeStatus(undefined, { nodeId, ...wait });
+    return withTimestamps(await client.nodeStatus(undefined, { nodeId, ...wait }));
   } catch (error) {
     return { nodeId, address, obstacle: messageOf(error) };
   }
@@ -54,7 +54,7 @@ export const clusterOperations = [
     path: "/v1/cluster",
     tag,
     summary: "The nodes, and which of them leads which shard",
-    answers: { 200: jsonAnswer("As the node sees it that has answered", named("Cluster")) },
+    answers: { 200: jsonAnswer("As the node sees it that has answered", shapes.cluster) },
     async answer({ client, wait }) {
       return json(await client.metadata(wait));
     },
@@ -65,15 +65,8 @@ export const clusterOperations = [
     path: "/v1/cluster",
     tag,
     summary: "Give the cluster more shards",
-    json: {
-      schema: {
-        type: "object",
-        properties: { shards: { type: "integer", minimum: 1 } },
-        required: ["shards"],
-        additionalProperties: false,
-      },
-    } as JsonOf<{ shards: number }>,
-    answers: { 200: jsonAnswer("Once they work", named("Cluster")) },
+    json: jsonBody({ shards: positive }),
+    answers: { 200: jsonAnswer("Once they work", shapes.cluster) },
     async answer({ client, body: { shards }, wait }) {
       await client.editCluster({ shards, ...wait });
       return json(await client.metadata(wait));
@@ -86,7 +79,7 @@ export const clusterOperations = [
     tag,
     summary: "Spread all queues over the shards",
     description: "Answers when they are there. They move on when nobody waits for them.",
-    answers: { 200: jsonAnswer("What has moved", object({ moved: listOf(named("Moved")) })) },
+    answers: { 200: jsonAnswer("What has moved", shapes.moves) },
     async answer({ client, wait }) {
       return json({ moved: await client.spreadQueues(wait) });
     },
@@ -97,10 +90,10 @@ export const clusterOperations = [
     path: "/v1/nodes",
     tag,
     summary: "How all nodes are: memory, disk, replicas",
-    answers: { 200: jsonAnswer("The nodes", object({ nodes: listOf(named("Node")) })) },
+    answers: { 200: jsonAnswer("The nodes", { nodes: [shapes.node] }) },
     async answer({ client, wait }) {
       const { nodes } = await client.metadata(wait);
-      return json(withMoments({ nodes: await nodesJson(client, nodes, wait) }));
+      return json({ nodes: await nodesJson(client, nodes, wait) });
     },
   }),
   operation({
@@ -109,7 +102,7 @@ export const clusterOperations = [
     path: "/v1/nodes/{node}",
     tag,
     summary: "How a node is",
-    answers: { 200: jsonAnswer("The node", named("Node")) },
+    answers: { 200: jsonAnswer("The node", shapes.node) },
     async answer({ client, path, wait }) {
       return json(await oneNode(client, path.node, wait));
     },
@@ -120,15 +113,8 @@ export const clusterOperations = [
     path: "/v1/nodes/{node}",
     tag,
     summary: "Have a node lead no shard, or let it lead again",
-    json: {
-      schema: {
-        type: "object",
-        properties: { isDrained: { type: "boolean" } },
-        required: ["isDrained"],
-        additionalProperties: false,
-      },
-    } as JsonOf<{ isDrained: boolean }>,
-    answers: { 200: jsonAnswer("Once it is written down", named("Node")) },
+    json: jsonBody({ isDrained: boolean }),
+    answers: { 200: jsonAnswer("Once it is written down", shapes.node) },
     async answer({ client, path, body: { isDrained }, wait }) {
       await client.drainNode(numberOf(path.node), { end: !isDrained, ...wait })
         .catch(asMissingNode);
@@ -151,7 +137,7 @@ export const clusterOperations = [
   }),
 ];
 
-async function oneNode(client: Client, number: string, wait: WaitOptions): Promise<unknown> {
+async function oneNode(client: Client, number: string, wait: WaitOptions): Promise<shapes.Node> {
   const { nodes } = await client.metadata(wait);
   const node = nodes.find(({ id }) => String(id) === number);
   if (node === undefined) {
@@ -160,7 +146,7 @@ async function oneNode(client: Client, number: string, wait: WaitOptions): Promi
     throw new RequestError(message, "invalidArgument", 404);
   }
   const [object] = await nodesJson(client, [node], wait);
-  return withMoments(object!);
+  return object!;
 }
 
 /** The protocol has no error code for an unknown node. */

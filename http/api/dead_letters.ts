@@ -22,57 +22,43 @@ import {
   type ScanCursor,
   scanDeadLetters,
 } from "../../client/manage/dead_letters.ts";
-import { DEATH_REASONS } from "../../wire/mod.ts";
+import { DEATH_REASONS, deathReason } from "../../wire/messages/redrive_messages.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { asPublished } from "../../client/manage/incoming.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
 import { describeProblem, RequestError } from "../common/problem.ts";
-import { bodyOf, deadLetterJson, deathJson, withMoments } from "../common/json_forms.ts";
+import { bodyOf, deadLetterJson, deathJson } from "../common/json_forms.ts";
 import { jsonList } from "./json_list.ts";
 import { max, preview } from "./messages.ts";
-import { json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
+import { json, jsonAnswer, jsonBody, operation } from "./operation.ts";
 import { choice, text as textParameter } from "./parameters.ts";
-import { count, listOf, moment, named, object, text } from "./schemas.ts";
+import {
+  annotate,
+  positive,
+  type Serializable,
+  text,
+  type TypeOf,
+  uint,
+  withTimestamps,
+} from "../common/json_schema.ts";
+import * as shapes from "../common/shapes.ts";
 
 const tag = "Dead letters";
 
-const deathReason = { type: "string", enum: [...DEATH_REASONS] } as const;
-
 /** The body fields that select dead letters and their target. */
 const selection = {
-  limit: {
-    type: "integer",
-    minimum: 1,
-    description: "The most to move: the highest priority first, then the oldest. Default: all.",
-  },
-  to: { type: "string", description: "Another queue to move them to." },
-  ids: {
-    type: "array",
-    items: text,
-    description: "Only these, by their ids in the original queue or in the dead-letter queue.",
-  },
-  reason: { ...deathReason, description: "Only those that were dead-lettered for this reason." },
-} as const;
-
-type Selection = { limit?: number; to?: string; ids?: string[]; reason?: DeathReason };
-
-const redrive = object({
-  queue: text,
-  id: text,
-  state: { type: "string", enum: ["running", "done", "cancelled", "failed"] },
-  "to?": text,
-  "diedIn?": { ...text, description: "Only those go back that died in this queue." },
-  "ratePerSecond?": count,
-  "deathReason?": deathReason,
-  "limit?": count,
-  total: { ...count, description: "How many dead letters waited when it began." },
-  moved: count,
-  left: { ...count, description: "How many stay: they cannot go back, or a consumer had them." },
-  startedAt: moment,
-  "endedAt?": moment,
-  "reason?": text,
-});
+  "limit?": annotate(
+    positive,
+    "The most to move: the highest priority first, then the oldest. Default: all.",
+  ),
+  "to?": annotate(text, "Another queue to move them to."),
+  "ids?": annotate(
+    [text],
+    "Only these, by their ids in the original queue or in the dead-letter queue.",
+  ),
+  "reason?": annotate(deathReason, "Only those that were dead-lettered for this reason."),
+};
 
 /**
  * Checks that at least one of the queues exists. A queue that the user cannot see may exist.
@@ -111,7 +97,7 @@ async function* deadLettersOf(
   pageSize: number,
   wait: WaitOptions,
   hold: (bytes: number) => void,
-): AsyncGenerator<{ letter: IncomingMessage; place: object }, void> {
+): AsyncGenerator<{ letter: IncomingMessage; place: { id: string; offset: number } }, void> {
   const core = coreOf(client);
   const place = await placeOfDead(core, queue, wait);
   for await (const message of peekDeadLetters(core, place, { pageSize, ...wait }, hold)) {
@@ -155,9 +141,13 @@ function parseCursor(cursor: string): ScanCursor {
   );
 }
 
-const leftLetters = listOf(object({ id: text, error: named("Problem") }));
+const leftLetters = [{ id: text, error: shapes.problem }];
 
-function leftJson(left: readonly LeftDeadLetter[], request: HttpRequest, host: HttpHost): object[] {
+function leftJson(
+  left: readonly LeftDeadLetter[],
+  request: HttpRequest,
+  host: HttpHost,
+): TypeOf<typeof leftLetters> {
   return left.map(({ id, error }) => ({ id, error: describeProblem(error, request, host.log) }));
 }
 
@@ -174,7 +164,7 @@ export const deadLetterOperations = [
       preview,
     },
     answers: {
-      200: jsonAnswer("Dead letters", object({ deadLetters: listOf(named("DeadLetter")) })),
+      200: jsonAnswer("Dead letters", { deadLetters: [shapes.deadLetter] }),
     },
     async answer({ request, client, path, query: { reason, max = 100, preview }, wait }) {
       await requireQueue(client, path.queue, wait);
@@ -204,21 +194,11 @@ export const deadLetterOperations = [
     answers: {
       200: jsonAnswer(
         "The matches, without headers and with the start of each body",
-        object({
-          deadLetters: listOf(object({
-            id: text,
-            "message?": { ...text, description: "The id that it had in its queue." },
-            "reason?": text,
-            "deliveries?": count,
-            "died?": moment,
-            "detail?": text,
-            "body?": text,
-            "bodyBase64?": text,
-            "bodyBytes?": count,
-          })),
-          scanned: { ...count, description: "How many messages this request examined." },
-          "cursor?": { ...text, description: "Present if older messages remain to be searched." },
-        }),
+        {
+          deadLetters: [shapes.foundLetter],
+          scanned: annotate(uint, "How many messages this request examined."),
+          "cursor?": annotate(text, "Present if older messages remain to be searched."),
+        },
       ),
     },
     async answer({ request, client, path, query, wait }) {
@@ -227,7 +207,7 @@ export const deadLetterOperations = [
       const start = query.cursor === undefined ? undefined : parseCursor(query.cursor);
       await requireQueue(client, path.queue, wait);
       const hold = (bytes: number) => request.hold?.(bytes);
-      const deadLetters: object[] = [];
+      const deadLetters: Serializable<shapes.FoundLetter>[] = [];
       let scanned = 0;
       let bytes = 0;
       const end = await scanDeadLetters(
@@ -271,22 +251,16 @@ export const deadLetterOperations = [
     tag,
     summary: "Bring dead letters back to the queue that each was in",
     description: "One that cannot go back stays, and holds up no other.",
-    json: {
-      schema: {
-        type: "object",
-        properties: selection,
-        additionalProperties: false,
-      },
-    } as JsonOf<Selection>,
+    json: jsonBody(selection),
     isBodyOptional: true,
     answers: {
       200: jsonAnswer(
         "How many are on their way, and which stay",
-        object({
-          moved: count,
-          left: leftLetters,
-          "unlisted?": { ...count, description: "How many more stay than are listed." },
-        }),
+        {
+          moved: uint,
+          left: [{ id: text, error: shapes.problem }],
+          "unlisted?": annotate(uint, "The number of skipped dead letters beyond those in left."),
+        },
       ),
     },
     async answer({ request, host, client, path, body, wait, warn }) {
@@ -310,25 +284,15 @@ export const deadLetterOperations = [
     tag,
     summary: "Start a redrive in the background",
     description: "It goes on whatever becomes of a node. While a queue is full, it waits.",
-    json: {
-      schema: {
-        type: "object",
-        properties: {
-          ...selection,
-          ratePerSecond: {
-            type: "integer",
-            minimum: 1,
-            description: "How many go back in a second at most. Usual: as many as can.",
-          },
-        },
-        additionalProperties: false,
-      },
-    } as JsonOf<Selection & { ratePerSecond?: number }>,
+    json: jsonBody({
+      ...selection,
+      "ratePerSecond?": annotate(positive, "The most to move per second. Default: no limit."),
+    }),
     isBodyOptional: true,
-    answers: { 201: jsonAnswer("It has begun", redrive) },
+    answers: { 201: jsonAnswer("It has begun", shapes.redrive) },
     async answer({ client, path, body, wait }) {
       const begun = await client.queue(path.queue).startRedrive({ ...body, ...wait });
-      return json(withMoments({ queue: path.queue, ...begun }), 201);
+      return json(withTimestamps({ queue: path.queue, ...begun }), 201);
     },
   }),
   operation({
@@ -337,11 +301,13 @@ export const deadLetterOperations = [
     path: "/v1/queues/{queue}/redrives",
     tag,
     summary: "The running redrives, and the last ten background redrives that have ended",
-    answers: { 200: jsonAnswer("The oldest first", object({ redrives: listOf(redrive) })) },
+    answers: { 200: jsonAnswer("The oldest first", { redrives: [shapes.redrive] }) },
     async answer({ client, path, wait }) {
       await requireQueue(client, path.queue, wait);
       const redrives = await client.queue(path.queue).redrives(wait);
-      return json({ redrives: redrives.map((one) => withMoments({ queue: path.queue, ...one })) });
+      return json({
+        redrives: redrives.map((one) => withTimestamps({ queue: path.queue, ...one })),
+      });
     },
   }),
   operation({
@@ -350,10 +316,10 @@ export const deadLetterOperations = [
     path: "/v1/queues/{queue}/redrives/{redrive}:cancel",
     tag,
     summary: "End a redrive; what has gone back stays there",
-    answers: { 200: jsonAnswer("The redrive", redrive) },
+    answers: { 200: jsonAnswer("The redrive", shapes.redrive) },
     async answer({ client, path, wait }) {
       const cancelled = await client.queue(path.queue).cancelRedrive(path.redrive, wait);
-      return json(withMoments({ queue: path.queue, ...cancelled }));
+      return json(withTimestamps({ queue: path.queue, ...cancelled }));
     },
   }),
   operation({
@@ -362,25 +328,16 @@ export const deadLetterOperations = [
     path: "/v1/queues/{queue}/dead-letters:delete",
     tag,
     summary: "Delete selected dead letters of a queue",
-    json: {
-      schema: {
-        type: "object",
-        properties: {
-          ids: {
-            type: "array",
-            items: text,
-            maxItems: httpLimits.messagesMax,
-            description: "Their ids in the dead-letter queue.",
-          },
-        },
-        required: ["ids"],
-        additionalProperties: false,
-      },
-    } as JsonOf<{ ids: string[] }>,
+    json: jsonBody({
+      ids: annotate([text], {
+        maxItems: httpLimits.messagesMax,
+        description: "Their ids in the dead-letter queue.",
+      }),
+    }),
     answers: {
       200: jsonAnswer(
         "How many were deleted, and the error for each of the others",
-        object({ deleted: count, left: leftLetters }),
+        { deleted: uint, left: leftLetters },
       ),
     },
     async answer({ request, host, client, path, body, wait, warn }) {
@@ -399,7 +356,7 @@ export const deadLetterOperations = [
     tag,
     summary: "Remove the dead letters of a queue",
     rejectsBody: true,
-    answers: { 200: jsonAnswer("How many", object({ purged: count })) },
+    answers: { 200: jsonAnswer("How many", { purged: uint }) },
     async answer({ client, path, wait }) {
       await requireQueue(client, path.queue, wait);
       return json({ purged: await client.queue(path.queue).purgeDeadLetters(wait) });

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { streamedResponse } from "./operation.ts";
+import { type JsonResponse, streamedResponse } from "./operation.ts";
 
 const encoder = new TextEncoder();
 
@@ -17,13 +17,13 @@ const CHUNK_LENGTH = 32 * 1024;
  * @param max The most items that the response has.
  * @param hold Counts the memory of the unsent text, and may throw.
  */
-export async function jsonList<T>(
-  name: string,
+export async function jsonList<Name extends string, T, Json extends object>(
+  name: Name,
   items: AsyncGenerator<T, void>,
   max: number,
-  jsonOf: (item: T) => object,
+  jsonOf: (item: T) => Json,
   hold?: (bytes: number) => void,
-): Promise<Response> {
+): Promise<JsonResponse<Record<Name, readonly Json[]>>> {
   let unsent = `{${JSON.stringify(name)}:[`;
   let held = 0;
   let count = 0;

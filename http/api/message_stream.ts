@@ -11,13 +11,8 @@
 import type { PublishMessageOptions } from "../../client/mod.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import { httpLimits } from "../common/limits.ts";
-import {
-  describeProblem,
-  type Problem,
-  problemResponse,
-  refusal,
-  RequestError,
-} from "../common/problem.ts";
+import { describeProblem, problemResponse, refusal, RequestError } from "../common/problem.ts";
+import type { Problem } from "../common/shapes.ts";
 import { ignoredFieldNote, publishedMessage, withProperties } from "../common/published_message.ts";
 import { readLines } from "../common/body.ts";
 import { LineResults } from "./line_results.ts";

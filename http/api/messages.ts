@@ -9,11 +9,12 @@ import { peekQueue } from "../../client/manage/peek.ts";
 import { formatMessageId } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
-import { happeningJson, messageJson, withMoments } from "../common/json_forms.ts";
+import { happeningJson, messageJson } from "../common/json_forms.ts";
 import { jsonList } from "./json_list.ts";
 import { json, jsonAnswer, operation } from "./operation.ts";
 import { choice, pastTime, text, wholeNumber } from "./parameters.ts";
-import { count, listOf, moment, named, object, orNull, text as textSchema } from "./schemas.ts";
+import { withTimestamps, word } from "../common/json_schema.ts";
+import * as shapes from "../common/shapes.ts";
 
 const tag = "Messages";
 
@@ -60,7 +61,7 @@ export const messageOperations = [
       max,
       preview,
     },
-    answers: { 200: jsonAnswer("Messages", object({ messages: listOf(named("Message")) })) },
+    answers: { 200: jsonAnswer("Messages", { messages: [shapes.message] }) },
     async answer({ request, client, path, query, wait }) {
       const { state, key, partition, offset, from, to, max = 100, preview } = query;
       const pageSize = Math.min(max, 100);
@@ -82,22 +83,7 @@ export const messageOperations = [
     answers: {
       200: jsonAnswer(
         "Its state, and the message unless it is gone or not published yet",
-        object({
-          id: textSchema,
-          state: {
-            type: "string",
-            enum: ["ready", "leased", "delayed", "acked", "gone", "unpublished"],
-          },
-          now: moment,
-          nextOffset: count,
-          "message?": named("Message"),
-          "departure?": object({
-            queue: textSchema,
-            reason: textSchema,
-            "detail?": textSchema,
-            "obstacle?": textSchema,
-          }, "Where a dead letter goes that has not arrived there yet"),
-        }),
+        shapes.foundMessage,
       ),
     },
     async answer({ client, path, wait }) {
@@ -125,7 +111,7 @@ export const messageOperations = [
     answers: {
       200: jsonAnswer(
         "Whether it was removed, or gone before; unknown if an answer was lost",
-        object({ removal: { type: "string", enum: ["removed", "gone", "unknown"] } }),
+        { removal: word("removed", "gone", "unknown") },
       ),
     },
     async answer({ client, path, wait }) {
@@ -141,9 +127,7 @@ export const messageOperations = [
     answers: {
       200: jsonAnswer(
         "promoted, or the state of a message that was not delayed; unknown if a response was lost",
-        object({
-          promotion: { type: "string", enum: ["promoted", "ready", "leased", "gone", "unknown"] },
-        }),
+        { promotion: word("promoted", "ready", "leased", "gone", "unknown") },
       ),
     },
     async answer({ client, path, wait }) {
@@ -156,35 +140,14 @@ export const messageOperations = [
     path: `${path}/history`,
     tag,
     summary: "What happened to a message, where its queue keeps a history",
-    answers: {
-      200: jsonAnswer(
-        "What happened, oldest first",
-        object({
-          id: textSchema,
-          state: textSchema,
-          historyMs: count,
-          since: orNull(moment),
-          happenings: listOf(object({
-            id: textSchema,
-            what: textSchema,
-            at: moment,
-            index: count,
-            "client?": textSchema,
-            "sessionId?": count,
-            "consumerId?": count,
-            "deliveryCount?": count,
-            "detail?": textSchema,
-          })),
-        }),
-      ),
-    },
+    answers: { 200: jsonAnswer("Its events, oldest first", shapes.messageHistory) },
     async answer({ client, path, wait }) {
       const { id, state, historyMs, sinceMs, happenings } = await client.messageHistory(
         idOf(path),
         wait,
       );
       const shown = happenings.map((one) => happeningJson(id, one));
-      return json(withMoments({ id, state, historyMs, sinceMs, happenings: shown }));
+      return json({ ...withTimestamps({ id, state, historyMs, sinceMs }), happenings: shown });
     },
   }),
   operation({
@@ -194,7 +157,7 @@ export const messageOperations = [
     tag,
     summary: "Why a message is not being delivered",
     answers: {
-      200: jsonAnswer("Why", object({ explanations: listOf(named("Explanation")) })),
+      200: jsonAnswer("Why", shapes.explanations),
     },
     async answer({ client, path, wait }) {
       return json({ explanations: await client.explain(idOf(path), wait) });

@@ -32,7 +32,10 @@ const OPERATIONS = [
   ...clusterOperations,
   watch,
   ...userOperations,
-];
+] as const;
+
+/** The route and the result type of each operation. */
+export type Api = NonNullable<(typeof OPERATIONS)[number]["types"]>;
 
 /** What each path looks like, with a group for each name in it. Some programs write a colon as `%3A`. */
 const ROUTES = OPERATIONS.map((operation) => {

@@ -4,28 +4,27 @@
  * @module
  */
 
-import type { Operation } from "./operation.ts";
-import type { Schema } from "./parameters.ts";
-import { named, SCHEMAS } from "./schemas.ts";
+import { type JsonSchema, jsonSchemaOf } from "../common/json_schema.ts";
+import { type Answer, type Content, type Operation, problemAnswer } from "./operation.ts";
 
 const DESCRIPTION =
   "The API of a FlowMQ node: any node takes any request. A time span is written as 500ms, 10s or " +
   "1h30m in the address, and in milliseconds in JSON. In a cluster with users, a token of theirs is sent as " +
   "Authorization: Bearer.";
 
-const problem = {
-  description: "It was not done: the problem says why",
-  content: { "application/problem+json": { schema: named("Problem") } },
-};
+type Components = Record<string, JsonSchema>;
 
 /** Describes operations. */
 export function describeApi(
   operations: readonly Operation[],
   version: string,
   url: string,
-): Schema {
-  const paths: Record<string, Record<string, Schema>> = {};
-  for (const one of operations) (paths[one.path] ??= {})[one.method.toLowerCase()] = describe(one);
+): JsonSchema {
+  const paths: Record<string, Record<string, JsonSchema>> = {};
+  const schemas: Components = {};
+  for (const one of operations) {
+    (paths[one.path] ??= {})[one.method.toLowerCase()] = describe(one, schemas);
+  }
   return {
     openapi: "3.1.0",
     info: {
@@ -38,13 +37,13 @@ export function describeApi(
     security: [{}, { token: [] }],
     paths,
     components: {
-      schemas: SCHEMAS,
+      schemas,
       securitySchemes: { token: { type: "http", scheme: "bearer" } },
     },
   };
 }
 
-function describe(operation: Operation): Schema {
+function describe(operation: Operation, components: Components): JsonSchema {
   const { id, path, tag, summary, description, query, takes, answers } = operation;
   const { required = [], headers = {}, isBodyOptional = false } = operation;
   const inPath = [...path.matchAll(/\{(\w+)\}/g)].map(([, name]) => ({
@@ -72,7 +71,32 @@ function describe(operation: Operation): Schema {
     summary,
     ...(description === undefined ? {} : { description }),
     parameters: [...inPath, ...inQuery, ...inHeaders],
-    ...(takes === undefined ? {} : { requestBody: { required: !isBodyOptional, content: takes } }),
-    responses: { ...answers, default: problem },
+    ...(takes === undefined ? {} : {
+      requestBody: { required: !isBodyOptional, content: describeContent(takes, components) },
+    }),
+    responses: mapValues(
+      { ...answers, default: problemAnswer("The request failed") },
+      (answer: Answer) => describeAnswer(answer, components),
+    ),
   };
+}
+
+function describeAnswer(
+  { description, headers, content }: Answer,
+  components: Components,
+): JsonSchema {
+  return {
+    description,
+    headers: headers &&
+      mapValues(headers, (description) => ({ description, schema: { type: "string" } })),
+    content: content && describeContent(content, components),
+  };
+}
+
+function describeContent(content: Content, components: Components): JsonSchema {
+  return mapValues(content, (shape) => ({ schema: jsonSchemaOf(shape, components) }));
+}
+
+function mapValues<T>(values: Readonly<Record<string, T>>, map: (value: T) => unknown): JsonSchema {
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [name, map(value)]));
 }

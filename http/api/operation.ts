@@ -1,6 +1,6 @@
 /**
- * What the API can do is a table of operations. Each says where it is, what it takes, and what it answers: by that
- * requests are brought to it and checked, and `/openapi.json` is written.
+ * The API is a table of operations. Each declares its route, its input and its responses. Routing, validation,
+ * `/openapi.json`, the types of its handler and the types of the dashboard's requests are derived from that.
  *
  * @module
  */
@@ -9,10 +9,23 @@ import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
 import { invalidateQueue } from "../../client/client.ts";
 import type { Client, WaitOptions } from "../../client/mod.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
+import {
+  annotate,
+  isList,
+  type JsonSchema,
+  jsonSchemaOf,
+  type Reader,
+  type Serializable,
+  type Shape,
+  text as string,
+  typed,
+  type TypeOf,
+} from "../common/json_schema.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
+import { problem } from "../common/shapes.ts";
 import { readBytes } from "../common/body.ts";
-import { duration, type Parameters, readQuery, type Schema, type ValuesOf } from "./parameters.ts";
+import { duration, type Parameters, readQuery, type ValuesOf } from "./parameters.ts";
 import { nameOfPathPart } from "../../text/path_part.ts";
 import { decodeText } from "./text_decoding.ts";
 import { type Warn, Warnings } from "./warnings.ts";
@@ -32,17 +45,31 @@ export interface Call<Path extends string, Query, Body> {
   readonly warn: Warn;
 }
 
-type NamesIn<Path extends string> = Path extends `${string}{${infer Name}}${infer Rest}`
+export type NamesIn<Path extends string> = Path extends `${string}{${infer Name}}${infer Rest}`
   ? Name | NamesIn<Rest>
   : never;
 
-/** What an answer holds. */
+/** The shapes of a body, by media type. */
+export type Content = { readonly [type: string]: Shape };
+
+/** A response. Without `content`, it has no body. */
 export interface Answer {
   readonly description: string;
-  readonly headers?: { readonly [name: string]: { readonly schema: Schema } };
-  /** By content type; nothing where it is left out. */
-  readonly content?: { readonly [type: string]: { readonly schema: Schema } };
+  /** Descriptions of its headers, by name. */
+  readonly headers?: { readonly [name: string]: string };
+  readonly content?: Content;
 }
+
+type Answers = { readonly [status: number]: Answer };
+
+/** The JSON of an operation's responses; `never` if it has none. */
+type ResultOf<A> = {
+  [Status in keyof A]: A[Status] extends { content: { "application/json": infer S } } ? TypeOf<S>
+    : never;
+}[keyof A];
+
+/** A response whose body is a `T` in JSON. */
+export type JsonResponse<T> = Response & { readonly result?: T };
 
 /** A row of the table. */
 export interface Operation {
@@ -61,27 +88,44 @@ export interface Operation {
   readonly headers?: { readonly [name: string]: string };
   readonly isBodyOptional?: boolean;
   /** What the request holds, by content type. */
-  readonly takes?: { readonly [type: string]: { readonly schema: Schema } };
-  readonly answers: { readonly [status: number]: Answer };
+  readonly takes?: Content;
+  readonly answers: Answers;
   run(request: HttpRequest, host: HttpHost, path: readonly string[]): Promise<Response>;
 }
 
-/** How an operation is written down. `B` is what its JSON stands for. */
-interface Written<Path extends string, Q extends Parameters, B>
-  extends Omit<Operation, "path" | "query" | "run"> {
-  readonly path: Path;
-  readonly query?: Q;
-  /** The JSON that it takes. It may be left out where no field has to be there. */
-  readonly json?: JsonOf<B>;
-  /** For operations that delete data: an ignored body may hold a filter, so it is an error and not a warning. */
-  readonly rejectsBody?: boolean;
-  answer(call: Call<Path, ValuesOf<Q>, B>): Promise<Response>;
+/** An operation with its types, from which the dashboard's requests get theirs. */
+interface TypedOperation<Route, Result> extends Operation {
+  readonly types?: { readonly route: Route; readonly result: Result };
 }
 
-/** A JSON Schema, and what it stands for. */
-export interface JsonOf<T> {
-  readonly schema: Schema;
-  readonly type?: T;
+/** The declaration of an operation. */
+interface Declared<Method, Path extends string, Q extends Parameters, B, A>
+  extends Omit<Operation, "method" | "path" | "query" | "answers" | "run"> {
+  readonly method: Method;
+  readonly path: Path;
+  readonly query?: Q;
+  /** Its JSON body. A request may omit the body if no field is required. */
+  readonly json?: JsonBody<B>;
+  /** For operations that delete data: an ignored body may hold a filter, so it is an error and not a warning. */
+  readonly rejectsBody?: boolean;
+  readonly answers: A;
+  answer(
+    call: Call<Path, ValuesOf<Q>, B>,
+  ): Promise<JsonResponse<NoInfer<Serializable<ResultOf<A>>>>>;
+}
+
+interface JsonBody<T> {
+  readonly shape: Reader<T>;
+}
+
+/** Declares a request body: an object without unknown fields, or an array. */
+export function jsonBody<const S extends Shape>(
+  shape: S,
+  keywords: JsonSchema = {},
+): JsonBody<TypeOf<S>> {
+  return {
+    shape: annotate(shape, isList(shape) ? keywords : { additionalProperties: false, ...keywords }),
+  };
 }
 
 const timeout = duration(
@@ -91,12 +135,14 @@ const timeout = duration(
 
 /** Makes a row of the table. */
 export function operation<
+  Method extends Operation["method"],
   Path extends string,
+  A extends Answers,
   Q extends Parameters = Record<never, never>,
   B = undefined,
 >(
-  { query, json, answer, rejectsBody = false, ...told }: Written<Path, Q, B>,
-): Operation {
+  { query, json, answer, rejectsBody = false, ...told }: Declared<Method, Path, Q, B, A>,
+): TypedOperation<`${Method} ${Path}`, ResultOf<A>> {
   const parameters = { ...query, timeout } as Q & { timeout: typeof timeout };
   const names = [...told.path.matchAll(/\{(\w+)\}/g)].map(([, name]) => name!);
   const ignoresKey = told.method === "POST" && told.headers?.["Idempotency-Key"] === undefined;
@@ -106,13 +152,13 @@ export function operation<
   return {
     ...told,
     query: parameters,
-    ...(json === undefined ? {} : { takes: { "application/json": json } }),
+    ...(json === undefined ? {} : { takes: { "application/json": json.shape } }),
     async run(request, host, values) {
       const warnings = new Warnings(request, host.log);
       const { warn } = warnings;
       const query = readQuery(request.url, parameters, warn);
       const shared = await host.clientFor(request);
-      const body = json === undefined ? undefined : await readJson(request, json.schema, warn);
+      const body = json === undefined ? undefined : await readJson(request, json.shape, warn);
       if (json === undefined && told.takes === undefined && await hasContent(request)) {
         const detail = `${told.id} takes no request body. Its query parameters are ` +
           Object.keys(parameters).join(", ");
@@ -170,12 +216,12 @@ function decoded(part: string): string {
   }
 }
 
-/** By their schemas: those of requests that nobody sends are not made. */
-const validators = new WeakMap<Schema, Validator>();
+/** Compiled on first use. */
+const validators = new WeakMap<Shape, Validator<JsonSchema>>();
 
-function validatorOf(schema: Schema): Validator {
-  let validator = validators.get(schema);
-  if (validator === undefined) validators.set(schema, validator = Compile(schema));
+function validatorOf(shape: Shape): Validator<JsonSchema> {
+  let validator = validators.get(shape);
+  if (validator === undefined) validators.set(shape, validator = Compile(jsonSchemaOf(shape)));
   return validator;
 }
 
@@ -192,18 +238,18 @@ async function hasContent(request: HttpRequest): Promise<boolean> {
   return !["", "{}", "[]", "null", '""'].includes(text.replace(/\s/g, ""));
 }
 
-async function readJson(request: HttpRequest, schema: Schema, warn: Warn): Promise<unknown> {
+async function readJson(request: HttpRequest, shape: Shape, warn: Warn): Promise<unknown> {
   const text = decodeText(
     await readBytes(request, httpLimits.jsonBytesMax),
     () => warn("invalid-utf8", "The JSON body is not UTF-8, and was read as Latin-1"),
   );
-  let value: unknown = schema["type"] === "array" ? [] : {};
+  const validator = validatorOf(shape);
+  let value: unknown = validator.Schema()["type"] === "array" ? [] : {};
   try {
     if (text.trim() !== "") value = JSON.parse(text);
   } catch (error) {
     throw new RequestError(`Cannot read the request as JSON: ${(error as Error).message}`);
   }
-  const validator = validatorOf(schema);
   if (validator.Check(value)) return value;
   const [, errors] = validator.Errors(value);
   const reasons = errors.filter(({ keyword }) => keyword !== "boolean").map((error) => {
@@ -217,8 +263,8 @@ async function readJson(request: HttpRequest, schema: Schema, warn: Warn): Promi
 
 const JSON_TYPE = { "content-type": "application/json" };
 
-/** Answers with JSON. */
-export function json(value: unknown, status = 200): Response {
+/** Responds with JSON. The compiler checks the value against the response that the operation declares. */
+export function json<T>(value: NoInfer<T>, status = 200): JsonResponse<T> {
   return new Response(`${JSON.stringify(value)}\n`, { status, headers: JSON_TYPE });
 }
 
@@ -238,7 +284,24 @@ export function done(): Response {
   return new Response(null, { status: 204 });
 }
 
-/** Describes an answer in JSON. */
-export function jsonAnswer(description: string, schema: Schema): Answer {
-  return { description, content: { "application/json": { schema } } };
+/** Declares a JSON response. */
+export function jsonAnswer<const S extends Shape>(
+  description: string,
+  shape: S,
+): Answer & { readonly content: { readonly "application/json": S } } {
+  return { description, content: { "application/json": shape } };
 }
+
+/** Declares an error response. */
+export function problemAnswer(description: string): Answer {
+  return { description, content: { "application/problem+json": problem } };
+}
+
+export const anyValue: Shape = typed({}, (value) => value);
+
+/** A message body. Generators need concrete media types besides the wildcard. */
+export const anyContent: Content = {
+  "application/octet-stream": annotate(string, { format: "binary" }),
+  "application/json": anyValue,
+  "*/*": anyValue,
+};

@@ -8,16 +8,14 @@
 import { closestWord } from "../../text/edit_distance.ts";
 import { parseTag } from "../../text/tags.ts";
 import { isLocalTime, parseDuration, parsePastTime, parseTime } from "../../text/times.ts";
+import type { JsonSchema } from "../common/json_schema.ts";
 import { RequestError } from "../common/problem.ts";
 import { decodeQueryPart } from "./text_decoding.ts";
 import type { Warn } from "./warnings.ts";
 
-/** A JSON Schema. */
-export type Schema = { readonly [keyword: string]: unknown };
-
 export interface Parameter<T> {
   readonly description: string;
-  readonly schema: Schema;
+  readonly schema: JsonSchema;
   /**
    * Reads a value.
    *

@@ -13,9 +13,9 @@ import { readBytes } from "../common/body.ts";
 import { publishOnce } from "./idempotency.ts";
 import { headersFrom } from "./message_headers.ts";
 import { publishLines } from "./message_stream.ts";
-import { json, jsonAnswer, operation } from "./operation.ts";
+import { anyContent, json, jsonAnswer, operation } from "./operation.ts";
 import { choice, duration, headers, text, time, wholeNumber, yesOrNo } from "./parameters.ts";
-import { anyContent, named } from "./schemas.ts";
+import * as shapes from "../common/shapes.ts";
 
 const LINES = /^application\/(jsonl|jsonlines|x-jsonlines|x-ndjson|ndjson|json-lines)\b/i;
 
@@ -86,13 +86,13 @@ export const publishMessage = operation({
   headers: {
     "Idempotency-Key": "Stores the message once, however often the request is retried.",
   },
-  takes: { ...anyContent, "application/jsonl": { schema: named("Outgoing") } },
+  takes: { ...anyContent, "application/jsonl": shapes.outgoing },
   answers: {
     200: {
       description: "A line for each line, in the same order",
-      content: { "application/jsonl": { schema: named("LineResult") } },
+      content: { "application/jsonl": shapes.lineResult },
     },
-    201: jsonAnswer("The message is stored", named("Receipt")),
+    201: jsonAnswer("The message is stored", shapes.receipt),
   },
   async answer({ request, host, client, path, query: { lines, ...query }, warn }) {
     const options = optionsOf(query);
@@ -120,7 +120,7 @@ export const publishMessage = operation({
       ? await publish(options)
       : await publishOnce(host, key, body, options, publish);
     if (key === null || !receipt.duplicate) return json(receipt, 201);
-    const first = json({ ...receipt, duplicate: false }, 201);
+    const first = json<Receipt>({ ...receipt, duplicate: false }, 201);
     first.headers.set("idempotent-replayed", "true");
     return first;
   },

@@ -4,44 +4,38 @@
  * @module
  */
 
-import type { QueueReport, SomeQueueSettings } from "../../client/mod.ts";
+import type { QueueReport } from "../../client/mod.ts";
 import { originOfDead } from "../../queue/format/queue_name.ts";
 import { consumersOf } from "../../health/queue_health.ts";
 import { RequestError } from "../common/problem.ts";
-import { withMoments } from "../common/json_forms.ts";
 import { requireOneOf } from "./dead_letters.ts";
-import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
-import { pastTime, type Schema, tags, yesOrNo } from "./parameters.ts";
-import { count, listOf, moment, named, object, orNull, settingsSchema, text } from "./schemas.ts";
+import { done, json, jsonAnswer, jsonBody, operation } from "./operation.ts";
+import { pastTime, tags, yesOrNo } from "./parameters.ts";
+import {
+  annotate,
+  mapOf,
+  orNull,
+  partial,
+  text,
+  timestamp,
+  uint,
+  withTimestamps,
+} from "../common/json_schema.ts";
+import * as shapes from "../common/shapes.ts";
 
 const tag = "Queues";
 
-const { properties } = settingsSchema as { properties: { readonly [name: string]: Schema } };
-const changeTags = {
-  type: "object",
-  additionalProperties: { type: ["string", "null"] },
-  description: "Single tags to be set, and with null to be removed. Others stay as they are.",
-};
-const settings: JsonOf<SomeQueueSettings> = {
-  schema: { ...settingsSchema, properties: { ...properties, changeTags } },
-};
+const settings = jsonBody({
+  ...partial(shapes.settings),
+  "changeTags?": annotate(
+    mapOf(orNull(text)),
+    "Tags to set, or with null to remove. Other tags are kept.",
+  ),
+}, { description: shapes.SETTINGS_NOTE });
 
 const GAPS = "Minutes before the leader of a shard changed last are left out.";
 
-const trendAnswer = jsonAnswer(
-  "Oldest first",
-  object({
-    minutes: listOf(object({
-      at: { ...moment, description: "When the minute began." },
-      ready: count,
-      leased: count,
-      delayed: count,
-      dead: count,
-      published: count,
-      acked: count,
-    }, "What was in the queue at the end of the minute, and what came and went in it.")),
-  }),
-);
+const trendAnswer = jsonAnswer("Oldest first", shapes.trend);
 
 /** A queue as it is told. */
 function queueJson(report: QueueReport): QueueReport {
@@ -56,7 +50,7 @@ export const queueOperations = [
     tag,
     summary: "The queues, with what is in them",
     query: { tag: tags("Only queues with this tag: team=mail.") },
-    answers: { 200: jsonAnswer("Sorted by name", object({ queues: listOf(named("Queue")) })) },
+    answers: { 200: jsonAnswer("Sorted by name", { queues: [shapes.queue] }) },
     async answer({ client, query: { tag }, wait }) {
       const reports = await client.queueReports({ tags: tag, ...wait });
       return json({ queues: reports.map(queueJson) });
@@ -69,14 +63,10 @@ export const queueOperations = [
     tag,
     summary: "Make a queue",
     description: "Making it again with the same settings does nothing.",
-    json: {
-      schema: {
-        ...settingsSchema,
-        properties: { name: text, ...properties },
-        required: ["name"],
-      },
-    } as JsonOf<SomeQueueSettings & { readonly name: string }>,
-    answers: { 201: jsonAnswer("The queue", named("Queue")) },
+    json: jsonBody({ name: text, ...partial(shapes.settings) }, {
+      description: shapes.SETTINGS_NOTE,
+    }),
+    answers: { 201: jsonAnswer("The queue", shapes.queue) },
     async answer({ client, body: { name, ...settings }, wait }) {
       await client.createQueue(name, { ...settings, ...wait });
       return json(queueJson(await client.queue(name).info(wait)), 201);
@@ -88,7 +78,7 @@ export const queueOperations = [
     path: "/v1/queues/{queue}",
     tag,
     summary: "A queue, with its settings and what is in it",
-    answers: { 200: jsonAnswer("The queue", named("Queue")) },
+    answers: { 200: jsonAnswer("The queue", shapes.queue) },
     async answer({ client, path, wait }) {
       return json(queueJson(await client.queue(path.queue).info(wait)));
     },
@@ -102,7 +92,7 @@ export const queueOperations = [
     description: "Settings that are left out stay as they are.",
     json: settings,
     isBodyOptional: true,
-    answers: { 200: jsonAnswer("The queue", named("Queue")) },
+    answers: { 200: jsonAnswer("The queue", shapes.queue) },
     async answer({ client, path, body, wait }) {
       await client.ensureQueue(path.queue, { ...body, ...wait });
       return json(queueJson(await client.queue(path.queue).info(wait)));
@@ -115,7 +105,7 @@ export const queueOperations = [
     tag,
     summary: "Change settings of a queue that exists",
     json: settings,
-    answers: { 200: jsonAnswer("The queue", named("Queue")) },
+    answers: { 200: jsonAnswer("The queue", shapes.queue) },
     async answer({ client, path, body, wait }) {
       await client.editQueue(path.queue, { ...body, ...wait });
       return json(queueJson(await client.queue(path.queue).info(wait)));
@@ -165,7 +155,7 @@ export const queueOperations = [
     summary: "Remove all messages that nobody holds",
     rejectsBody: true,
     query: { leased: yesOrNo("Whether those go, too, that somebody holds. Usual: false.") },
-    answers: { 200: jsonAnswer("How many", object({ purged: count })) },
+    answers: { 200: jsonAnswer("How many", { purged: uint }) },
     async answer({ client, path, query: { leased }, wait }) {
       return json({ purged: await client.queue(path.queue).purge({ leased, ...wait }) });
     },
@@ -183,12 +173,12 @@ export const queueOperations = [
     answers: {
       200: jsonAnswer(
         "How many come back, a little later",
-        object({ count, since: orNull(moment) }),
+        { count: uint, since: orNull(timestamp) },
       ),
     },
     async answer({ client, path, query: { since }, wait }) {
       if (since === undefined) throw new RequestError("Cannot replay without since");
-      return json(withMoments(await client.queue(path.queue).replay({ since, ...wait })));
+      return json(withTimestamps(await client.queue(path.queue).replay({ since, ...wait })));
     },
   }),
   operation({
@@ -198,15 +188,9 @@ export const queueOperations = [
     tag,
     summary: "Move a queue to other shards while it is in use",
     description: "Answers when it is there. It goes on when nobody waits for it.",
-    json: {
-      schema: {
-        type: "object",
-        properties: { shards: { type: "array", items: count, minItems: 1 } },
-        additionalProperties: false,
-      },
-    } as JsonOf<{ readonly shards?: readonly number[] }>,
+    json: jsonBody({ "shards?": annotate([uint], { minItems: 1 }) }),
     isBodyOptional: true,
-    answers: { 200: jsonAnswer("What has moved", object({ moved: listOf(named("Moved")) })) },
+    answers: { 200: jsonAnswer("What has moved", shapes.moves) },
     async answer({ client, path, body, wait }) {
       return json({ moved: await client.queue(path.queue).move({ ...body, ...wait }) });
     },
@@ -218,7 +202,7 @@ export const queueOperations = [
     tag,
     summary: "Have a queue stay that is moving",
     answers: {
-      200: jsonAnswer("What had left all the same", object({ moved: listOf(named("Moved")) })),
+      200: jsonAnswer("What had left all the same", shapes.moves),
     },
     async answer({ client, path, wait }) {
       return json({ moved: await client.queue(path.queue).cancelMove(wait) });
@@ -231,10 +215,10 @@ export const queueOperations = [
     tag,
     summary: "Consumers, rates, and the age of the oldest message",
     answers: {
-      200: jsonAnswer("By partition", object({ partitions: listOf(named("Activity")) })),
+      200: jsonAnswer("By partition", { partitions: [shapes.activity] }),
     },
     async answer({ client, path, wait }) {
-      return json(withMoments({ partitions: await client.queue(path.queue).activity(wait) }));
+      return json(withTimestamps({ partitions: await client.queue(path.queue).activity(wait) }));
     },
   }),
   operation({
@@ -246,7 +230,7 @@ export const queueOperations = [
     description: GAPS,
     answers: { 200: trendAnswer },
     async answer({ client, path, wait }) {
-      return json(withMoments({ minutes: await client.trend(path.queue, wait) }));
+      return json(withTimestamps({ minutes: await client.trend(path.queue, wait) }));
     },
   }),
   operation({
@@ -258,7 +242,7 @@ export const queueOperations = [
     description: GAPS,
     answers: { 200: trendAnswer },
     async answer({ client, wait }) {
-      return json(withMoments({ minutes: await client.trend(undefined, wait) }));
+      return json(withTimestamps({ minutes: await client.trend(undefined, wait) }));
     },
   }),
   operation({
@@ -268,28 +252,9 @@ export const queueOperations = [
     tag,
     summary: "What a queue holds on disk",
     description: "This reads every batch of messages that waits: do not ask often.",
-    answers: {
-      200: jsonAnswer(
-        "By partition",
-        object({
-          partitions: listOf(object({
-            partition: count,
-            partitionId: count,
-            shard: count,
-            node: count,
-            records: count,
-            bytes: count,
-            segments: count,
-            segmentBytes: count,
-            oldestAt: orNull(moment),
-            historyRecords: count,
-            historyBytes: count,
-          })),
-        }),
-      ),
-    },
+    answers: { 200: jsonAnswer("By partition", { partitions: [shapes.storage] }) },
     async answer({ client, path, wait }) {
-      return json(withMoments({ partitions: await client.queue(path.queue).storage(wait) }));
+      return json(withTimestamps({ partitions: await client.queue(path.queue).storage(wait) }));
     },
   }),
   operation({
@@ -299,7 +264,7 @@ export const queueOperations = [
     tag,
     summary: "Messages on their way to a queue: dead letters, acks that publish, replays",
     answers: {
-      200: jsonAnswer("How many, and what is in the way", object({ count, "obstacle?": text })),
+      200: jsonAnswer("How many, and what is in the way", { count: uint, "obstacle?": text }),
     },
     async answer({ client, path, wait }) {
       const { count, obstacle } = await client.queue(path.queue).incoming({ limit: 0, ...wait });
@@ -317,7 +282,7 @@ export const queueOperations = [
     answers: {
       200: jsonAnswer(
         "One for each partition in which messages wait",
-        object({ explanations: listOf(named("Explanation")) }),
+        shapes.explanations,
       ),
     },
     async answer({ client, path, wait }) {

@@ -4,17 +4,26 @@
  * @module
  */
 
-import type { LeasedMessage, LeaseSettle } from "../../client/mod.ts";
+import type { LeasedMessage, LeaseSettle, SettleResult } from "../../client/mod.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { refusal, RequestError } from "../common/problem.ts";
 import { deliveryJson } from "../common/json_forms.ts";
 import { headersTo } from "./message_headers.ts";
-import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
+import { done, json, jsonAnswer, jsonBody, operation, problemAnswer } from "./operation.ts";
 import { otherRequests } from "../common/other_requests.ts";
 import { releaseIfUnsent } from "../common/unsent_messages.ts";
 import { duration, text, texts, wholeNumber, yesOrNo } from "./parameters.ts";
-import { count, listOf, named, object, text as textSchema } from "./schemas.ts";
+import {
+  annotate,
+  positive,
+  record,
+  type Serializable,
+  text as string,
+  uint,
+  word,
+} from "../common/json_schema.ts";
+import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
 
 const tag = "Messages";
@@ -37,7 +46,7 @@ function messageResponse(message: LeasedMessage, warn: Warn): Response {
   return new Response(message.body as Uint8Array<ArrayBuffer>, { headers });
 }
 
-function leasedJson(message: LeasedMessage): object {
+function leasedJson(message: LeasedMessage): Serializable<shapes.Leased> {
   const { id, leaseId, leaseEndsAtMs } = message;
   const leaseEndsAt = new Date(leaseEndsAtMs).toISOString();
   return { id, leaseId, leaseEndsAt, ...deliveryJson(message) };
@@ -50,7 +59,18 @@ const SETTLE_OPTIONS = [
   ["lease", ["extend"]],
 ] as const;
 
-const header = (description: string) => ({ description, schema: textSchema });
+const settleResult = record<SettleResult>({
+  leaseId: string,
+  status: annotate(
+    word("ok", "leaseLost"),
+    "leaseLost: the message will be redelivered or is leased to another receiver, or it no longer exists " +
+      "and the operation needs it.",
+  ),
+  partition: uint,
+  offset: uint,
+  term: uint,
+  index: uint,
+});
 
 export const receivingOperations = [
   operation({
@@ -84,17 +104,15 @@ export const receivingOperations = [
       200: {
         description: "One message, or with max a list",
         headers: {
-          "FlowMQ-Lease": header("By this the message is settled."),
-          "FlowMQ-Lease-Ends-At": header("When others can get it, if it is not settled by then."),
-          "FlowMQ-Id": header("Its id, as in orders/0/17, written as in an address."),
-          "FlowMQ-Key": header("Its key, written as in an address."),
-          "FlowMQ-Delivery-Count": header("Which delivery of the message this is."),
-          "FlowMQ-Published-At": header("When it was published."),
-          "FlowMQ-Headers": header("Headers of the message that HTTP does not know, as JSON."),
+          "FlowMQ-Lease": "By this the message is settled.",
+          "FlowMQ-Lease-Ends-At": "When others can get it, if it is not settled by then.",
+          "FlowMQ-Id": "Its id, as in orders/0/17, written as in an address.",
+          "FlowMQ-Key": "Its key, written as in an address.",
+          "FlowMQ-Delivery-Count": "Which delivery of the message this is.",
+          "FlowMQ-Published-At": "When it was published.",
+          "FlowMQ-Headers": "Headers of the message that HTTP does not know, as JSON.",
         },
-        content: {
-          "application/json": { schema: object({ messages: listOf(named("Leased")) }) },
-        },
+        content: { "application/json": { messages: [shapes.leased] } },
       },
       204: { description: "There is no message, and max was not given" },
     },
@@ -133,49 +151,20 @@ export const receivingOperations = [
       reason: text("Of a nack, a reject or a release: why, for people."),
       lease: duration("Of an extension: how long the lease lasts from now on.", leaseMax),
     },
-    json: {
-      schema: {
-        type: "array",
-        maxItems: httpLimits.messagesMax,
-        items: {
-          type: "object",
-          properties: {
-            leaseId: textSchema,
-            operation: { type: "string", enum: ["ack", "nack", "reject", "extend", "release"] },
-            delayMs: { type: "integer", minimum: 0, maximum: messageTimeMsMax },
-            reason: textSchema,
-            leaseMs: { type: "integer", minimum: 1, maximum: leaseMax },
-          },
-          required: ["leaseId", "operation"],
-          additionalProperties: false,
-        },
-      },
-    } as JsonOf<LeaseSettle[]>,
+    json: jsonBody([annotate({
+      leaseId: string,
+      operation: word("ack", "nack", "reject", "extend", "release"),
+      "delayMs?": annotate(uint, { maximum: messageTimeMsMax }),
+      "reason?": string,
+      "leaseMs?": annotate(positive, { maximum: leaseMax }),
+    }, { additionalProperties: false })], { maxItems: httpLimits.messagesMax }),
     isBodyOptional: true,
     answers: {
       200: jsonAnswer(
         "What has become of them, in the order of the query, then of the JSON",
-        object({
-          results: listOf(object({
-            leaseId: textSchema,
-            status: {
-              type: "string",
-              enum: ["ok", "leaseLost"],
-              description:
-                "leaseLost: the message comes again, or somebody else has it; or it is gone, and " +
-                "was to be extended or to come again.",
-            },
-            partition: count,
-            offset: count,
-            term: count,
-            index: count,
-          })),
-        }),
+        { results: [settleResult] },
       ),
-      409: {
-        description: "All of the leases were over",
-        content: { "application/problem+json": { schema: named("Problem") } },
-      },
+      409: problemAnswer("All of the leases were lost"),
     },
     async answer({ client, path, query, body, wait, warn }) {
       const { delay: delayMs, reason, lease: leaseMs } = query;

@@ -10,12 +10,9 @@ import { priorityMax } from "../../wire/format/limits.ts";
 import { refusal } from "../common/problem.ts";
 import { readBytes } from "../common/body.ts";
 import { headersFrom, headersTo } from "./message_headers.ts";
-import { operation } from "./operation.ts";
+import { anyContent, anyValue, operation, problemAnswer } from "./operation.ts";
 import { otherRequests } from "../common/other_requests.ts";
 import { headers, text, wholeNumber, yesOrNo } from "./parameters.ts";
-import { anyContent, named } from "./schemas.ts";
-
-const problem = { "application/problem+json": { schema: named("Problem") } };
 
 export const makeRequest = operation({
   id: "makeRequest",
@@ -38,9 +35,9 @@ export const makeRequest = operation({
   },
   takes: anyContent,
   answers: {
-    200: { description: "The answer, byte by byte", content: { "*/*": { schema: {} } } },
-    502: { description: "No worker could carry it out", content: problem },
-    504: { description: "There was no answer in time", content: problem },
+    200: { description: "The answer, byte by byte", content: { "*/*": anyValue } },
+    502: problemAnswer("No worker could carry it out"),
+    504: problemAnswer("There was no answer in time"),
   },
   async answer({ request, host, client, path, query, wait, warn }) {
     const body = await readBytes(request, host.messageBytesMax);

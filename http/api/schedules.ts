@@ -4,53 +4,36 @@
  * @module
  */
 
-import type { ScheduleOptions } from "../../client/mod.ts";
+import { priorityMax } from "../../wire/format/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { scheduleJson } from "../common/json_forms.ts";
-import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
-import { listOf, named, object, text } from "./schemas.ts";
+import { done, json, jsonAnswer, jsonBody, operation } from "./operation.ts";
+import { annotate, positive, text, type TypeOf, uint, word } from "../common/json_schema.ts";
+import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
 
 const tag = "Schedules";
 
-const properties = {
-  cron: { ...text, examples: ["30 6 * * MON-FRI"] },
-  timeZone: { ...text, description: "That of cron, such as Europe/Berlin. Usual: UTC." },
-  everyMs: { type: "integer", minimum: 1_000, description: "Instead of cron." },
-  body: text,
-  bodyBase64: text,
-  key: text,
-  headers: { type: "object", additionalProperties: text },
-  ttlMs: { type: "integer", minimum: 1 },
-  priority: { type: "integer", minimum: 0, maximum: 9 },
-  delayMs: { type: "integer", minimum: 0 },
-  unique: {
-    ...text,
-    description: "No message is added while another one with this text is there.",
-  },
-  uniqueUntil: { enum: ["delivery"], description: "Only while the other one was not delivered." },
+const fields = {
+  "cron?": annotate(text, { examples: ["30 6 * * MON-FRI"] }),
+  "timeZone?": annotate(text, "The time zone of cron, such as Europe/Berlin. Default: UTC."),
+  "everyMs?": annotate(uint, { minimum: 1_000, description: "An interval, instead of cron." }),
+  "body?": text,
+  "bodyBase64?": text,
+  "key?": text,
+  "headers?": shapes.headers,
+  "ttlMs?": positive,
+  "priority?": annotate(uint, { maximum: priorityMax }),
+  "delayMs?": uint,
+  "unique?": annotate(
+    text,
+    "A deduplication key: a run is skipped while a message with it is in the queue.",
+  ),
+  "uniqueUntil?": annotate(word("delivery"), "Deduplicate only until that message is delivered."),
 };
-
-type Asked = Omit<ScheduleOptions, "id" | "body"> & {
-  readonly body?: string;
-  readonly bodyBase64?: string;
-};
-
-const declared = {
-  schema: { type: "object", properties, additionalProperties: false },
-} as JsonOf<Asked>;
-
-const id = {
-  ...text,
-  description: "Its name. With it, adding the schedule again makes no second one.",
-};
-
-const added = {
-  schema: { type: "object", properties: { id, ...properties }, additionalProperties: false },
-} as JsonOf<Asked & { readonly id?: string }>;
 
 /** The options of a schedule, as the client takes them. */
-function optionsOf<T extends Asked>({ bodyBase64, ...options }: T, warn: Warn) {
+function optionsOf<T extends TypeOf<typeof fields>>({ bodyBase64, ...options }: T, warn: Warn) {
   if (bodyBase64 !== undefined && options.body !== undefined) {
     warn("field-ignored", "body is ignored because bodyBase64 is set");
   }
@@ -75,7 +58,7 @@ export const scheduleOperations = [
     answers: {
       200: jsonAnswer(
         "In the order in which they were added",
-        object({ schedules: listOf(named("Schedule")) }),
+        { schedules: [shapes.schedule] },
       ),
     },
     async answer({ client, path, wait }) {
@@ -89,10 +72,13 @@ export const scheduleOperations = [
     path: "/v1/queues/{queue}/schedules",
     tag,
     summary: "Publish a message by cron, or every so often",
-    json: added,
+    json: jsonBody({
+      "id?": annotate(text, "Its name. With one, a retry of the request is idempotent."),
+      ...fields,
+    }),
     answers: {
-      200: jsonAnswer("It was there before", named("Schedule")),
-      201: jsonAnswer("It is new", named("Schedule")),
+      200: jsonAnswer("It was there before", shapes.schedule),
+      201: jsonAnswer("It is new", shapes.schedule),
     },
     async answer({ client, path, body, wait, warn }) {
       const { schedules } = client.queue(path.queue);
@@ -107,10 +93,10 @@ export const scheduleOperations = [
     tag,
     summary: "Make a schedule, or give the one of this name these values",
     description: "What stays the same goes on: its next due time, and whether it is paused.",
-    json: declared,
+    json: jsonBody(fields),
     answers: {
-      200: jsonAnswer("It was there before, and is so now", named("Schedule")),
-      201: jsonAnswer("It is new", named("Schedule")),
+      200: jsonAnswer("It was there before, and is so now", shapes.schedule),
+      201: jsonAnswer("It is new", shapes.schedule),
     },
     async answer({ client, path, body, wait, warn }) {
       const { schedules } = client.queue(path.queue);
@@ -138,7 +124,7 @@ export const scheduleOperations = [
     tag,
     summary: "Pause a schedule",
     description: "What is due meanwhile is never published.",
-    answers: { 200: jsonAnswer("The schedule", named("Schedule")) },
+    answers: { 200: jsonAnswer("The schedule", shapes.schedule) },
     async answer({ client, path, wait }) {
       const schedule = await client.queue(path.queue).schedules.pause(path.schedule, wait);
       return json(scheduleJson(path.queue, schedule));
@@ -150,7 +136,7 @@ export const scheduleOperations = [
     path: "/v1/queues/{queue}/schedules/{schedule}:resume",
     tag,
     summary: "Let a paused schedule go on",
-    answers: { 200: jsonAnswer("The schedule", named("Schedule")) },
+    answers: { 200: jsonAnswer("The schedule", shapes.schedule) },
     async answer({ client, path, wait }) {
       const schedule = await client.queue(path.queue).schedules.resume(path.schedule, wait);
       return json(scheduleJson(path.queue, schedule));

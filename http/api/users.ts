@@ -7,45 +7,36 @@
 import type { UserWithToken } from "../../client/mod.ts";
 import { RequestError } from "../common/problem.ts";
 import { userJson } from "../common/json_forms.ts";
-import { done, json, jsonAnswer, type JsonOf, operation } from "./operation.ts";
-import { listOf, moment, named, object, orNull, text, yes } from "./schemas.ts";
+import { done, json, jsonAnswer, jsonBody, type JsonResponse, operation } from "./operation.ts";
+import { annotate, boolean, extend, text, timestamp, type TypeOf } from "../common/json_schema.ts";
+import * as shapes from "../common/shapes.ts";
 
 const tag = "Users";
 
-const allow = { type: "array", items: text, examples: [["publish=orders.*", "monitor"]] };
+const allow = annotate([text], { examples: [["publish=orders.*", "monitor"]] });
+
 const tokenFields = {
-  label: { ...text, description: "For people: where the token is used." },
-  endsAt: { ...moment, description: "The token is refused from then on." },
-  sqs: {
-    ...yes,
-    description: "Whether it is a key for the SQS API, too: the token is its secret access key.",
-  },
+  "label?": annotate(text, "A note on where the token is used."),
+  "endsAt?": annotate(timestamp, "When the token expires."),
+  "sqs?": annotate(
+    boolean,
+    "Also creates a key for the SQS API, whose secret access key is the token.",
+  ),
 };
 
-interface TokenWanted {
-  readonly label?: string;
-  readonly endsAt?: string;
-  readonly sqs?: boolean;
-}
+const withToken = extend(shapes.user, {
+  token: annotate(text, "The token. It cannot be retrieved again."),
+  "accessKeyId?": shapes.accessKeyId,
+});
 
-const withToken = {
-  allOf: [
-    named("User"),
-    object({
-      token: { ...text, description: "Keep it: nobody can show it again." },
-      "accessKeyId?": { ...text, description: "Of a key for the SQS API." },
-    }),
-  ],
-};
-
-function tokenOptions({ label, endsAt, sqs }: TokenWanted) {
+function tokenOptions({ label, endsAt, sqs }: TypeOf<typeof tokenFields>) {
   if (endsAt === undefined) return { label, sqs };
   const ends = new Date(endsAt);
   if (!Number.isNaN(ends.getTime())) return { label, sqs, endsAt: ends };
   throw new RequestError(`Cannot read endsAt: ${endsAt} is no time such as 2027-01-31T18:00:00Z`);
 }
 
-function answerWithToken({ user, ...made }: UserWithToken): Response {
+function answerWithToken({ user, ...made }: UserWithToken): JsonResponse<TypeOf<typeof withToken>> {
   return json({ ...userJson(user), ...made }, 201);
 }
 
@@ -56,16 +47,7 @@ export const userOperations = [
     path: "/v1/whoami",
     tag,
     summary: "Who sends this request, and what they may do",
-    answers: {
-      200: jsonAnswer(
-        "The user; null where nobody has logged in",
-        object({
-          user: orNull(text),
-          allow: listOf(text),
-          isOpen: { ...yes, description: "Everybody can do everything without a login." },
-        }),
-      ),
-    },
+    answers: { 200: jsonAnswer("The user, or null without authentication", shapes.identity) },
     async answer({ client, wait }) {
       const { user = null, ...rest } = await client.whoAmI(wait);
       return json({ user, ...rest });
@@ -78,12 +60,7 @@ export const userOperations = [
     tag,
     summary: "All users, and what they may do",
     answers: {
-      200: jsonAnswer(
-        "Sorted by name; none if nobody needs a login",
-        object({
-          users: listOf(named("User")),
-        }),
-      ),
+      200: jsonAnswer("Sorted by name; none in an open cluster", { users: [shapes.user] }),
     },
     async answer({ client, wait }) {
       return json({ users: (await client.users.list(wait)).map(userJson) });
@@ -96,14 +73,7 @@ export const userOperations = [
     tag,
     summary: "Make a user with a token",
     description: "From the first user on, everybody has to log in.",
-    json: {
-      schema: {
-        type: "object",
-        properties: { name: text, allow, ...tokenFields },
-        required: ["name", "allow"],
-        additionalProperties: false,
-      },
-    } as JsonOf<TokenWanted & { name: string; allow: string[] }>,
+    json: jsonBody({ name: text, allow, ...tokenFields }),
     answers: { 201: jsonAnswer("The user, and the token", withToken) },
     async answer({ client, body: { name, allow, ...token }, wait }) {
       // The client logs in as the first user that it adds, which is safe because it is private.
@@ -118,15 +88,8 @@ export const userOperations = [
     path: "/v1/users/{user}",
     tag,
     summary: "Change what a user may do",
-    json: {
-      schema: {
-        type: "object",
-        properties: { allow },
-        required: ["allow"],
-        additionalProperties: false,
-      },
-    } as JsonOf<{ allow: string[] }>,
-    answers: { 200: jsonAnswer("The user", named("User")) },
+    json: jsonBody({ allow }),
+    answers: { 200: jsonAnswer("The user", shapes.user) },
     async answer({ client, path, body: { allow }, wait }) {
       return json(userJson(await client.users.edit(path.user, allow, wait)));
     },
@@ -149,9 +112,7 @@ export const userOperations = [
     path: "/v1/users/{user}/tokens",
     tag,
     summary: "Give a user one more token",
-    json: {
-      schema: { type: "object", properties: tokenFields, additionalProperties: false },
-    } as JsonOf<TokenWanted>,
+    json: jsonBody(tokenFields),
     isBodyOptional: true,
     answers: { 201: jsonAnswer("The user, and the token", withToken) },
     async answer({ client, path, body, wait }) {

@@ -6,13 +6,12 @@
  */
 
 import type { Client } from "../../client/mod.ts";
-import { QUEUE_CONDITIONS } from "../../health/queue_health.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
-import { type Overview, Overviews, type WatchEvent } from "../common/overview.ts";
+import { type Overview, Overviews } from "../common/overview.ts";
 import { describeProblem } from "../common/problem.ts";
+import { type WatchEvent, watchEvent } from "../common/shapes.ts";
 import { operation, streamedResponse } from "./operation.ts";
 import { duration } from "./parameters.ts";
-import { count, listOf, moment, named, object, orNull, text, yes } from "./schemas.ts";
 
 /** How often there are events, unless somebody wants them less often, in milliseconds. */
 const EVERY_MS = 1_000;
@@ -105,7 +104,9 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
     } catch (reason) {
       const error = describeProblem(reason, this.#request, this.#host.log);
       const cluster = await overviews?.cluster().catch(() => undefined);
-      event = JSON.stringify({ at: new Date().toISOString(), error, ...cluster });
+      event = JSON.stringify(
+        { at: new Date().toISOString(), error, ...cluster } satisfies WatchEvent,
+      );
       // Nothing changes that but another token.
       isLast = error.status === 401;
     }
@@ -132,57 +133,6 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
   }
 }
 
-const amount = { type: "number" };
-
-const event = object({
-  at: moment,
-  "isComplete?": {
-    ...yes,
-    description: "It has all queues, as the first event does: later ones have what has changed.",
-  },
-  "queues?": listOf(object({
-    name: text,
-    condition: { ...text, description: QUEUE_CONDITIONS.join(", ") },
-    paused: yes,
-    ready: count,
-    leased: count,
-    delayed: count,
-    dead: count,
-    consumers: count,
-    published: count,
-    acked: count,
-    "oldestAt?": { ...moment, description: "When the oldest message in it was published." },
-    "deadLetterQueue?": { ...text, description: "Where it has one of its own choice." },
-    "forDeadLetters?": yes,
-    rates: object({ published: amount, acked: amount }, "A second"),
-  })),
-  "gone?": listOf(text),
-  "nodes?": listOf(object({
-    id: count,
-    address: { type: ["string", "null"] },
-    connected: yes,
-    leads: { ...count, description: "How many shards it leads." },
-    "state?": {
-      ...text,
-      description: "up, catching up, cut off, no leader, starting, no answer or down",
-    },
-    "membership?": { ...text, description: "member, joining or leaving" },
-    "isDrained?": yes,
-    "version?": text,
-    "uptimeMs?": amount,
-    "memoryBytes?": amount,
-    "diskFreeBytes?": orNull(amount),
-    "isDiskLow?": yes,
-  }, "A node tells of itself to those who have the permission monitor.")),
-  "shards?": object({ count, leaderless: { ...listOf(count), description: "Nobody leads them." } }),
-  "findings?": listOf(object({
-    kind: text,
-    severity: { type: "string", enum: ["critical", "warning"] },
-    message: text,
-  }, "A problem of the cluster. A healthy cluster has none.")),
-  "error?": named("Problem"),
-});
-
 export const watch = operation({
   id: "watch",
   method: "GET",
@@ -194,7 +144,7 @@ export const watch = operation({
   answers: {
     200: {
       description: "Events, until you stop reading",
-      content: { "application/jsonl": { schema: event }, "text/event-stream": { schema: event } },
+      content: { "application/jsonl": watchEvent, "text/event-stream": watchEvent },
     },
   },
   answer({ request, host, query, warn }) {

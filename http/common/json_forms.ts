@@ -1,6 +1,5 @@
 /**
- * What is told of messages, schedules and users in JSON: by commands with `--json`, and over HTTP. Times are ISO 8601,
- * in UTC.
+ * Converts the client's messages, schedules and users to their JSON shapes, for the HTTP API and for `--json`.
  *
  * @module
  */
@@ -12,30 +11,13 @@ import {
   type KeyBlockReport,
   type LeasedMessage,
   type MessageHappening,
-  type MessageOptions,
   type PeekedMessage,
   type ScheduleInfo,
   type TokenRecord,
   type UserRecord,
 } from "../../client/mod.ts";
-
-/** What `flowmq sub --json` prints of a message. */
-export interface DeliveryJson {
-  readonly queue: string;
-  readonly partition: number;
-  readonly offset: number;
-  readonly key: string | null;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly options: MessageOptions;
-  /** The body, where it is UTF-8. */
-  readonly body?: string;
-  /** The body in base 64, where it is not. */
-  readonly bodyBase64?: string;
-  /** How long the body is, where only its beginning was asked for. */
-  readonly bodyBytes?: number;
-  readonly deliveryCount: number;
-  readonly publishedAt: string;
-}
+import type { Serializable } from "./json_schema.ts";
+import type * as shapes from "./shapes.ts";
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -47,7 +29,7 @@ const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export function deliveryJson(
   delivery: Delivery | LeasedMessage | PeekedMessage,
   bodyBytesMax?: number,
-): DeliveryJson {
+): shapes.Delivery {
   const { queue, partition, offset, key, headers, options, deliveryCount, publishedAt } = delivery;
   return {
     queue,
@@ -79,7 +61,7 @@ export function deliveryJson(
 export function bodyOf(
   body: Uint8Array,
   bytesMax = Infinity,
-): Pick<DeliveryJson, "body" | "bodyBase64" | "bodyBytes"> {
+): shapes.Body {
   if (body.length > bytesMax) {
     let end = bytesMax;
     // A character has four bytes at most, and all but the first begin with the bits 10.
@@ -93,33 +75,11 @@ export function bodyOf(
   }
 }
 
-/** What is told of a message in its queue. */
-export interface MessageJson extends DeliveryJson {
-  readonly id: string;
-  readonly state: PeekedMessage["state"];
-  readonly term: number;
-  readonly index: number;
-  /** Of a leased message; its consumer. */
-  readonly lease?: {
-    readonly client: string;
-    readonly address: string | null;
-    readonly since: string;
-    readonly endsAt: string;
-  } | undefined;
-  /** Of a delayed message. */
-  readonly dueAt?: string | undefined;
-  /** Why a ready message has to wait: for others of its key, or for the rate of its key or its queue. */
-  readonly block?: {
-    readonly by: KeyBlockReport["by"] | "queueRate";
-    /** The message that it waits for. */
-    readonly id?: string;
-    /** Until when the rate, or the back-off of another message, holds it. */
-    readonly until?: string;
-  } | undefined;
-}
-
 /** Describes a message for programs, as {@linkcode deliveryJson} does. */
-export function messageJson(message: PeekedMessage, bodyBytesMax?: number): MessageJson {
+export function messageJson(
+  message: PeekedMessage,
+  bodyBytesMax?: number,
+): Serializable<shapes.Message> {
   const { id, state, term, index, lease, dueAtMs, block } = message;
   return {
     id,
@@ -141,7 +101,7 @@ export function messageJson(message: PeekedMessage, bodyBytesMax?: number): Mess
 function blockJson(
   { queue, partition }: PeekedMessage,
   block: KeyBlockReport,
-): NonNullable<MessageJson["block"]> {
+): NonNullable<shapes.Message["block"]> {
   return {
     by: block.by === "rate" && block.ofQueue ? "queueRate" : block.by,
     ...("offset" in block
@@ -152,33 +112,25 @@ function blockJson(
 }
 
 /** Something that happened to a message. */
-export function happeningJson(id: string, happening: MessageHappening): Record<string, unknown> {
+export function happeningJson(
+  id: string,
+  happening: MessageHappening,
+): Serializable<shapes.Happening> {
   const { what, atMs, index, sessionId, clientName, ...rest } = happening;
   return { id, what, at: isoOf(atMs), index, client: clientName, sessionId, ...rest };
 }
 
-/** How a message died. */
-export interface DeathJson {
-  readonly message?: string;
-  readonly reason?: string;
-  readonly deliveries?: number;
-  readonly died?: string;
-  readonly published?: string | undefined;
-  readonly detail?: string | undefined;
-  readonly stack?: string | undefined;
-}
-
 /** A dead letter. `place` says where it is, or what keeps it from arriving. */
-export function deadLetterJson(
+export function deadLetterJson<Place extends object>(
   letter: IncomingMessage,
-  place: object,
+  place: Place,
   bodyBytesMax?: number,
-): Record<string, unknown> {
+): Place & Serializable<Omit<shapes.DeadLetter, "id" | "offset">> {
   const { key, headers, body } = letter;
   return { ...place, ...deathJson(letter), key, headers, ...bodyOf(body, bodyBytesMax) };
 }
 
-export function deathJson({ death }: Pick<IncomingMessage, "death">): DeathJson {
+export function deathJson({ death }: Pick<IncomingMessage, "death">): Serializable<shapes.Death> {
   if (death === undefined) return {};
   return {
     message: formatMessageId(death),
@@ -193,19 +145,19 @@ export function deathJson({ death }: Pick<IncomingMessage, "death">): DeathJson 
 }
 
 /** A schedule of a queue. */
-export function scheduleJson(queue: string, schedule: ScheduleInfo): Record<string, unknown> {
+export function scheduleJson(queue: string, schedule: ScheduleInfo): shapes.Schedule {
   const { nextMs, lastMs, timing, ...rest } = schedule;
   const isoOrNull = (ms: number) => ms === 0 ? null : isoOf(ms);
   return { queue, ...rest, ...timing, nextAt: isoOrNull(nextMs), lastAt: isoOrNull(lastMs) };
 }
 
 /** A user, with what there is to know of the tokens. */
-export function userJson({ name, allow, tokens }: UserRecord) {
+export function userJson({ name, allow, tokens }: UserRecord): shapes.User {
   return { name, allow, tokens: tokens.map(tokenJson) };
 }
 
 /** What there is to know of a token. */
-export function tokenJson(token: TokenRecord) {
+export function tokenJson(token: TokenRecord): shapes.User["tokens"][number] {
   const { label = null, createdAtMs, endsAtMs, accessKeyId } = token;
   return {
     id: tokenId(token),
@@ -223,19 +175,4 @@ export function tokenId({ hash }: TokenRecord): string {
 
 function isoOf(ms: number): string {
   return new Date(ms).toISOString();
-}
-
-/** A moment in a report of the client; other names in milliseconds are time spans. */
-const MOMENT = /^(now|since|until|heldSince|\w*[aA]t)Ms$/;
-
-/** Writes the moments in a report as ISO 8601: `oldestAtMs` becomes `oldestAt`. None is `null`. */
-export function withMoments(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withMoments);
-  if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([name, one]) => {
-      if (!MOMENT.test(name) || typeof one !== "number") return [name, withMoments(one)];
-      return [name.slice(0, -2), one === 0 ? null : isoOf(one)];
-    }),
-  );
 }

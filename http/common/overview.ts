@@ -10,9 +10,10 @@
 
 import type { Client, ClusterNode, NodeInfo, NodeStatus, QueueReport } from "../../client/mod.ts";
 import type { LiveReports } from "../../client/manage/live_reports.ts";
-import { healthOf, type NodeState } from "../../health/cluster_health.ts";
+import { healthOf } from "../../health/cluster_health.ts";
 import { type Finding, findingsOf, findingsOfMap } from "../../health/findings.ts";
-import { conditionOf, consumersOf, type QueueCondition } from "../../health/queue_health.ts";
+import { conditionOf, consumersOf } from "../../health/queue_health.ts";
+import type { ClusterNumbers, NodeNumbers, QueueNumbers } from "./shapes.ts";
 
 /** How old an overview may be, in milliseconds. */
 const FRESH_MS = 1_000;
@@ -46,51 +47,6 @@ const COUNTS = [
   "acked",
 ] as const;
 
-/** The numbers of a queue. */
-export interface QueueNumbers extends Pick<QueueReport, "name" | typeof COUNTS[number]> {
-  readonly condition: QueueCondition;
-  /** When its oldest message was published, as ISO 8601; absent where there is none. */
-  readonly oldestAt?: string;
-  /** Messages a second, since the overview before. */
-  readonly rates: { readonly published: number; readonly acked: number };
-  /** Where its dead letters go, if that is not the usual queue. */
-  readonly deadLetterQueue?: string;
-  /** It was made for dead letters. */
-  readonly forDeadLetters?: boolean;
-}
-
-/** A node. All but the first few are for those who have the permission `monitor`. */
-export interface NodeNumbers extends Pick<NodeInfo, "id" | "address" | "connected"> {
-  /** How many shards it leads. */
-  readonly leads: number;
-  readonly state?: NodeState;
-  readonly membership?: ClusterNode["state"];
-  /** It is to lead no shard. */
-  readonly isDrained?: boolean;
-  /** What it tells of itself while it answers. */
-  readonly version?: string;
-  readonly uptimeMs?: number;
-  readonly memoryBytes?: number;
-  readonly diskFreeBytes?: number | null;
-  readonly isDiskLow?: boolean;
-}
-
-/** The shards. */
-export interface ShardNumbers {
-  readonly count: number;
-  /** Those that nobody leads, as far as the node knows that was asked. */
-  readonly leaderless: readonly number[];
-}
-
-/** The nodes and shards, as one node sees them. */
-export interface ClusterNumbers {
-  readonly nodes: readonly NodeNumbers[];
-  readonly shards: ShardNumbers;
-  /** The problems of the cluster, the critical ones first. */
-  readonly findings: readonly Finding[];
-}
-
-/** See the module comment. */
 export interface Overview extends ClusterNumbers {
   /** When it was made: the date, and by `performance.now()`, which nobody sets. */
   readonly atMs: number;
@@ -102,16 +58,6 @@ export interface Overview extends ClusterNumbers {
   readonly untilMs: number;
   /** By their names. */
   readonly queues: ReadonlyMap<string, QueueNumbers>;
-}
-
-/** An event of `/v1/watch`. One with an error has no queues, and has the cluster only if this node can report it. */
-export interface WatchEvent extends Partial<ClusterNumbers> {
-  readonly at: string;
-  /** Set if the event has all queues, rather than those that changed. */
-  readonly isComplete?: boolean;
-  readonly queues?: readonly QueueNumbers[];
-  readonly gone?: readonly string[];
-  readonly error?: { readonly detail: string; readonly status: number };
 }
 
 /** What nodes have told of themselves, and which of them belong to the cluster. */

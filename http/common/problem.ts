@@ -9,6 +9,7 @@ import { FlowMQError } from "../../client/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { ErrorCode, type ErrorName, errorName } from "../../wire/format/error_codes.ts";
 import { type HttpRequest, pathOf } from "./host.ts";
+import type { Problem } from "./shapes.ts";
 
 /** The titles that RFC 9457 wants: those of the status codes. */
 export const TITLES: Readonly<Record<number, string>> = {
@@ -85,19 +86,6 @@ const REFUSAL =
 
 /** How many seconds to wait before trying again, after 429 and 503. */
 const RETRY_AFTER_S = 1;
-
-/** What went wrong, for programs and for people. */
-export interface Problem {
-  readonly title: string;
-  readonly status: number;
-  /** What was wrong, and what to do. */
-  readonly detail: string;
-  /** A number of `error_codes.ts`, and its name. */
-  readonly code: number;
-  readonly name: string;
-  /** The cluster may have carried out the request all the same. */
-  readonly maybeApplied?: true;
-}
 
 /** A request that cannot be carried out as it is. Its message is for whoever has sent it. */
 export class RequestError extends Error {

@@ -5,7 +5,7 @@
  */
 
 import type { MessageOptions, MessageProperties, PublishMessageOptions } from "../../client/mod.ts";
-import type { DeliveryJson } from "./json_forms.ts";
+import type { Delivery } from "./shapes.ts";
 
 /** A message before it is published. */
 export interface SourceMessage {
@@ -15,7 +15,7 @@ export interface SourceMessage {
 }
 
 /** The fields that are read. All others that `flowmq` prints are about the old message, not the new one. */
-const fields: readonly (keyof DeliveryJson)[] = [
+const fields: readonly (keyof Delivery)[] = [
   "body",
   "bodyBase64",
   "key",
@@ -57,7 +57,7 @@ export function publishedMessage(
     const known: readonly string[] = fields;
     for (const name in object) if (!metadata.has(name) && !known.includes(name)) onIgnored(name);
   }
-  const { key, headers, options, publishedAt = "" } = withoutNulls(object) as Partial<DeliveryJson>;
+  const { key, headers, options, publishedAt = "" } = withoutNulls(object) as Partial<Delivery>;
   // PHP encodes an empty map as [].
   if (
     headers !== undefined && !isObject(headers) && !["[]", '""'].includes(JSON.stringify(headers))

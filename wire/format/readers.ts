@@ -1,13 +1,13 @@
 /**
- * Readers of structured data. A reader checks a value and gives it its type. What is made of them reads like a type, and
- * the type follows from it, so that a message is declared once:
+ * The schema language of the protocol and the HTTP API. A shape reads like a type. Its TypeScript type, its validator
+ * and its JSON Schema (`http/common/json_schema.ts`) are all derived from it:
  *
  * ```ts ignore
  * const person = { name: text, "born?": uint, friends: [text] };
  * type Person = TypeOf<typeof person>; // { name: string; born?: number; friends: readonly string[] }
  * ```
  *
- * A field that is not declared is ignored, so that a later version may add some.
+ * Readers drop undeclared fields, so that a later version can add some. See docs/design/schemas.md.
  *
  * @module
  */
@@ -15,8 +15,18 @@
 import type { CborMap } from "./cbor.ts";
 import { MalformedFrameError } from "./errors.ts";
 
-/** Checks a value. `field` is the name that the {@linkcode MalformedFrameError} tells where it is something else. */
-export type Reader<T> = (value: unknown, field: string) => T;
+/** A JSON Schema, or some of its keywords. */
+export type JsonSchema = { readonly [keyword: string]: unknown };
+
+/** Validates a value and returns it with its type. */
+export interface Reader<T> {
+  /** @param field The name that a {@linkcode MalformedFrameError} reports. */
+  (value: unknown, field: string): T;
+  /** The shape that this reader was built from, if any. */
+  readonly shape?: Shape;
+  /** JSON Schema keywords, in addition to those of `shape`. */
+  readonly keywords?: JsonSchema;
+}
 
 /** A value as it is declared: a reader, a list of such values, or a map of them. */
 export type Shape = Reader<unknown> | readonly Shape[] | Fields;
@@ -52,10 +62,16 @@ export function record<T>(fields: NoInfer<FieldsOf<T>>): Reader<T> {
 export function readerOf<const S extends Shape>(shape: S): Reader<TypeOf<S>>;
 export function readerOf(shape: Shape): Reader<unknown> {
   if (typeof shape === "function") return shape;
-  return isList(shape) ? listReader(readerOf(shape[0]!)) : mapReader(shape);
+  const read = isList(shape) ? listReader(readerOf(shape[0]!)) : mapReader(shape);
+  return Object.assign(read, { shape });
 }
 
-function isList(shape: Shape): shape is readonly Shape[] {
+/** Attaches JSON Schema keywords to a new reader. */
+export function typed<T>(keywords: JsonSchema, read: Reader<T>): Reader<T> {
+  return Object.assign(read, { keywords });
+}
+
+export function isList(shape: Shape): shape is readonly Shape[] {
   return Array.isArray(shape);
 }
 
@@ -81,7 +97,7 @@ function mapReader(fields: Fields): Reader<CborMap> {
   };
 }
 
-/** A map that somebody else looks into. */
+/** A map whose contents the caller validates. */
 export const map: Reader<CborMap> = (value, field) => {
   const isMap = typeof value === "object" && value !== null && !Array.isArray(value) &&
     !(value instanceof Uint8Array);
@@ -89,14 +105,27 @@ export const map: Reader<CborMap> = (value, field) => {
   return value as CborMap;
 };
 
-/** A field that older versions do not send: from them it is `missing`. */
-export function withDefault<T>(read: Reader<T>, missing: T): Reader<T> {
-  return (value, field) => value === undefined ? missing : read(value, field);
+/** A map with any keys, whose values have one type. */
+export function mapOf<T>(read: Reader<T>): Reader<{ readonly [name: string]: T }> {
+  return typed({ type: "object", additionalProperties: read.keywords }, (value, field) => {
+    const given = map(value, field);
+    for (const name of Object.keys(given)) read(given[name], name);
+    return given as { readonly [name: string]: T };
+  });
 }
 
-/** Something, or `null`. */
+/** A field that older versions do not send. It reads as `missing` then. */
+export function withDefault<T>(read: Reader<T>, missing: T): Reader<T> {
+  return typed(
+    { ...read.keywords },
+    (value, field) => value === undefined ? missing : read(value, field),
+  );
+}
+
+/** A scalar, or `null`. */
 export function orNull<T>(read: Reader<T>): Reader<T | null> {
-  return (value, field) => value === null ? null : read(value, field);
+  const keywords = { ...read.keywords, type: [read.keywords?.["type"], "null"] };
+  return typed(keywords, (value, field) => value === null ? null : read(value, field));
 }
 
 /** A list of two. */
@@ -109,12 +138,13 @@ export function pair<A, B>(first: Reader<A>, second: Reader<B>): Reader<readonly
 
 /** A whole number from 0 to `max`. */
 export function uintTo(max: number): Reader<number> {
-  return (value, field) => {
+  const limit = max === Number.MAX_SAFE_INTEGER ? {} : { maximum: max };
+  return typed({ type: "integer", minimum: 0, ...limit }, (value, field) => {
     if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0 && value <= max) {
       return value;
     }
     throw wrongField(field, `a whole number from 0 to ${max}`, value);
-  };
+  });
 }
 
 /** A whole number of 0 or more. */
@@ -127,38 +157,38 @@ export const uintOr0: Reader<number> = withDefault(uint, 0);
 export const u32: Reader<number> = uintTo(0xffff_ffff);
 
 /** A whole number, perhaps a negative one. */
-export const integer: Reader<number> = (value, field) => {
+export const integer: Reader<number> = typed({ type: "integer" }, (value, field) => {
   if (!Number.isSafeInteger(value)) throw wrongField(field, "a whole number", value);
   return value as number;
-};
+});
 
 /** A finite number of 0 or more. */
-export const amount: Reader<number> = (value, field) => {
+export const amount: Reader<number> = typed({ type: "number" }, (value, field) => {
   if (typeof value === "number" && Number.isFinite(value) && value >= 0) return value;
   throw wrongField(field, "a number of 0 or more", value);
-};
+});
 
 /** `true` or `false`. */
-export const boolean: Reader<boolean> = (value, field) => {
+export const boolean: Reader<boolean> = typed({ type: "boolean" }, (value, field) => {
   if (typeof value !== "boolean") throw wrongField(field, "true or false", value);
   return value;
-};
+});
 
 /** Text. */
-export const text: Reader<string> = (value, field) => {
+export const text: Reader<string> = typed({ type: "string" }, (value, field) => {
   if (typeof value !== "string") throw wrongField(field, "text", value);
   return value;
-};
+});
 
 /** One of a few words. */
 export function word<const T extends string>(...words: readonly T[]): Reader<T> {
-  return (value, field) => {
+  return typed({ type: "string", enum: words }, (value, field) => {
     const found = text(value, field) as T;
     if (words.includes(found)) return found;
     throw new MalformedFrameError(
       `Cannot read field ${field} as it is none of ${words.join(", ")}: found ${found}`,
     );
-  };
+  });
 }
 
 /** Bytes: a view of the payload. */

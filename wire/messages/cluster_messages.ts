@@ -184,7 +184,7 @@ export interface NodeStatus {
   readonly shards: readonly ShardStatus[];
 }
 
-const node: Reader<NodeInfo> = readerOf({
+export const nodeInfo: Reader<NodeInfo> = record({
   id: uint,
   address: orNull(text),
   connected: boolean,
@@ -224,14 +224,14 @@ const shardStatus: Reader<ShardStatus> = record({
   "followers?": [follower],
 });
 
-const metadata: Reader<ClusterMetadata> = record({
+export const metadata: Reader<ClusterMetadata> = record({
   clusterId: text,
   nodeId: uint,
-  nodes: [node],
+  nodes: [nodeInfo],
   shards: [shard],
 });
 
-const nodeStatus: Reader<NodeStatus> = record({
+export const nodeStatus: Reader<NodeStatus> = record({
   nodeId: uint,
   version: text,
   address: text,

@@ -160,7 +160,7 @@ export interface PartitionInspection {
   readonly history?: HistoryReport;
 }
 
-const consumer: Reader<ConsumerReport> = record({
+export const consumer: Reader<ConsumerReport> = record({
   sessionId: uint,
   consumerId: uint,
   clientName: text,
@@ -194,8 +194,8 @@ const keyBlock: Reader<KeyBlockReport> = (value, field) => {
 };
 
 const liveState: Reader<LiveState> = word("ready", "leased", "delayed");
-const seenState: Reader<SeenState> = word("ready", "leased", "delayed", "acked");
-const foundState: Reader<FoundMessage["state"]> = word(
+export const seenState: Reader<SeenState> = word("ready", "leased", "delayed", "acked");
+export const foundState: Reader<FoundMessage["state"]> = word(
   "ready",
   "leased",
   "delayed",
@@ -211,7 +211,7 @@ const uniqueTime: Reader<NonNullable<PeekedRecord["uniqueTime"]>> = record({
   "uniqueDigest?": text,
 });
 
-const peekedRecord = {
+const peekedRecord: Reader<PeekedRecord> = record({
   offset: uint,
   state: seenState,
   deliveryCount: uint,
@@ -225,17 +225,17 @@ const peekedRecord = {
   "uniqueTime?": uniqueTime,
   /** As in `publish_batch.ts`. */
   record: bytes,
-} as const;
+});
 
 const foundMessage: Reader<FoundMessage> = record({
   nowMs: uint,
   state: foundState,
   nextOffset: uint,
-  "message?": readerOf(peekedRecord),
+  "message?": peekedRecord,
   "departure?": departure,
 });
 
-const happening: Reader<MessageHappening> = record({
+export const happening: Reader<MessageHappening> = record({
   // A later broker may know of more that can happen: that is for people, and shown as it is.
   what: text as Reader<MessageHappening["what"]>,
   atMs: uint,
@@ -247,7 +247,7 @@ const happening: Reader<MessageHappening> = record({
   "detail?": text,
 });
 
-const partitionInspection: Reader<PartitionInspection> = record({
+export const partitionInspection: Reader<PartitionInspection> = record({
   partitionId: uint,
   paused: boolean,
   "oldestAtMs?": uint,

@@ -122,7 +122,7 @@ const queue: Reader<QueueInfo> = record({
   "restoration?": text,
 });
 
-const partitionCounts: Reader<PartitionCounts> = record({
+export const partitionCounts: Reader<PartitionCounts> = record({
   partitionId: uint,
   published: uintOr0,
   acked: uintOr0,
@@ -145,7 +145,7 @@ const partitionCounts: Reader<PartitionCounts> = record({
   "receivers?": uint,
 });
 
-const partitionStorage: Reader<PartitionStorage> = record({
+export const partitionStorage: Reader<PartitionStorage> = record({
   partitionId: uint,
   records: uint,
   bytes: uint,

@@ -28,7 +28,7 @@ const redriveDetails: Reader<RedriveDetails> = record({
   skipped: [skippedLetters],
 });
 
-const redriveInfo: Reader<RedriveInfo> = record({
+export const redriveInfo: Reader<RedriveInfo> = record({
   id: text,
   state: word("running", "done", "cancelled", "failed"),
   "to?": text,

@@ -13,6 +13,7 @@ import {
   boolean,
   bytes,
   map,
+  mapOf,
   type Reader,
   readerOf,
   record,
@@ -30,15 +31,9 @@ export const scheduleTiming: Reader<ScheduleTiming> = (value, field) => {
   return isInterval ? everySoOften(value, field) : byCalendar(value, field);
 };
 
-const headers: Reader<ScheduledMessage["headers"]> = (value, field) => {
-  const given = map(value, field);
-  for (const name of Object.keys(given)) text(given[name], name);
-  return given as ScheduledMessage["headers"];
-};
-
 export const scheduledMessage: Reader<ScheduledMessage> = record({
   "key?": text,
-  headers,
+  headers: mapOf(text),
   // A copy: it is in the state for longer than the entry that it came in is in memory.
   body: (value, field) => bytes(value, field).slice(),
   "ttlMs?": uint,
@@ -48,7 +43,7 @@ export const scheduledMessage: Reader<ScheduledMessage> = record({
   "uniqueUntil?": word("delivery"),
 });
 
-const scheduleInfo: Reader<ScheduleInfo> = record({
+export const scheduleInfo: Reader<ScheduleInfo> = record({
   id: text,
   timing: scheduleTiming,
   "key?": text,

@@ -24,7 +24,7 @@ export interface TrendMinute {
   readonly acked: number;
 }
 
-const trendMinute: Reader<TrendMinute> = record({
+export const trendMinute: Reader<TrendMinute> = record({
   atMs: uint,
   ready: uint,
   leased: uint,

@@ -21,7 +21,8 @@ import {
 } from "../../../client/manage/dead_letter_place.ts";
 import { redriveFailure } from "../../../client/manage/redrive_tally.ts";
 import { isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
-import { deadLetterJson, deathJson, withMoments } from "../../../http/common/json_forms.ts";
+import { deadLetterJson, deathJson } from "../../../http/common/json_forms.ts";
+import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
 import { DEATH_REASONS } from "../../../wire/mod.ts";
 import { type Ask, clusterCommand } from "../../messages/cluster_command.ts";
@@ -196,7 +197,7 @@ export const queueDlqPurge = clusterCommand({
 
 /** A redrive as `--json` has it. */
 export function redriveJson(queue: string, redrive: RedriveInfo): object {
-  return withMoments({ queue, ...redrive }) as object;
+  return withTimestamps({ queue, ...redrive });
 }
 
 /** Has the cluster bring dead letters back. */
