@@ -159,6 +159,7 @@ Deno.test("no command lets users' text out of its place", async () => {
       await tellBoth("user ls");
       await tellBoth("user rm", "shop");
 
+      await tellBoth("msg promote", `${queue}/0/${offset}`, nasty);
       await tellBoth("msg rm", `${queue}/0/${offset}`, nasty);
       for (const change of ["pause", "resume", "move", "purge", "dlq purge", "rm"]) {
         await tellBoth(`queue ${change}`, queue);
