@@ -2,7 +2,6 @@ import { assert, assertEquals } from "@std/assert";
 import { ManualClock } from "../../runtime/_testing.ts";
 import { type ClientRequest, decodeFrame, encodeRequest, type Frame } from "../../wire/mod.ts";
 import { answer, refuse, refuseNotLeader } from "../clients/answers.ts";
-import { AUDITED_KINDS } from "../clients/permissions.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import { type LogFields, silentLogger } from "../common/logger.ts";
 import { AuditLog, ORPHAN_MS_MAX, REJECTIONS } from "./audit_log.ts";
@@ -41,15 +40,6 @@ function setUp() {
   const outcomes = () => lines.map(({ outcome }) => outcome);
   return { audit, clock, lines, closed, replies, client, connect, send, outcomes };
 }
-
-Deno.test("the permission table determines the audited requests", () => {
-  const expected = `abortRestoration addSchedule cancelMove cancelRedrive captureState
-    commitRestoration createQueue deleteQueue drainNode editCluster editQueue emptyPartition
-    endRestoration ensureSchedule finishUpgrade joinCluster moveQueue pauseSchedule promoteMessage purgePartition
-    recordBackup removeMessage removeNode removeSchedule removeUser replay restoreQueue restoreUsers
-    resumeSchedule setUser setUserWithKey stageQueue startRedrive startSelectiveRedrive`;
-  assertEquals(AUDITED_KINDS.toSorted(), expected.split(/\s+/));
-});
 
 Deno.test("an action is logged with its reply, and its link is released", async () => {
   const { send, lines, replies, closed, clock } = setUp();

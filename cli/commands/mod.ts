@@ -1,6 +1,8 @@
 /**
- * All commands, in the order in which help lists them. A new one is a file that makes it, with `clusterCommand()` if it
- * asks a cluster and `defineCommand()` if not, and a row here. Help and completion come out of its table.
+ * All commands, in the order in which help lists them. Help and completion are generated from this table.
+ *
+ * Declare a command with `clusterCommand()` if it connects to a cluster, and otherwise with `defineCommand()`. A file with
+ * several commands exports a list, so only a new file needs a row here.
  *
  * @module
  */
@@ -11,16 +13,11 @@ import { backupCheck } from "./cluster/backup_check.ts";
 import { bench } from "./bench.ts";
 import { benchRole } from "./bench_role.ts";
 import { clusterEdit } from "./cluster/cluster_edit.ts";
-import {
-  clusterAdd,
-  clusterDrain,
-  clusterRemove,
-  clusterReplace,
-} from "./cluster/cluster_members.ts";
+import { memberCommands } from "./cluster/cluster_members.ts";
 import { clusterFork } from "./cluster/cluster_fork.ts";
 import { clusterRecover } from "./cluster/cluster_recover.ts";
 import { clusterStatus } from "./cluster/cluster_status.ts";
-import { clusterUpgradeCheck, clusterUpgradeFinish } from "./cluster/cluster_upgrade.ts";
+import { upgradeCommands } from "./cluster/cluster_upgrade.ts";
 import { kubernetesStop } from "./cluster/kubernetes_stop.ts";
 import { completion } from "./completion.ts";
 import { configCheck } from "./config_check.ts";
@@ -35,7 +32,7 @@ import { logInspect } from "./log_inspect.ts";
 import { logVerify } from "./log_verify.ts";
 import { msgGet } from "./queue/msg_get.ts";
 import { msgHistory } from "./queue/msg_history.ts";
-import { msgPromote, msgRm } from "./queue/msg_change.ts";
+import { messageChangeCommands } from "./queue/msg_change.ts";
 import { ping } from "./ping.ts";
 import { pub } from "./queue/pub.ts";
 import { queueAdd } from "./queue/queue_add.ts";
@@ -43,30 +40,24 @@ import { queueEdit } from "./queue/queue_edit.ts";
 import { queueInfo } from "./queue/queue_info.ts";
 import { queueLs } from "./queue/queue_ls.ts";
 import { queueMove } from "./queue/queue_move.ts";
-import { queuePause, queueResume } from "./queue/queue_pause.ts";
-import { queueDlqLs, queueDlqPurge, queueDlqRedrive } from "./queue/queue_dlq.ts";
-import { queueDlqCancel, queueDlqRedrives } from "./queue/queue_dlq_redrives.ts";
+import { pauseCommands } from "./queue/queue_pause.ts";
+import { deadLetterCommands } from "./queue/queue_dlq.ts";
+import { redriveCommands } from "./queue/queue_dlq_redrives.ts";
 import { queuePurge } from "./queue/queue_purge.ts";
 import { queuePeek } from "./queue/queue_peek.ts";
 import { queueReplay } from "./queue/queue_replay.ts";
 import { queueRm } from "./queue/queue_rm.ts";
-import {
-  queueScheduleAdd,
-  queueScheduleLs,
-  queueSchedulePause,
-  queueScheduleResume,
-  queueScheduleRm,
-} from "./queue/queue_schedule.ts";
+import { scheduleCommands } from "./queue/queue_schedule.ts";
 import { request } from "./queue/request.ts";
 import { restore } from "./cluster/restore.ts";
-import { secureInit, secureRenew } from "./secure.ts";
+import { secureCommands } from "./secure.ts";
 import { secureAdmin } from "./secure_admin.ts";
 import { secureJoinToken } from "./secure_join.ts";
 import { serve } from "./serve.ts";
 import { simulate } from "./simulate.ts";
 import { sub } from "./queue/sub.ts";
 import { top } from "./top.ts";
-import { tokenAdd, tokenLs, tokenRm, userAdd, userEdit, userLs, userRm } from "./user.ts";
+import { userCommands } from "./user.ts";
 import { verify } from "./verify.ts";
 import { version } from "./version.ts";
 
@@ -86,36 +77,23 @@ export const commands: readonly Command[] = [
   queueLs,
   queueInfo,
   queueMove,
-  queuePause,
-  queueResume,
+  ...pauseCommands,
   queuePurge,
-  queueDlqLs,
-  queueDlqRedrive,
-  queueDlqRedrives,
-  queueDlqCancel,
-  queueDlqPurge,
+  ...deadLetterCommands,
+  ...redriveCommands,
   queuePeek,
   queueReplay,
   queueRm,
-  queueScheduleAdd,
-  queueScheduleLs,
-  queueSchedulePause,
-  queueScheduleResume,
-  queueScheduleRm,
+  ...scheduleCommands,
   msgGet,
   msgHistory,
-  msgRm,
-  msgPromote,
+  ...messageChangeCommands,
   explain,
   top,
   clusterStatus,
-  clusterAdd,
-  clusterRemove,
-  clusterReplace,
-  clusterDrain,
+  ...memberCommands,
   clusterEdit,
-  clusterUpgradeCheck,
-  clusterUpgradeFinish,
+  ...upgradeCommands,
   clusterRecover,
   clusterFork,
   restore,
@@ -123,17 +101,10 @@ export const commands: readonly Command[] = [
   verify,
   backup,
   backupCheck,
-  secureInit,
-  secureRenew,
+  ...secureCommands,
   secureJoinToken,
   secureAdmin,
-  userAdd,
-  userEdit,
-  userLs,
-  userRm,
-  tokenAdd,
-  tokenLs,
-  tokenRm,
+  ...userCommands,
   logInspect,
   logVerify,
   logDump,

@@ -21,7 +21,7 @@ function howToRenew(own: string): string {
   return `copy ${own}/${SecureFile.key} and ${SecureFile.cert} into DATA/secure on that machine`;
 }
 
-export const secureInit = defineCommand({
+const secureInit = defineCommand({
   name: "secure init",
   summary: "Make the certificates and secrets that a cluster needs on an open network",
   synonyms: ["secure create", "secure new", "tls init", "cert", "certs", "ca"],
@@ -72,7 +72,7 @@ export const secureInit = defineCommand({
   },
 });
 
-export const secureRenew = defineCommand({
+const secureRenew = defineCommand({
   name: "secure renew",
   summary: "Make new certificates for the nodes, from the same CA",
   synonyms: ["secure rotate", "tls renew"],
@@ -103,3 +103,5 @@ export const secureRenew = defineCommand({
     };
   },
 });
+
+export const secureCommands = [secureInit, secureRenew];

@@ -41,7 +41,7 @@ const permissionsNote =
   "publish allows to publish to queues, consume to receive and settle messages, manage to make, change, purge " +
   "and delete queues, monitor to see queues and nodes without messages, admin everything.";
 
-export const userAdd = clusterCommand({
+const userAdd = clusterCommand({
   name: "user add",
   summary: "Make a user, and show its token once",
   synonyms: ["user create", "user new", "adduser"],
@@ -71,7 +71,7 @@ export const userAdd = clusterCommand({
   },
 });
 
-export const userEdit = clusterCommand({
+const userEdit = clusterCommand({
   name: "user edit",
   summary: "Change what a user may do",
   synonyms: ["user set", "user update", "user grant", "user allow"],
@@ -95,7 +95,7 @@ export const userEdit = clusterCommand({
   },
 });
 
-export const userLs = clusterCommand({
+const userLs = clusterCommand({
   name: "user ls",
   summary: "List the users, and what they may do",
   synonyms: ["user list", "users"],
@@ -128,7 +128,7 @@ export const userLs = clusterCommand({
   },
 });
 
-export const userRm = clusterCommand({
+const userRm = clusterCommand({
   name: "user rm",
   summary: "Remove a user and its tokens",
   synonyms: ["user remove", "user delete", "user del"],
@@ -152,7 +152,7 @@ export const userRm = clusterCommand({
   },
 });
 
-export const tokenAdd = clusterCommand({
+const tokenAdd = clusterCommand({
   name: "token add",
   summary: "Give a user one more token, and show it once",
   synonyms: ["token create", "token new"],
@@ -176,7 +176,7 @@ export const tokenAdd = clusterCommand({
   },
 });
 
-export const tokenLs = clusterCommand({
+const tokenLs = clusterCommand({
   name: "token ls",
   summary: "List the tokens of a user: ids, labels and dates",
   synonyms: ["token list", "tokens"],
@@ -212,7 +212,7 @@ export const tokenLs = clusterCommand({
   },
 });
 
-export const tokenRm = clusterCommand({
+const tokenRm = clusterCommand({
   name: "token rm",
   summary: "Take a token away from a user",
   synonyms: ["token remove", "token delete", "token revoke"],
@@ -277,3 +277,5 @@ function showToken(
     ],
   };
 }
+
+export const userCommands = [userAdd, userEdit, userLs, userRm, tokenAdd, tokenLs, tokenRm];

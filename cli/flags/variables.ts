@@ -63,7 +63,6 @@ const released = keysByCommand({
   "msg get": `${cluster} raw`,
   "msg history": cluster,
   "msg rm": cluster,
-  "msg promote": cluster,
   "explain": cluster,
   "top": cluster,
   "cluster status": cluster,

@@ -5,8 +5,8 @@
  * is a line in the table of its subject. Publishing, settling and delivering are packed, as they carry the messages of
  * users: see `publish_batch.ts`, `command_codec.ts`, `transfer_codec.ts`, `packed_replies.ts` and `deliver_frame.ts`.
  *
- * The line of a request is all that `Shards.ask()` of the client needs. What else belongs to a request is missed by the
- * compiler, in `permissions.ts` and `shard_requests.ts` of the broker, and by the tests, in docs/PROTOCOL.md.
+ * The line of a request is all that the client's `Shards.ask()` needs. ARCHITECTURE.md lists the other steps, under
+ * "Adding an operation".
  *
  * @module
  */

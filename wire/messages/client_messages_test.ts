@@ -529,7 +529,10 @@ const replies: ServerReply[] = [
 ];
 
 Deno.test("decodeRequest() gives back every request that encodeRequest() was given", () => {
-  assertEquals(new Set(requests.map(({ kind }) => kind)).size, Object.keys(RequestType).length);
+  assertEquals(
+    new Set<string>(requests.map(({ kind }) => kind)),
+    new Set(Object.keys(RequestType)),
+  );
   for (const request of requests) {
     const frame = decodeFrame(encodeRequest(request, 7, 0xffff_ffff));
     assertEquals([frame.type, frame.shard, frame.correlationId], [
@@ -550,7 +553,7 @@ Deno.test("decodeRequest() reads a peek that asks for nothing special", () => {
 });
 
 Deno.test("decodeReply() gives back every reply that encodeReply() was given", () => {
-  assertEquals(new Set(replies.map(({ kind }) => kind)).size, Object.keys(ReplyType).length);
+  assertEquals(new Set<string>(replies.map(({ kind }) => kind)), new Set(Object.keys(ReplyType)));
   for (const reply of replies) {
     const frame = decodeFrame(encodeReply(reply, 7, 8));
     assertEquals([frame.type, frame.shard, frame.correlationId], [ReplyType[reply.kind], 7, 8]);

@@ -47,7 +47,7 @@ const dryRun = switchFlag({
   help: "Check the change against the cluster and print it, without making it.",
 });
 
-export const clusterAdd = clusterCommand({
+const clusterAdd = clusterCommand({
   name: "cluster add",
   summary: "Take a new node into the cluster while it is in use",
   synonyms: ["node add", "cluster join", "node join", "cluster scale", "cluster expand"],
@@ -91,7 +91,7 @@ export const clusterAdd = clusterCommand({
   },
 });
 
-export const clusterRemove = clusterCommand({
+const clusterRemove = clusterCommand({
   name: "cluster remove",
   summary: "Let a node go for good, whether it is up or lost",
   synonyms: [
@@ -165,7 +165,7 @@ export const clusterRemove = clusterCommand({
   },
 });
 
-export const clusterReplace = clusterCommand({
+const clusterReplace = clusterCommand({
   name: "cluster replace",
   summary: "Put a new node in the place of another one, which may be lost",
   synonyms: ["node replace", "cluster swap"],
@@ -224,7 +224,7 @@ export const clusterReplace = clusterCommand({
   },
 });
 
-export const clusterDrain = clusterCommand({
+const clusterDrain = clusterCommand({
   name: "cluster drain",
   summary: "Have a node lead nothing, before its machine is stopped for a while",
   synonyms: ["node drain", "cluster cordon", "node cordon", "cluster maintenance"],
@@ -412,3 +412,5 @@ function readPeerAddress(text: string): string {
   }
   throw new UsageError(`${JSON.stringify(text)} is no machine: it takes HOST or HOST:PORT`);
 }
+
+export const memberCommands = [clusterAdd, clusterRemove, clusterReplace, clusterDrain];

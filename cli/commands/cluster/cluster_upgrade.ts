@@ -36,7 +36,7 @@ async function look(client: Client, servers: readonly string[]) {
   return { health: healthOf(views), versions: versionsOf(views) };
 }
 
-export const clusterUpgradeCheck = clusterCommand({
+const clusterUpgradeCheck = clusterCommand({
   name: "cluster upgrade check",
   summary: "Say what stands in the way of upgrading the cluster to this version",
   synonyms: ["upgrade check", "upgrade plan", "cluster upgrade plan", "cluster preflight"],
@@ -91,7 +91,7 @@ export const clusterUpgradeCheck = clusterCommand({
   },
 });
 
-export const clusterUpgradeFinish = clusterCommand({
+const clusterUpgradeFinish = clusterCommand({
   name: "cluster upgrade finish",
   summary: "Switch on what came with the new version: no node can go back then",
   synonyms: [
@@ -183,3 +183,5 @@ export const clusterUpgradeFinish = clusterCommand({
     });
   },
 });
+
+export const upgradeCommands = [clusterUpgradeCheck, clusterUpgradeFinish];

@@ -16,7 +16,7 @@ const removals: Readonly<Record<Removal, (id: string) => string>> = {
   unknown: (id) => `${id} is gone: by this command, whose answer was lost, or before it`,
 };
 
-export const msgRm = clusterCommand({
+const msgRm = clusterCommand({
   name: "msg rm",
   summary: "Remove messages that wait, such as one with a delay that is no longer wanted",
   synonyms: ["msg remove", "msg delete", "msg del", "msg cancel", "message rm"],
@@ -46,7 +46,7 @@ const promotions: Readonly<Record<Promotion, (id: string) => string>> = {
     `${id} is not delayed any more: a response was lost, so this command may have promoted it`,
 };
 
-export const msgPromote = clusterCommand({
+const msgPromote = clusterCommand({
   name: "msg promote",
   summary: "Run delayed messages now, or skip their retry backoff",
   synonyms: ["msg run", "msg run-now", "message promote"],
@@ -91,3 +91,5 @@ function answerEach<Result extends string>(
     return firstExitCode;
   };
 }
+
+export const messageChangeCommands = [msgRm, msgPromote];

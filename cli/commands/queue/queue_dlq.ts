@@ -38,7 +38,7 @@ import type { Paint } from "../../terminal/terminal.ts";
 
 const originArgument = { name: "QUEUE", help: "The queue that they were in." } as const;
 
-export const queueDlqLs = clusterCommand({
+const queueDlqLs = clusterCommand({
   name: "queue dlq ls",
   summary: "List the messages of a queue that died, with the reason",
   synonyms: ["queue dlq list", "queue dlq", "dlq"],
@@ -88,7 +88,7 @@ export const queueDlqLs = clusterCommand({
   },
 });
 
-export const queueDlqRedrive = clusterCommand({
+const queueDlqRedrive = clusterCommand({
   name: "queue dlq redrive",
   summary: "Bring messages of a queue that died back to where they were",
   synonyms: ["queue dlq retry", "queue dlq replay", "queue redrive", "redrive"],
@@ -169,7 +169,7 @@ export const queueDlqRedrive = clusterCommand({
   },
 });
 
-export const queueDlqPurge = clusterCommand({
+const queueDlqPurge = clusterCommand({
   name: "queue dlq purge",
   summary: "Remove the messages of a queue that died",
   synonyms: ["queue dlq clear", "queue dlq empty"],
@@ -326,3 +326,5 @@ function explainLeft(left: readonly LeftDeadLetter[]): string[] {
     return `${count} left (${names.join(", ")}${more}): ${reason}`;
   });
 }
+
+export const deadLetterCommands = [queueDlqLs, queueDlqRedrive, queueDlqPurge];

@@ -13,7 +13,7 @@ import { checkOrigin, redriveJson } from "./queue_dlq.ts";
 
 const queueArgument = { name: "QUEUE", help: "The queue that the messages died in." } as const;
 
-export const queueDlqRedrives = clusterCommand({
+const queueDlqRedrives = clusterCommand({
   name: "queue dlq redrives",
   summary: "List the redrives in the background of a queue, and how far they are",
   description: [
@@ -51,7 +51,7 @@ export const queueDlqRedrives = clusterCommand({
   },
 });
 
-export const queueDlqCancel = clusterCommand({
+const queueDlqCancel = clusterCommand({
   name: "queue dlq cancel",
   summary: "End a redrive in the background; what has gone back stays there",
   synonyms: ["queue dlq stop"],
@@ -93,3 +93,5 @@ async function redrivesOf(client: Client, name: string): Promise<readonly Redriv
 function isRunning({ state }: RedriveInfo): boolean {
   return state === "running";
 }
+
+export const redriveCommands = [queueDlqRedrives, queueDlqCancel];

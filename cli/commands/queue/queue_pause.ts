@@ -7,7 +7,7 @@
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { queueArgument } from "../../flags/common_arguments.ts";
 
-export const queuePause = clusterCommand({
+const queuePause = clusterCommand({
   name: "queue pause",
   summary: "Stop the deliveries of a queue",
   synonyms: ["queue stop", "pause"],
@@ -26,7 +26,7 @@ export const queuePause = clusterCommand({
   },
 });
 
-export const queueResume = clusterCommand({
+const queueResume = clusterCommand({
   name: "queue resume",
   summary: "Let the deliveries of a paused queue go on",
   synonyms: ["queue continue", "queue unpause", "queue start", "resume"],
@@ -41,3 +41,5 @@ export const queueResume = clusterCommand({
     return { json: { name, paused: false }, text: `resumed queue ${name}` };
   },
 });
+
+export const pauseCommands = [queuePause, queueResume];

@@ -39,7 +39,7 @@ const scheduleArguments = [
   { name: "ID", help: "The schedule: flowmq queue schedule ls lists them." },
 ] as const;
 
-export const queueScheduleAdd = clusterCommand({
+const queueScheduleAdd = clusterCommand({
   name: "queue schedule add",
   summary: "Publish a message again and again, by cron or every so often",
   synonyms: ["queue schedule create", "queue schedule new", "cron"],
@@ -153,7 +153,7 @@ async function readBody(path: string): Promise<Uint8Array> {
   );
 }
 
-export const queueScheduleLs = clusterCommand({
+const queueScheduleLs = clusterCommand({
   name: "queue schedule ls",
   summary: "List the schedules of a queue, with the next time each is due",
   synonyms: ["queue schedule list", "queue schedules"],
@@ -187,7 +187,7 @@ export const queueScheduleLs = clusterCommand({
   },
 });
 
-export const queueSchedulePause = clusterCommand({
+const queueSchedulePause = clusterCommand({
   name: "queue schedule pause",
   summary: "Let a schedule rest",
   synonyms: ["queue schedule stop", "queue schedule disable"],
@@ -202,7 +202,7 @@ export const queueSchedulePause = clusterCommand({
   },
 });
 
-export const queueScheduleResume = clusterCommand({
+const queueScheduleResume = clusterCommand({
   name: "queue schedule resume",
   summary: "Let a paused schedule go on, with the next due time after now",
   synonyms: ["queue schedule start", "queue schedule enable"],
@@ -217,7 +217,7 @@ export const queueScheduleResume = clusterCommand({
   },
 });
 
-export const queueScheduleRm = clusterCommand({
+const queueScheduleRm = clusterCommand({
   name: "queue schedule rm",
   summary: "Remove a schedule; what it has published stays",
   synonyms: ["queue schedule remove", "queue schedule delete", "queue schedule del"],
@@ -253,3 +253,11 @@ function dueTimes({ timing, nextMs, paused }: ScheduleInfo): string[] {
   }
   return shown.length < SHOWN ? shown : [...shown, "…"];
 }
+
+export const scheduleCommands = [
+  queueScheduleAdd,
+  queueScheduleLs,
+  queueSchedulePause,
+  queueScheduleResume,
+  queueScheduleRm,
+];

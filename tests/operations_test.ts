@@ -1,0 +1,66 @@
+/**
+ * The parts of an operation that the compiler cannot connect. See "Adding an operation" in ARCHITECTURE.md.
+ *
+ * @module
+ */
+
+import { assert, assertEquals } from "@std/assert";
+import { AUDITED_KINDS, PERMISSIONS } from "../broker/clients/permissions.ts";
+import { commands } from "../cli/commands/mod.ts";
+import { type CommandDeclaration, COMMANDS } from "../queue/format/command_table.ts";
+import { LEVEL_VERSIONS } from "../queue/format/feature_level.ts";
+import { VERBS } from "../queue/tables/access.ts";
+import { type ClientRequest, RequestType, versionFor } from "../wire/mod.ts";
+import { repositoryRoot } from "./paths.ts";
+
+/** The rows of the Markdown table whose first two columns have these headings. */
+function table(page: string, first: string, second: string): string[][] {
+  const rows = Deno.readTextFileSync(`${repositoryRoot}docs/${page}`).split("\n")
+    .map((line) => line.split("|").slice(1, -1).map((cell) => cell.trim()));
+  const head = rows.findIndex(([a, b]) => a === first && b === second);
+  assert(head >= 0, `${page} has no table of ${first}`);
+  return rows.slice(head + 2, rows.findIndex((row, i) => i > head && row.length === 0));
+}
+
+function sources(folder: string): string[] {
+  return [...Deno.readDirSync(folder)].flatMap(({ name, isDirectory }) => {
+    if (isDirectory) return sources(`${folder}/${name}`);
+    return name.endsWith("_test.ts") ? [] : [Deno.readTextFileSync(`${folder}/${name}`)];
+  });
+}
+
+Deno.test("every declared command is listed in cli/commands/mod.ts", () => {
+  const declared = sources(`${repositoryRoot}cli/commands`).join("")
+    .matchAll(/(?:cluster|define)Command\(\{\s+name: "([^"]+)"/g);
+  assertEquals(
+    new Set(commands.map(({ name }) => name)),
+    new Set(declared.map(([, name]) => name)),
+  );
+});
+
+Deno.test("docs/PROTOCOL.md has the permission of every request", () => {
+  const documented = new Map<string, string>();
+  let previous = "";
+  for (const [kind, , takes] of table("PROTOCOL.md", "request", "type")) {
+    documented.set(kind!, previous = takes === "the same" ? previous : takes!);
+  }
+  for (const [kind, [, ...verbs]] of Object.entries(PERMISSIONS)) {
+    const expected = verbs.length === VERBS.length
+      ? "any"
+      : verbs.map((verb) => `\`${verb}\``).join(" or ") || "–";
+    // After a comma comes a permission for a second queue, which the table of permissions does not have.
+    assertEquals(documented.get(kind)?.split(",")[0], expected, kind);
+  }
+});
+
+Deno.test("docs/SECURITY.md lists exactly the audited requests", () => {
+  const names = table("SECURITY.md", "area", "actions").join().match(/(?<=`)\w+(?=`)/g)!;
+  assertEquals(new Set(names.filter((name) => name !== "secureAdmin")), new Set(AUDITED_KINDS));
+});
+
+Deno.test("a request needs the feature of the log command that has its name", () => {
+  for (const [kind, { level = 0 }] of Object.entries<CommandDeclaration>(COMMANDS)) {
+    if (level === 0 || !(kind in RequestType)) continue;
+    assertEquals(versionFor(kind as ClientRequest["kind"]), LEVEL_VERSIONS[level], kind);
+  }
+});
