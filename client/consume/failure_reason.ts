@@ -23,6 +23,40 @@ export function reasonOf(value: unknown): string | undefined {
   }
 }
 
+/** The most errors of a chain of causes that have their stack stored. */
+const stackErrorsMax = 3;
+
+/** A stack frame of V8, and one of Firefox or Safari. */
+const FRAME = /^(\s+at |[^\s@]*@.*:\d+:\d+$)/;
+
+/**
+ * The names and top frames of an error and its causes, in up to `bytesMax` bytes; `undefined` if no frame fits. Their
+ * messages are left out, because the reason has them.
+ */
+export function stackOf(value: unknown, bytesMax: number): string | undefined {
+  const chain: string[][] = [];
+  try {
+    for (let depth = 0; hasMessage(value) && depth < stackErrorsMax; depth++, value = value.cause) {
+      const frames = `${value.stack}`.split("\n").filter((line) => FRAME.test(line));
+      const title = `${chain.length === 0 ? "" : "Caused by: "}${value.name}`;
+      if (frames.length > 0) chain.push([title, ...frames].map((line) => line.toWellFormed()));
+    }
+  } catch {
+    // A getter has thrown. The frames so far are still useful.
+  }
+  const lines: string[] = [];
+  let left = bytesMax;
+  for (const [i, all] of chain.entries()) {
+    // Each error gets a share, because the last cause is often the one that matters.
+    let share = left / (chain.length - i);
+    const fitting = all.filter((line) => (share -= utf8Length(line) + 1) >= 0);
+    if (fitting.length < 2) continue;
+    lines.push(...fitting);
+    left -= utf8Length(fitting.join("\n")) + 1;
+  }
+  return lines.length === 0 ? undefined : lines.join("\n");
+}
+
 function textOf(value: unknown, depth: number): string {
   if (typeof value === "string") return value;
   if (typeof value !== "object" || value === null) return String(value);

@@ -6,23 +6,25 @@
 
 import {
   messageTimeMsMax,
+  reasonBytesMax,
   type SettleCommand,
   type Settled,
   SettleOperation,
   SettleStatus,
+  utf8Length,
 } from "../../wire/mod.ts";
 import { type FlowMQError, LeaseExpiredError } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
-import { hasMessage, reasonOf } from "./failure_reason.ts";
+import { hasMessage, reasonOf, stackOf } from "./failure_reason.ts";
 import type { Posting } from "./posting.ts";
 import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
 import type { PartitionPlace } from "../cluster/partitions.ts";
 import { warnOnce } from "../common/warnings.ts";
 
 /** What a nack, a release or a rejection says besides. */
-export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason">;
+export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason" | "stack">;
 
-const settleOptionNames: OptionNames<SettleOptions> = ["delayMs", "reason"];
+const settleOptionNames: OptionNames<Omit<SettleOptions, "stack">> = ["delayMs", "reason"];
 
 /** For an ack or an extension, and a nack that says nothing more. */
 export const plainSettle: SettleOptions = {};
@@ -44,7 +46,9 @@ export function readSettleOptions(what: "nack" | "release", given: unknown): Set
 /** The options of a rejection, or a nack or a release without a delay. */
 export function withReason(value: unknown): SettleOptions {
   const reason = reasonOf(value);
-  return reason === undefined ? plainSettle : { reason };
+  if (reason === undefined) return plainSettle;
+  const stack = stackOf(value, reasonBytesMax - utf8Length(reason));
+  return stack === undefined ? { reason } : { reason, stack };
 }
 
 /** How long a message waits that was released with a delay that cannot be. At once, it would come again and again. */
@@ -134,7 +138,7 @@ export class SettleBatch {
   isFor(operation: SettleOperation, options: SettleOptions): boolean {
     return this.posting === undefined && this.operation === operation &&
       this.options.delayMs === options.delayMs &&
-      this.options.reason === options.reason;
+      this.options.reason === options.reason && this.options.stack === options.stack;
   }
 
   /** The outcome of the batch; never rejects. */

@@ -142,9 +142,9 @@ export class LeaseSettler {
 
   async #add(word: Word, partition: PartitionInfo, timeoutMs: number): Promise<SettleResult> {
     const { leaseId, place: { offset, deliveryCount, isShared }, operation, options } = word;
-    const { delayMs = "", leaseMs = "", reason = "" } = options;
-    const name =
-      `${partition.id} ${isShared} ${operation} ${delayMs} ${leaseMs} ${timeoutMs} ${reason}`;
+    const { delayMs = "", leaseMs = "", reason = "", stack = "" } = options;
+    const name = `${partition.id} ${isShared} ${operation} ${delayMs} ${leaseMs} ${timeoutMs} ` +
+      `${reason.length} ${reason}${stack}`;
     let batch = this.#open.get(name);
     if (batch === undefined || batch.offsets.length >= clientLimits.settleCountSoft) {
       if (this.#open.size === 0) atEndOfTurn(() => this.#gathered, () => this.#flush());

@@ -97,6 +97,8 @@ export interface SettleCommand {
   readonly delayMs?: number;
   /** For a nack, a reject or a return: why, in up to 1,024 bytes. For people. */
   readonly reason?: string;
+  /** The stack trace of the reason, for the dead letter. Ignored without the feature `errorStacks`. */
+  readonly stack?: string;
   /** For an extension of loose leases: how long they last from now on, instead of as long as before. */
   readonly leaseMs?: number;
 }

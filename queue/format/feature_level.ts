@@ -94,6 +94,8 @@ export const FEATURES = {
   retroactiveSettings: 3,
   /** A delayed message can be made ready by its id (`promoteMessage`). */
   promotions: 3,
+  /** A dead letter has the stack trace of its last error (`outcomes.ts`). */
+  errorStacks: 3,
 } as const;
 
 /** The name of a feature. */

@@ -39,6 +39,8 @@ interface Owner {
   readonly isForDead: boolean;
   /** Whether the machines of all nodes follow the rule about suspects. */
   readonly knowsSuspects: boolean;
+  /** Whether dead letters get the stack trace of their error. */
+  readonly storesStacks: boolean;
   readonly tally: Tally;
 }
 
@@ -50,7 +52,7 @@ interface OutcomesTables {
 }
 
 /** What the holder of a message says of it. */
-type HolderWords = Pick<SettleCommand, "operation" | "delayMs" | "reason" | "leaseMs">;
+type HolderWords = Pick<SettleCommand, "operation" | "delayMs" | "reason" | "stack" | "leaseMs">;
 
 /** Why a consumer lost a message that it did not settle. */
 export type Failure = "leaseExpired" | "sessionTimedOut";
@@ -158,18 +160,18 @@ export class Outcomes {
     offset: number,
     holder: Consumer,
     deliveryCount: number,
-    { operation, delayMs, reason, leaseMs }: HolderWords,
+    { operation, delayMs, reason, stack, leaseMs }: HolderWords,
     nowMs: number,
   ): void {
     switch (operation) {
       case SettleOperation.ack:
         return this.end(offset, "acked", holder, deliveryCount);
       case SettleOperation.nack:
-        return this.nack(offset, holder, nowMs, reason, delayMs);
+        return this.nack(offset, holder, nowMs, reason, delayMs, stack);
       case SettleOperation.extend:
         return this.#messages.leases.extend(this.#messages.leaseOf(offset), nowMs, leaseMs);
       case SettleOperation.reject:
-        return this.reject(offset, holder, nowMs, reason);
+        return this.reject(offset, holder, nowMs, reason, stack);
       case SettleOperation.return:
         return this.return(offset, holder, nowMs, reason, delayMs);
     }
@@ -224,9 +226,10 @@ export class Outcomes {
     nowMs: number,
     detail?: string,
     delayMs?: number,
+    stack?: string,
   ): void {
     this.#note(HappeningKind.nacked, offset, consumer, detail);
-    this.#fail(offset, nowMs, detail, delayMs, false);
+    this.#fail(offset, nowMs, detail, delayMs, false, stack);
   }
 
   /**
@@ -245,11 +248,11 @@ export class Outcomes {
   }
 
   /** Ends a message that a consumer has rejected. If the outbox is full, it waits instead. */
-  reject(offset: number, consumer: Consumer, nowMs: number, detail?: string): void {
+  reject(offset: number, consumer: Consumer, nowMs: number, detail?: string, stack?: string): void {
     this.#note(HappeningKind.rejected, offset, consumer, detail);
     if (this.#partition.isForDead) return this.end(offset, "dropped");
     const deliveryCount = this.#messages.deliveryCountOf(offset);
-    if (this.#bury(offset, deliveryCount, "rejected", detail, nowMs)) return;
+    if (this.#bury(offset, deliveryCount, "rejected", detail, nowMs, stack)) return;
     this.#messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount);
   }
 
@@ -334,6 +337,7 @@ export class Outcomes {
     detail: string | undefined,
     delayMs: number | undefined,
     isLost: boolean,
+    stack?: string,
   ): void {
     const { id, settings } = this.#partition.identity;
     const deliveryCount = this.#messages.deliveryCountOf(offset);
@@ -347,7 +351,7 @@ export class Outcomes {
     const isSpared = isUnclear && !this.suspects.has(offset);
     if (isUnclear && failures >= maxDeliveries - 1) this.#suspect(offset);
     if (isMortal && failures >= maxDeliveries && !isSpared) {
-      if (this.#bury(offset, deliveryCount, "maxDeliveries", detail, nowMs)) return;
+      if (this.#bury(offset, deliveryCount, "maxDeliveries", detail, nowMs, stack)) return;
       waitMs = FULL_RETRY_MS;
     }
     if (waitMs > 0) this.#messages.delay(offset, nowMs + waitMs, deliveryCount);
@@ -381,6 +385,7 @@ export class Outcomes {
     reason: DeathReason,
     detail: string | undefined,
     atMs: number,
+    stack?: string,
   ): boolean {
     const { queueName: queue, number: partition, settings } = this.#partition.identity;
     const { batches } = this.#ranges;
@@ -395,6 +400,7 @@ export class Outcomes {
       deliveryCount,
       reason,
       ...(detail === undefined ? {} : { detail }),
+      ...(stack === undefined || !this.#partition.storesStacks ? {} : { stack }),
       atMs,
     }, deadLetterQueueOf(queue, settings));
     if (isTaken) this.end(offset, "dead", undefined, deliveryCount, reason);

@@ -58,7 +58,7 @@ export type QueueState = Pick<
 /** What a consumer says about deliveries. */
 export type SettleWords = Pick<
   SettleCommand,
-  "operation" | "offsets" | "deliveryCounts" | "delayMs" | "reason"
+  "operation" | "offsets" | "deliveryCounts" | "delayMs" | "reason" | "stack"
 >;
 
 /** A partition, and everything that may happen to it. */
@@ -114,6 +114,11 @@ export class Partition {
   /** Whether suspects are delivered alone: see `outcomes.ts`. */
   get knowsSuspects(): boolean {
     return hasFeature(this.#shard.level, "poisonCandidates");
+  }
+
+  /** Whether dead letters get the stack trace of their error. */
+  get storesStacks(): boolean {
+    return hasFeature(this.#shard.level, "errorStacks");
   }
 
   /** Counts what happens to its messages. */

@@ -97,7 +97,7 @@ export class Outbox {
     if (this.room <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
-    const { deliveryCount, reason, detail, atMs } = death;
+    const { deliveryCount, reason, detail, stack, atMs } = death;
     this.#add({
       id: this.#nextId++,
       target,
@@ -110,6 +110,7 @@ export class Outbox {
         deliveryCount,
         reason,
         ...(detail === undefined ? {} : { detail }),
+        ...(stack === undefined ? {} : { stack }),
         atMs,
       },
     });
@@ -167,7 +168,11 @@ export class Outbox {
     const transfer = this.#transfers.get(id);
     if (transfer === undefined) return;
     this.done(id);
-    this.#add({ ...transfer, id: this.#nextId++, target });
+    const answer = { ...transfer, id: this.#nextId++, target };
+    if (transfer.death?.stack === undefined) return this.#add(answer);
+    // The requester may have no permission to read dead letters, so it gets no details of the worker's code.
+    const { stack: _, ...death } = transfer.death;
+    this.#add({ ...answer, death });
   }
 
   /**

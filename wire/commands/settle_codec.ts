@@ -11,8 +11,8 @@
  * 36  u32 optionBytes, 0 where there are no options
  * 40  u64 × count   offsets
  *     u32 × count   delivery counts
- *     CBOR map of optionBytes: delayMs (nack and return), reason (nack, reject and return), leaseMs (extend), as far
- *     as they are given
+ *     CBOR map of optionBytes: delayMs (nack and return), reason (nack, reject and return), stack (with a reason),
+ *     leaseMs (extend), as far as they are given
  * ```
  *
  * Session 0 settles messages that belong to no session: as consumer 1 by shared leases, or else as consumer 0. Only there,
@@ -55,7 +55,7 @@ const operationOffset = commandHeaderBytes + 12;
 const countOffset = commandHeaderBytes + 16;
 const optionBytesOffset = commandHeaderBytes + 20;
 const settleListOffset = commandHeaderBytes + 24;
-/** Enough for a time and the longest reason. */
+/** Enough for a time and the longest reason. A stack shares the reason's limit, so older nodes accept and ignore it. */
 const optionBytesMax = reasonBytesMax + 64;
 
 /** Encodes a command that settles, with the time 0. */
@@ -85,11 +85,12 @@ export function encodeSettleFrame(
   return frame;
 }
 
-function encodeSettleOptions({ delayMs, reason, leaseMs }: SettleCommand): Uint8Array {
+function encodeSettleOptions({ delayMs, reason, stack, leaseMs }: SettleCommand): Uint8Array {
   if (delayMs === undefined && reason === undefined && leaseMs === undefined) return emptyBytes;
   return encodeCbor({
     ...(delayMs === undefined ? {} : { delayMs }),
     ...(reason === undefined ? {} : { reason }),
+    ...(stack === undefined ? {} : { stack }),
     ...(leaseMs === undefined ? {} : { leaseMs }),
   });
 }
@@ -165,7 +166,7 @@ const settleOptions = readerOf({
 function readSettleOptions(
   command: Uint8Array,
   optionBytes: number,
-): Pick<SettleCommand, "delayMs" | "reason" | "leaseMs"> {
+): Pick<SettleCommand, "delayMs" | "reason" | "stack" | "leaseMs"> {
   const map = decodeCborMap(command.subarray(command.length - optionBytes));
   const options = settleOptions(map, "options");
   const { delayMs, reason, leaseMs } = options;
@@ -186,7 +187,9 @@ function readSettleOptions(
       `Cannot settle by operation ${operation} with a reason of ${utf8Length(reason)} bytes`,
     );
   }
-  return options;
+  // Never an error: an older leader commits this field without checking it.
+  const { stack } = map;
+  return typeof stack === "string" && reason !== undefined ? { ...options, stack } : options;
 }
 
 /**

@@ -36,7 +36,7 @@ export const keyBytesMax = 65_535;
 /** The longest digest that goes with such a text, in bytes of UTF-8. */
 export const uniqueDigestBytesMax = 64;
 
-/** The longest reason of a nack or a rejection, in bytes of UTF-8. */
+/** The longest reason of a nack or a rejection, together with its stack, in bytes of UTF-8. */
 export const reasonBytesMax = 1_024;
 
 /** The longest message of an error, in UTF-16 code units: it may quote what a client has sent. */
