@@ -53,6 +53,8 @@ export class Core {
   pendingChangeIndex = 0;
   /** An entry that this node has acknowledged and no longer has, or 0. */
   lostIndex = 0;
+  /** An entry that is committed here, and in whose place the leader has committed another one; or 0. */
+  divergedIndex = 0;
   /** The newest membership change applied here. */
   appliedChangeIndex = 0;
   termFirstIndex = 0;

@@ -55,7 +55,7 @@ function noteHandedOut(core: Core, entries: readonly Entry[]): void {
 }
 
 /** The commit index as far as it may be written: a crash must not put other entries in its place. */
-function commitHint({ log }: Core): number {
+export function commitHint({ log }: Core): number {
   // Until a snapshot is durable, a crash leaves the log that it replaces, whose end may be of no worth.
   if (log.hasPendingSnapshot) return 0;
   return Math.min(log.commitIndex, log.durableIndex);

@@ -9,7 +9,7 @@ import { Core } from "./core.ts";
 import { campaign } from "./elections.ts";
 import { type ConfigChange, encodeConfigChange } from "./state/membership.ts";
 import type { Message } from "./state/messages.ts";
-import { applied, hasReady, persisted, takeReady } from "./output.ts";
+import { applied, commitHint, hasReady, persisted, takeReady } from "./output.ts";
 import { admit, admitChange } from "./proposals.ts";
 import { READS_MAX, requestRead } from "./reads.ts";
 import type {
@@ -298,6 +298,19 @@ export class Raft {
    */
   get lostIndex(): number {
     return this.#core.lostIndex;
+  }
+
+  /** The commit index as far as it may be stored. */
+  get commitHint(): number {
+    return commitHint(this.#core);
+  }
+
+  /**
+   * An entry that is committed here, and in whose place the leader has committed another one; or 0. The disk of
+   * another node was rolled back, and this node may have the only copy: it must not follow that leader.
+   */
+  get divergedIndex(): number {
+    return this.#core.divergedIndex;
   }
 
   /** Whether there is something to do. */

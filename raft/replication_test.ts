@@ -11,7 +11,7 @@ import {
   text,
 } from "./_test_group.ts";
 import { InvariantError } from "./state/invariant.ts";
-import type { Message } from "./mod.ts";
+import { EntryKind, type Message } from "./mod.ts";
 
 function accepted(from: number, index: number, term = 1): Message {
   return {
@@ -388,6 +388,18 @@ Deno.test("What a snapshot replaces does not count as committed after a crash be
   assertEquals([ready.snapshot, ready.hardState?.term], [snapshot, 2]);
   storage.setHardState(ready.hardState!);
   assertEquals(makeRaft({ storage }).commitIndex, 0);
+});
+
+Deno.test("A follower neither acknowledges nor follows a leader that contradicts its committed entries", () => {
+  const raft = makeRaft({ storage: storageOf([1, 2, 3], [1, 1, 1]) });
+  raft.step({ kind: "heartbeat", from: 2, to: 1, term: 1, commit: 3, round: 1 });
+  const entries = [{ index: 3, term: 2, kind: EntryKind.command, data: bytes("other") }];
+  const head = { from: 3, to: 1, term: 2, previousIndex: 2, previousTerm: 1, entries };
+  raft.step({ kind: "appendRequest", ...head, commit: 2 });
+  assertEquals(raft.divergedIndex, 0, "the leader may be a deposed one");
+  raft.step({ kind: "appendRequest", ...head, commit: 3 });
+  assertEquals(raft.divergedIndex, 3);
+  assert(!JSON.stringify(raft.ready()).includes("appendResponse"));
 });
 
 Deno.test("A node whose disk lost what it had acknowledged says so instead of pretending", () => {

@@ -37,8 +37,17 @@ function heard(core: Core, leader: number): void {
 function handleAppend(core: Core, message: AppendRequest): void {
   const { log } = core;
   const { from, previousIndex, previousTerm, entries } = message;
+  if (previousIndex <= log.commitIndex) {
+    const shared = entries[Math.min(log.commitIndex - previousIndex, entries.length) - 1];
+    const { index, term } = shared ?? { index: previousIndex, term: previousTerm };
+    if (log.contradictsCommitted(index, term)) {
+      // Until the leader has committed its entry, it may just be a deposed one.
+      if (message.commit >= firstDifference(core, message)) core.divergedIndex = index;
+      return;
+    }
+  }
   if (previousIndex < log.commitIndex) {
-    // An old message: the logs surely agree up to the commit index.
+    // An old message: the logs agree up to the commit index.
     core.acknowledge(from, log.commitIndex);
     return;
   }
@@ -63,6 +72,13 @@ function handleAppend(core: Core, message: AppendRequest): void {
   });
 }
 
+/** The first position of an append that contradicts the committed log. There must be one. */
+function firstDifference({ log }: Core, message: AppendRequest): number {
+  const { previousIndex, previousTerm, entries } = message;
+  if (log.contradictsCommitted(previousIndex, previousTerm)) return previousIndex;
+  return entries.find(({ index, term }) => log.contradictsCommitted(index, term))!.index;
+}
+
 function handleHeartbeat(core: Core, message: Heartbeat): void {
   if (message.commit > core.log.lastIndex) {
     // This node has acknowledged that entry in this term, and its disk has lost it: it cannot be trusted.
@@ -82,6 +98,11 @@ function handleHeartbeat(core: Core, message: Heartbeat): void {
 
 function handleSnapshot(core: Core, message: InstallSnapshot): void {
   const { snapshot, from } = message;
+  const { index, term } = snapshot.metadata;
+  if (core.log.contradictsCommitted(index, term)) {
+    core.divergedIndex = Math.min(index, core.log.commitIndex);
+    return;
+  }
   restore(core, snapshot);
   core.acknowledge(from, core.log.commitIndex);
 }

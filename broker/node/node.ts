@@ -46,6 +46,7 @@ import { peerDialer, peerProofs } from "../peers/peer_dialer.ts";
 import { PeerNetwork } from "../peers/peer_network.ts";
 import { PeerPlaces } from "../peers/peer_places.ts";
 import { lastEntryAtMs } from "../recovery/survivor.ts";
+import { DivergedLogError, DivergedNodeError } from "../replication/divergence.ts";
 import { StaleReplicaError } from "../replication/replacement.ts";
 import { whenServing } from "../shard/readiness.ts";
 import { isDamage } from "../shard/replica_opener.ts";
@@ -136,6 +137,7 @@ export interface RunningNode {
  * @throws {CorruptRecordError} If the log is damaged, and there is no other node to repair it from.
  * @throws {DuplicateNodeError} If the directory is a copy of a running node's.
  * @throws {SecondClusterError} If the directory was bootstrapped at the address of another cluster's member.
+ * @throws {DivergedNodeError} If the directory has committed entries that the cluster has lost.
  * @throws {ListenError} If an address cannot be had.
  */
 export async function startNode(
@@ -152,6 +154,8 @@ export async function startNode(
     listeners.push(listenOn(runtime, config.listen, config.tls));
     listeners.push(listenOn(runtime, config.peerListen, config.peerTls));
     directory = await openDirectory(config, runtime, signal);
+    const { divergedShard = null } = directory.meta;
+    if (divergedShard !== null) throw new DivergedNodeError(directory.path, divergedShard);
     const avoided = await checkNotCopy(config, runtime, directory);
     node = new Node(config, runtime, directory, listeners as [Listener, Listener], avoided);
     await node.start(signal, begun);
@@ -665,6 +669,11 @@ class Node implements RunningNode {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
     this.#log.error("The node cannot go on", { error: error.message });
+    if (shard !== undefined && error.name === DivergedLogError.NAME) {
+      const failure = new DivergedNodeError(this.#directory.path, shard.id);
+      const tell = () => this.#tellFailure(failure);
+      return void this.#directory.setOrigin({ divergedShard: shard.id }).then(tell, tell);
+    }
     if (shard === undefined || !this.#members.hasCopies || !isDamage(error)) {
       return this.#tellFailure(error);
     }

@@ -71,6 +71,10 @@ export async function recoverNode(
   }
 
   try {
+    // From here on, the history of this node is the one that counts.
+    if (directory.meta.divergedShard !== undefined) {
+      await directory.setOrigin({ divergedShard: null });
+    }
     // Shards that were still being added are empty, and count the lost nodes as voters.
     for (const shard of shardsIn(files, path)) {
       if (shard >= sources.length) await directory.giveUp(shard);

@@ -61,6 +61,7 @@ import { LeaderSearch } from "./leader_search.ts";
 import { liveSetOf } from "../snapshots/live_set.ts";
 import { LogTime } from "../time/log_time.ts";
 import { openMachine } from "../snapshots/machine_codec.ts";
+import { DivergedLogError } from "../replication/divergence.ts";
 import { openRaft } from "../replication/open_raft.ts";
 import { PendingReads, type ReadCallback } from "./pending_reads.ts";
 import { Permits } from "../clients/permits.ts";
@@ -333,7 +334,8 @@ export class Shard implements RunningShard {
     this.#change(() => {
       this.#host.observer?.received?.(this, message);
       this.#raft.step(message);
-      const { lostIndex } = this.#raft;
+      const { lostIndex, divergedIndex } = this.#raft;
+      if (divergedIndex > 0) throw new DivergedLogError(this.id, divergedIndex);
       if (lostIndex > 0) {
         throw new ForgottenEntriesError(this.id, lostIndex, this.store.lastIndex());
       }
@@ -386,7 +388,7 @@ export class Shard implements RunningShard {
     this.#failPending();
     this.access.check();
     this.#proposals.tellRoom(true);
-    await this.store.close().catch((error) => this.#fail(error));
+    await this.store.close(this.#raft.commitHint).catch((error) => this.#fail(error));
   }
 
   #reclaim(): void {

@@ -10,6 +10,7 @@
 import type { HardState, InstallSnapshot, Raft, Snapshot } from "../../raft/mod.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
 import type { StagedShard } from "../../storage/mod.ts";
+import { DivergedLogError } from "../replication/divergence.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
 /** Log and state of another node. */
@@ -45,6 +46,11 @@ export class SnapshotInstaller {
   /** A snapshot has arrived, with the log that it needs: asks the core. */
   offer(message: InstallSnapshot, staged: StagedShard, machine: ShardMachine): void {
     if (this.#shard.isClosed) return staged.abandon();
+    const own = this.#shard.machine;
+    if (own.terms.isMissingFrom(machine.terms)) {
+      staged.abandon();
+      return this.#fail(new DivergedLogError(this.#shard.id, own.appliedIndex));
+    }
     this.discard();
     this.#arrived = { message, staged, machine };
     this.#shard.step(message);

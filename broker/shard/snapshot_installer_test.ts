@@ -1,4 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
+import { TermHistory } from "../../queue/machine/term_history.ts";
 import type { ShardMachine } from "../../queue/mod.ts";
 import type { InstallSnapshot, Raft, Snapshot } from "../../raft/mod.ts";
 import type { StagedShard } from "../../storage/mod.ts";
@@ -10,6 +11,7 @@ class Rig {
   readonly events: string[] = [];
   readonly shard = {
     isClosed: false,
+    machine: { terms: new TermHistory() },
     store: {
       term: (index: number) => index <= 9 ? 2 : undefined,
       installSnapshot: (_: unknown, staged: { readonly name: string }) => {

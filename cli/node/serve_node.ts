@@ -22,6 +22,7 @@ import type { Address, Listener, NodeRuntime } from "../../runtime/runtime.ts";
 import { joinCluster, JoinRefusedError } from "../../broker/node/join.ts";
 import { LeftOutNodeError, RemovedNodeError } from "../../storage/files/errors.ts";
 import { type DataDirectoryMeta, readMeta } from "../../storage/mod.ts";
+import { DivergedNodeError } from "../../broker/replication/divergence.ts";
 import { SecondClusterError } from "../../broker/cluster/bootstrap_guard.ts";
 import { DuplicateNodeError } from "../../broker/peers/duplicates.ts";
 import type { NodePlace } from "./node_place.ts";
@@ -227,8 +228,11 @@ async function start(
   }
 }
 
-function isIdentityConflict(error: unknown): error is DuplicateNodeError | SecondClusterError {
-  return error instanceof DuplicateNodeError || error instanceof SecondClusterError;
+function isIdentityConflict(
+  error: unknown,
+): error is DuplicateNodeError | SecondClusterError | DivergedNodeError {
+  return error instanceof DuplicateNodeError || error instanceof SecondClusterError ||
+    error instanceof DivergedNodeError;
 }
 
 function identityFailure(cause: Error): CommandError {

@@ -82,6 +82,8 @@ export const FEATURES = {
   atomicRestores: 3,
   /** The time of the last backup is stored. */
   backupTimes: 3,
+  /** The state records where recent terms ended (`term_history.ts`). */
+  termHistory: 3,
   /** The digest of an `Idempotency-Key` covers more than the message's body (`http/api/idempotency.ts`). */
   idempotencyDigests: 3,
   /** Transfers and schedules follow a key that has moved to a newer partition (`admission.ts`). */

@@ -144,6 +144,14 @@ export interface ShardPart {
   readonly members?: MemberList;
   /** In shard 0 only, and not before feature level 3; absent until the first backup. */
   readonly lastBackups?: LastBackups;
+  /** The recent terms, the oldest first. Not before feature level 3. */
+  readonly terms?: readonly TermEnd[];
+}
+
+/** The last command of a term, so far. */
+export interface TermEnd {
+  readonly term: number;
+  readonly lastIndex: number;
 }
 
 /** When the last backups were completed, in milliseconds since the epoch by the calendar of the cluster. */

@@ -84,6 +84,7 @@ import type { SessionInfo } from "../sessions/session_table.ts";
 import { changeMembers } from "./member_commands.ts";
 import { applyBackupCommand } from "./restore_commands.ts";
 import { changeShards, type ShardNumbers } from "./shard_numbers.ts";
+import type { TermHistory } from "./term_history.ts";
 import { ShardTables } from "./shard_tables.ts";
 import { type Tally, UNREAD } from "../partition/tally.ts";
 import { hashAll } from "./state_hash.ts";
@@ -200,6 +201,10 @@ export class ShardMachine {
     return this.#tables.level;
   }
 
+  get terms(): TermHistory {
+    return this.#tables.terms;
+  }
+
   /**
    * Carries out one command. Whatever is due at its timestamp happens first; at the end, ready
    * messages are delivered to consumers with credit.
@@ -219,6 +224,7 @@ export class ShardMachine {
     expireSessions(tables);
     const reply = this.#execute(meta, command);
     tables.dispatch();
+    if (hasFeature(tables.level, "termHistory")) tables.terms.applied(meta);
     return reply;
   }
 

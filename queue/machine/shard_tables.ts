@@ -50,6 +50,7 @@ import { TextRoom } from "../messages/remembered_texts.ts";
 import { Tombstones } from "../moves/tombstones.ts";
 import { UNREAD } from "../partition/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
+import { TermHistory } from "./term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
 /** The tables of one shard. */
@@ -86,6 +87,7 @@ export class ShardTables {
   readonly departures: Departures;
   /** By id: the partitions that are coming here from other shards, in the order in which they began to. */
   readonly arrivals = new Map<number, Arrival>();
+  readonly terms = new TermHistory();
   appliedIndex = 0;
   /** The time of the log. */
   nowMs = 0;
@@ -260,6 +262,7 @@ export class ShardTables {
       ...(shards === undefined ? {} : { shards }),
       ...(members === undefined ? {} : { members }),
       ...(this.lastBackups === undefined ? {} : { lastBackups: this.lastBackups }),
+      ...(hasFeature(this.level, "termHistory") ? { terms: this.terms.capture() } : {}),
     };
     return new MachineCapture([
       [head],
@@ -284,6 +287,7 @@ export class ShardTables {
     this.level = part.level ?? 0;
     this.calendarAheadMs = part.calendarAheadMs ?? 0;
     this.lastBackups = part.lastBackups;
+    this.terms.restore(part.terms ?? []);
     for (const id of part.tombstones) this.tombstones.add(id);
     if (part.catalog !== undefined) this.catalog?.restoreNumbers(part.catalog);
     if (part.access !== undefined) this.access.restoreNumbers(part.access);

@@ -126,6 +126,13 @@ export class RaftLog {
     return this.term(index) === term;
   }
 
+  /** Whether a log with this entry is certain to differ from the committed part of this one. Terms never fall along a log. */
+  contradictsCommitted(index: number, term: number): boolean {
+    if (index > this.#commitIndex) return term < this.term(this.#commitIndex)!;
+    const own = this.term(index);
+    return own === undefined ? term > this.term(this.firstIndex - 1)! : own !== term;
+  }
+
   /** Whether a log that ends so is at least as complete as this one (Raft paper, section 5.4.1). */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.#lastTerm ||

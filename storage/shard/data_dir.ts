@@ -87,6 +87,8 @@ export interface DataDirectoryMeta {
   readonly isCopy?: boolean;
   /** A peer address that another cluster lists for this node. The directory must not start there. */
   readonly contestedAddress?: string;
+  /** A shard with committed entries that the cluster has lost. The directory must not rejoin, or they are overwritten. */
+  readonly divergedShard?: number | null;
   /** The id of the last process that shut down gracefully, as its peers knew it. */
   readonly stoppedProcess?: number;
   /** Peers and clients used the same host at the last start, so the peer address follows a new `--listen`. */
@@ -305,14 +307,14 @@ export class DataDirectory {
   }
 
   /**
-   * Records facts that tell a moved directory from a copied one. Writes only if one has changed.
+   * Records facts that decide where the directory may start. Writes only if one has changed.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
   async setOrigin(
     facts: Pick<
       DataDirectoryMeta,
-      "isCopy" | "contestedAddress" | "stoppedProcess" | "isPeerOnListenHost"
+      "isCopy" | "contestedAddress" | "divergedShard" | "stoppedProcess" | "isPeerOnListenHost"
     >,
   ): Promise<void> {
     const names = Object.keys(facts) as (keyof typeof facts)[];

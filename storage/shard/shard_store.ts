@@ -507,9 +507,10 @@ export class ShardStore implements LogStorage {
   /**
    * Waits for everything that was given to `persist()`, and closes the files.
    *
+   * @param commit A commit index to store, if it is higher than the stored one.
    * @throws {StorageFailedError} when the file system fails.
    */
-  async close(): Promise<void> {
+  async close(commit = 0): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
     this.#current.stop();
@@ -517,6 +518,7 @@ export class ShardStore implements LogStorage {
       await this.#reclaiming;
       await this.#writing;
       if (this.#failure === undefined) {
+        if (commit > this.#hardState.commit) this.#hardState = { ...this.#hardState, commit };
         if (this.#hardState.commit !== this.#hardStateFiles.current.commit) {
           await this.#writeHardState(this.#hardState);
         }

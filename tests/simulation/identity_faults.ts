@@ -85,6 +85,7 @@ export class Clone {
       peerListen: this.member.peerAddress,
       storage: settings.storage,
       raft: settings.raft,
+      limits: settings.limits,
       diskReserveBytes: 0,
       ...(settings.isSecured === true ? { peerSecret: "secret" } : {}),
     };

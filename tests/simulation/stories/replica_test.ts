@@ -4,10 +4,17 @@
  * @module
  */
 
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertInstanceOf } from "@std/assert";
 import { NODE_ID_MAX, nodeOf } from "../../../broker/mod.ts";
+import { recoverNode } from "../../../broker/recovery/recover_node.ts";
+import { planRecovery } from "../../../broker/recovery/recovery_plan.ts";
+import { lookAtSurvivor } from "../../../broker/recovery/survivor.ts";
+import { DivergedNodeError } from "../../../broker/replication/divergence.ts";
 import { isJoint } from "../../../raft/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
+import { Clone } from "../identity_faults.ts";
+import { Random } from "../world/random.ts";
+import { EPOCH_MS } from "../world/world.ts";
 import { backUp, replicaOf, rollBack } from "./disks.ts";
 import { Stage } from "./stage.ts";
 
@@ -168,6 +175,54 @@ Deno.test("a disk that was rolled back to an earlier term is recognised by that"
   await waitForNewVote(stage, rolledBack!);
   await stage.end();
 });
+
+for (const [by, laterCount] of [["appends", 1], ["a snapshot", 200]] as const) {
+  Deno.test(`a node stops and keeps its data when ${by} would overwrite what it has committed`, async () => {
+    const storage = { segmentBytesMax: 100_000, reserveBytes: 0 };
+    const stage = new Stage(1, { storage, limits: { snapshotBytes: 20_000 } });
+    await stage.start();
+    const { leader, followers: [lagging, restored], cluster } = stage;
+    const { client } = await stage.connect([leader], { name: "publisher" });
+    await stage.wait(client.createQueue("queue"));
+    await stage.pass(3_000);
+    // The checkers would rightly report a loss, so the rest runs on copies.
+    const copyOf = (node: SimulatedNode) =>
+      new Clone(cluster, node, node.machine, new Random(node.id));
+    lagging!.kill();
+    const stale = [copyOf(lagging!), copyOf(restored!)];
+    await stage.wait(client.queue("queue").publish("only copy"));
+    await stage.wait(client.close());
+    restored!.kill();
+    leader.stop();
+    await stage.until(() => !leader.alive);
+    const witness = copyOf(leader);
+    const members = cluster.nodes.map(({ id, peerAddress }) => ({ id, peerAddress }));
+    for (const clone of stale) clone.start(members);
+    const { client: later } = await stage.connect([lagging!], { name: "later" }, 7410);
+    for (let i = 0; i < laterCount; i++) {
+      await stage.wait(later.queue("later").publish(new Uint8Array(10_000)));
+      await stage.wait(later.queue("later").purge());
+    }
+    await stage.pass(30_000);
+
+    witness.start(members);
+    await stage.until(() => witness.failure !== undefined);
+    assertInstanceOf(witness.failure, DivergedNodeError);
+    for (const clone of stale) clone.kill();
+    witness.start(members);
+    await stage.pass(1_000);
+    assertInstanceOf(witness.failure, DivergedNodeError, "a restart loop must not rejoin");
+
+    const survivor = lookAtSurvivor(witness.disk, "data");
+    const clock = { now: () => EPOCH_MS + stage.world.nowMs };
+    const runtime = { files: witness.disk, clock, random: () => 0.5, processId: 1 };
+    await stage.wait(recoverNode(runtime, "data", survivor, planRecovery([survivor])));
+    witness.start();
+    const { client: rescuer } = await stage.connect([leader], { name: "rescuer" }, 7410);
+    const saved = await stage.wait(Array.fromAsync(rescuer.queue("queue").peek()));
+    assertEquals(saved.map(({ body }) => new TextDecoder().decode(body)), ["only copy"]);
+  });
+}
 
 Deno.test("a new cluster begins when all of its nodes are there, and not before", async () => {
   const stage = new Stage(7);

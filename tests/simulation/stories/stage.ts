@@ -73,7 +73,11 @@ export class Stage {
   }
 
   /** Connects a client. */
-  async connect(nodes: readonly SimulatedNode[], options: ConnectOptions): Promise<StageClient> {
+  async connect(
+    nodes: readonly SimulatedNode[],
+    options: ConnectOptions,
+    port = 7400,
+  ): Promise<StageClient> {
     const { world } = this;
     const { network } = this.cluster;
     const machine = new Machine(world, `10.0.1.${++this.#clients}`);
@@ -84,7 +88,7 @@ export class Stage {
       dialer: network.dialer(process),
       random: process.random.next,
     };
-    const servers = nodes.map((node) => `${node.machine.name}:7400`);
+    const servers = nodes.map((node) => `${node.machine.name}:${port}`);
     const client = await this.wait(connect(servers, { ...options, runtime }));
     return { client, machine, process };
   }

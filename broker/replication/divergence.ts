@@ -1,0 +1,32 @@
+/**
+ * The errors of a replica whose committed entries contradict those of its leader.
+ *
+ * Raft rules that out as long as disks keep what they synced. A disk that is restored from an old snapshot can help to
+ * elect a leader that lacks committed entries. The replica that still has them may hold the only copy, so its node stops.
+ *
+ * @module
+ */
+
+/** Thrown by the shard, possibly in another thread. */
+export class DivergedLogError extends Error {
+  static readonly NAME = "DivergedLogError";
+  override readonly name = DivergedLogError.NAME;
+
+  constructor(shard: number, index: number) {
+    super(`The leader of shard ${shard} lacks entry ${index}, which this node has committed`);
+  }
+}
+
+/** Ends the node, and every later start with the same directory. */
+export class DivergedNodeError extends Error {
+  override readonly name = "DivergedNodeError";
+
+  constructor(path: string, shard: number) {
+    super(
+      `The data directory ${path} has committed entries of shard ${shard} that the cluster has lost, probably because ` +
+        "the disk of another node was restored from an old snapshot. It may hold the only copy of confirmed messages: " +
+        'move it aside, and start this node with an empty one. To save the messages, see "A disk restored from a ' +
+        'snapshot" in docs/OPERATING.md',
+    );
+  }
+}

@@ -1,0 +1,38 @@
+/**
+ * Where the recent terms of a shard ended. A snapshot replaces the log that would show whether a replica has the same
+ * history as its leader, so the state keeps enough to compare the two.
+ *
+ * @module
+ */
+
+import type { CommandMeta } from "../format/commands.ts";
+import type { TermEnd } from "../format/machine_snapshot.ts";
+
+const TERMS_MAX = 64;
+
+export class TermHistory {
+  /** The oldest first. */
+  #ends: { readonly term: number; lastIndex: number }[] = [];
+
+  applied({ term, index }: CommandMeta): void {
+    const newest = this.#ends.at(-1);
+    if (newest?.term === term) newest.lastIndex = index;
+    else if (this.#ends.push({ term, lastIndex: index }) > TERMS_MAX) this.#ends.shift();
+  }
+
+  /** Whether `later` is certain to lack the last command of this history, although it has gone past its index. */
+  isMissingFrom(later: TermHistory): boolean {
+    const own = this.#ends.at(-1);
+    if (own === undefined || (later.#ends.at(-1)?.lastIndex ?? 0) < own.lastIndex) return false;
+    const other = later.#ends.findLast(({ term }) => term <= own.term);
+    return other !== undefined && other.lastIndex < own.lastIndex;
+  }
+
+  capture(): TermEnd[] {
+    return this.#ends.map((end) => ({ ...end }));
+  }
+
+  restore(ends: readonly TermEnd[]): void {
+    this.#ends = ends.map((end) => ({ ...end }));
+  }
+}
