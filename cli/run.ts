@@ -104,7 +104,7 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
   } finally {
     if (command.hidden !== true) nameMisspeltVariables(terminal, args?.flags);
   }
-  warnOfWithdrawnVariables(command, args, terminal);
+  warnOfIgnoredVariables(command, args, terminal);
   warnOfUnexpanded(command, args, terminal);
   checkPermission(args);
   const ending = await command.run(args, terminal);
@@ -163,17 +163,19 @@ function warnOfUnexpanded(command: Command, args: Arguments<Flags>, terminal: Te
   }
 }
 
-/** A script written for 0.3.0 may rely on such a variable, unless it passes the flag as well. */
-function warnOfWithdrawnVariables(
-  { name }: Command,
+/** A script may rely on such a variable, unless it passes the flag as well. */
+function warnOfIgnoredVariables(
+  { name, flags }: Command,
   { given }: Arguments<Flags>,
   terminal: Terminal,
 ): void {
-  for (const key of withdrawnKeys(name)) {
+  const withdrawn = withdrawnKeys(name);
+  for (const key of "dryRun" in flags ? [...withdrawn, "dryRun"] : withdrawn) {
     const variable = variableName(key);
     if (given.has(key) || !terminal.environment(variable)) continue;
+    const applies = withdrawn.includes(key) ? "no longer applies" : "does not apply";
     terminal.stderr.line(
-      `flowmq: ${variable} is ignored: it no longer applies to flowmq ${name}. ` +
+      `flowmq: ${variable} is ignored: it ${applies} to flowmq ${name}. ` +
         `Pass ${flagName(key)} if you meant it for this command.`,
     );
   }

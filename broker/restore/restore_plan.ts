@@ -65,7 +65,7 @@ export class RestorePlan {
    * @throws {RestoreChoiceError} If it has no such queue, or there are several for one name.
    */
   constructor(saved: readonly QueueInfo[], choice: RestoreChoice) {
-    const { queues, as, isPaused = false, current = [] } = choice;
+    const { queues, as, isPaused = false } = choice;
     // Nobody waits for answers any more that were on their way when the backup was made.
     const usable = saved.filter(({ name, state }) => state !== "deleting" && !isReplyQueue(name));
     const all = usable.filter(({ restoration }) => restoration === undefined);
@@ -79,9 +79,9 @@ export class RestorePlan {
       );
     }
     const wanted = all.filter(({ name }) => isWanted(name));
-    const kept = as === undefined ? sharedWithOthers(wanted, current, queues) : [];
-    const chosen = wanted.filter((queue) => !kept.includes(queue));
-    this.#names = as === undefined ? new Map() : newNames(chosen, as);
+    this.#names = as === undefined ? new Map() : newNames(wanted, as);
+    const kept = this.#sharedWithOthers(wanted, choice);
+    const chosen = wanted.filter(({ name }) => !kept.includes(this.#renamed(name)));
     this.pausesSchedules = isPaused;
     this.queues = chosen.map((queue) => ({
       saved: queue,
@@ -95,16 +95,22 @@ export class RestorePlan {
         .map(({ name }) =>
           `skipped queue ${JSON.stringify(name)}: it was being restored when the backup was taken`
         ),
-      ...kept.map(({ name }) =>
-        `skipped dead-letter queue ${
-          JSON.stringify(name)
-        }, because other queues may use it. To replace it ` +
-        "with all their dead letters, name it with --queue"
+      ...kept.map((name) =>
+        `skipped dead-letter queue ${JSON.stringify(name)}, because other queues may use it. ` +
+        (as === undefined
+          ? "To replace it with all their dead letters, give its full name with --queue"
+          : "To restore the dead letters too, choose another name with --as")
       ),
+      ...this.queues.filter(({ settings, paused }) => paused && settings.removeUnusedMs > 0)
+        .map(({ name }) =>
+          `queue ${
+            JSON.stringify(name)
+          } is deleted when unused, even while paused. To keep it, run ` +
+          "flowmq queue edit NAME --remove-unused 0"
+        ),
       ...this.queues.flatMap(({ name, settings: { feeds, deadLetterQueue } }) =>
         [...feeds.map(({ queue }) => queue), deadLetterQueue]
-          .filter((target) => target !== "" && !restored.has(target))
-          .filter((target) => !kept.some((queue) => queue.name === target))
+          .filter((target) => target !== "" && !restored.has(target) && !kept.includes(target))
           .map((target) =>
             `queue ${JSON.stringify(name)} sends messages to queue ${
               JSON.stringify(target)
@@ -141,6 +147,27 @@ export class RestorePlan {
     messages.add(message.body, message.key, headers, encodeMessageOptions(message.options));
   };
 
+  /** The cluster's queues that may hold dead letters of other queues, and that the restore would replace unasked. */
+  #sharedWithOthers(wanted: readonly QueueInfo[], choice: RestoreChoice): string[] {
+    const { queues: patterns = [], as, current = [] } = choice;
+    const names = new Set(wanted.map(({ name }) => this.#renamed(name)));
+    const existing = new Set(current.map(({ name }) => name));
+    const usedByOthers = new Set(
+      current.filter(({ name }) => !names.has(name)).map(({ settings }) =>
+        settings.deadLetterQueue
+      ),
+    );
+    const own = new Set(wanted.map(({ name }) => deadLetterQueueOf(name)));
+    return wanted.filter((queue) => {
+      const name = this.#renamed(queue.name);
+      if (!existing.has(name) || name === as) return false;
+      if (usedByOthers.has(name)) return as !== undefined || !patterns.includes(name);
+      // Any queue may have used a shared one in the past.
+      return as === undefined && patterns.length > 0 && !own.has(name) &&
+        unmatchedPatterns(patterns, [queue]).length === patterns.length;
+    }).map(({ name }) => this.#renamed(name));
+  }
+
   #renamed(queue: string): string {
     return this.#names.get(queue) ?? queue;
   }
@@ -154,27 +181,6 @@ export class RestorePlan {
       feeds: feeds.map((feed) => ({ ...feed, queue: this.#renamed(feed.queue) })),
     };
   }
-}
-
-/** The existing dead-letter queues among `wanted` that no pattern names, and that may hold messages of other queues. */
-function sharedWithOthers(
-  wanted: readonly QueueInfo[],
-  current: readonly QueueInfo[],
-  patterns: readonly string[] = [],
-): QueueInfo[] {
-  const names = new Set(wanted.map(({ name }) => name));
-  const existing = new Set(current.map(({ name }) => name));
-  const usedByOthers = new Set(
-    current.filter(({ name }) => !names.has(name)).map(({ settings }) => settings.deadLetterQueue),
-  );
-  const own = new Set(wanted.map(({ name }) => deadLetterQueueOf(name)));
-  return wanted.filter((queue) => {
-    const { name } = queue;
-    // Any queue may have used a shared one in the past.
-    const isShared = usedByOthers.has(name) || patterns.length > 0 && !own.has(name);
-    const isNamed = unmatchedPatterns(patterns, [queue]).length < patterns.length;
-    return existing.has(name) && isShared && !isNamed;
-  });
 }
 
 /** Gives a queue another name, and with it the one for its dead letters. */

@@ -234,6 +234,36 @@ Deno.test("restoring one queue leaves a dead-letter queue alone that other queue
     })
   ));
 
+Deno.test("neither --as nor a wildcard replaces the dead letters of other queues", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      for (const name of ["x", "x.dead", "orders", "orders.dead"]) await call(`queue add ${name}`);
+      await call("queue add mails --dead-letter-queue orders.dead");
+      await call(`backup ${directory}/b`);
+      await call("pub mails later");
+      await call("sub mails --count 1 --reject why");
+      await using client = await connect(server);
+      const count = async () => (await textsIn(client, "orders.dead")).length;
+      await until("the message is dead-lettered", async () => await count() === 1);
+      for (const choice of ["--queue x --as orders", "--queue orders*"]) {
+        const { code, stderr } = await call(`restore ${directory}/b ${choice} --replace`);
+        assertMatch(stderr.join(), /skipped dead-letter queue "orders.dead"/);
+        assertEquals([code, await count()], [ExitCode.ok, 1]);
+      }
+    })
+  ));
+
+Deno.test("a paused restore warns of a queue that is deleted when unused", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      await call("queue add brief --remove-unused 1h");
+      await call(`backup ${directory}/b`);
+      const { stderr } = await call(`restore ${directory}/b --queue brief --as look --paused`);
+      assertMatch(stderr.join(), /queue "look" is deleted when unused/);
+      assertEquals((await call("queue edit look --remove-unused 0")).code, ExitCode.ok);
+    })
+  ));
+
 Deno.test("replacing a queue warns of fan-out copies that are still on their way to it", () =>
   withDirectory((directory) =>
     withNode(async (call) => {

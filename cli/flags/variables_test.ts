@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import { withDirectory, withNode } from "../_testing.ts";
+import { flowmq, withDirectory, withNode } from "../_testing.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { variableOf } from "./variables.ts";
 
@@ -12,8 +12,11 @@ Deno.test("a new flag gets a variable only if no released flag has its name", ()
   assertEquals(variableOf("log verify", "server"), undefined);
 });
 
-Deno.test("--dry-run has no variable, which would seem to protect commands that lack the flag", () => {
+Deno.test("--dry-run has no variable, which would seem to protect commands that lack the flag", async () => {
   assertEquals(variableOf("restore", "dryRun"), undefined);
+  const terminal = new MemoryTerminal({ variables: { FLOWMQ_DRY_RUN: "true" } });
+  const { stderr } = await flowmq(["restore", "missing.backup"], terminal);
+  assertMatch(stderr[0]!, /FLOWMQ_DRY_RUN is ignored: .* Pass --dry-run/);
 });
 
 Deno.test("FLOWMQ_DELAY and FLOWMQ_RATE do not configure a queue, and a warning says so", () =>

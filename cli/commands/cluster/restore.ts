@@ -132,9 +132,10 @@ export const restore = clusterCommand({
       const wantsUsers = flags.users || usersOnly;
       const keptUsers = wantsUsers ? restorer.users.length - missing.length : 0;
       const skipped = missing.length - users.length;
-      return { users: users.length, skipped, keptUsers, replacedNames, pending };
+      const userNames = users.map(({ name }) => JSON.stringify(name));
+      return { users: users.length, userNames, skipped, keptUsers, replacedNames, pending };
     });
-    const { users, skipped, keptUsers, replacedNames, pending } = result;
+    const { users, userNames, skipped, keptUsers, replacedNames, pending } = result;
     const { messages, plan } = restorer;
     const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - beganMs);
@@ -176,6 +177,7 @@ export const restore = clusterCommand({
           } that the cluster lacks: flowmq restore FILE --users-only restores them`,
       ],
       textNotes: [
+        users === 0 ? undefined : `users, with their tokens: ${userNames.join(", ")}`,
         isPaused
           ? "nothing is delivered before flowmq queue resume; schedules need flowmq queue schedule resume"
           : undefined,
