@@ -5,6 +5,7 @@
  * @module
  */
 
+import { hostOf } from "../listeners/port.ts";
 import type { AccessKey } from "../../queue/mod.ts";
 import { isLoopback } from "../../runtime/address.ts";
 import type { Address, Clock } from "../../runtime/runtime.ts";
@@ -197,7 +198,7 @@ export class Logins implements ClientLogins {
 
   #refuse(denial: Denial, address: string): Denial {
     this.failed++;
-    const host = address.slice(0, address.lastIndexOf(":"));
+    const host = hostOf(address);
     if (this.#throttle.allows(host)) {
       this.#host.log.warn("Refused a client's login", { client: host, error: denial.message });
     }

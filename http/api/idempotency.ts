@@ -26,6 +26,8 @@ export async function publishOnce(
   if (options.unique !== undefined) {
     throw new RequestError("Cannot use Idempotency-Key and unique together: remove one of them");
   }
+  // An unset variable in quotes would otherwise deduplicate all equal bodies.
+  if (header === '""') throw new RequestError("The Idempotency-Key is empty: send a unique value");
   const attempt = (unique: string, uniqueDigest: string): Promise<Receipt> =>
     publish({ uniqueForMs: httpLimits.keyMsDefault, ...options, unique, uniqueDigest });
   const bodyDigest = digestOf(body);

@@ -1,9 +1,10 @@
 /**
  * Bulk publishing: one message per line of JSON, and one result per line in the same order.
  *
- * The status is held back so that a request that stores nothing gets an error status. With a `Content-Length` the response
- * starts after the last line, because nginx stops forwarding a request once its response has started. A chunked request
- * may be interactive: its response starts with the first stored message, or when the sender pauses.
+ * The status is held back so that a request that stores nothing gets an error status. A chunked request may be
+ * interactive: its response starts with the first stored message, or when the sender pauses. With a `Content-Length` the
+ * response starts after the last line. A direct sender that pauses gets it earlier, but a proxy never does, because nginx
+ * stops forwarding a request once its response has started.
  *
  * @module
  */
@@ -14,6 +15,7 @@ import { httpLimits } from "../common/limits.ts";
 import { describeProblem, problemResponse, refusal, RequestError } from "../common/problem.ts";
 import type { Problem } from "../common/shapes.ts";
 import { ignoredFieldNote, publishedMessage, withProperties } from "../common/published_message.ts";
+import { isProxied } from "../common/public_url.ts";
 import { readLines } from "../common/body.ts";
 import { LineResults } from "./line_results.ts";
 import { streamedResponse } from "./operation.ts";
@@ -87,6 +89,10 @@ class MessageStream {
     return !this.request.headers.has("content-length");
   }
 
+  get #mayRespondEarly(): boolean {
+    return this.#isChunked || !isProxied(this.request.headers);
+  }
+
   /** Whether to fail the request without reading the rest of it. */
   get #isFailing(): boolean {
     return !this.#hasResponded && this.#stored === 0 &&
@@ -98,13 +104,17 @@ class MessageStream {
     const pauseTimer = setInterval(() => {
       const isPaused = seen === this.#lineCount && this.#pending.length === 0;
       seen = this.#lineCount;
-      if (isPaused && (this.#isChunked || this.#stored > 0)) this.#startResults();
+      if (isPaused && this.#mayRespondEarly && (this.#isChunked || this.#stored > 0)) {
+        this.#startResults();
+      }
     }, PAUSE_MS);
     try {
       await this.#publishAll();
     } catch (error) {
       this.#lineCount++;
-      this.#reject(this.#add(0), error);
+      const line = this.#add(0);
+      this.#reject(line, error);
+      line.error = { ...line.error!, detail: `${line.error!.detail}. No later line was read` };
     }
     clearInterval(pauseTimer);
     this.#isUploaded = true;
@@ -216,7 +226,8 @@ class MessageStream {
     this.#hold(0);
     if (!this.#hasResponded && !this.#isUploaded) {
       if (this.#stored > 0) {
-        if (this.#isChunked || this.#results.isNearlyFull) this.#startResults();
+        const isDue = this.#isChunked || this.#results.isNearlyFull;
+        if (isDue && this.#mayRespondEarly) this.#startResults();
       } else if (this.#isFailing && this.#pending.length === 0) this.#fail();
     }
     this.#wakePublisher?.();

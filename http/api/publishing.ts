@@ -105,6 +105,12 @@ export const publishMessage = operation({
       if (request.headers.has("ce-id")) {
         warn("header-ignored", "ce-* headers do not apply to JSON Lines: put headers in each line");
       }
+      if (options.unique !== undefined) {
+        warn(
+          "shared-deduplication-key",
+          "unique in the query applies to every line, so only one is stored: use options.unique in each line",
+        );
+      }
       if (key === null) return await publishLines(request, host, path.queue, options, warn);
       throw new RequestError(
         "Cannot use one Idempotency-Key for many messages: each line has options.unique and " +

@@ -19,7 +19,8 @@ export type WarningCode =
   | "invalid-utf8"
   | "nothing-stored"
   | "parameter-ignored"
-  | "partial-failure";
+  | "partial-failure"
+  | "shared-deduplication-key";
 
 /** Reports a warning about the current request. */
 export type Warn = (code: WarningCode, detail: string) => void;

@@ -17,6 +17,12 @@ export function publicUrlOf({ url, headers }: HttpRequest): string {
   return `${scheme}://${name}${needsPort ? `:${port}` : ""}${pathPrefixOf(headers)}`;
 }
 
+/** Whether a reverse proxy has identified itself. */
+export function isProxied(headers: RequestHeaders): boolean {
+  return ["x-forwarded-proto", "x-forwarded-for", "x-forwarded-host", "forwarded", "via"]
+    .some((name) => headers.has(name));
+}
+
 /** The path prefix that a proxy has removed, without a trailing slash; empty if there is none. */
 export function pathPrefixOf(headers: RequestHeaders): string {
   const prefix = forwarded(headers, "prefix") ?? "";

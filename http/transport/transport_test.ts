@@ -126,6 +126,20 @@ Deno.test("silent connections, heads, bodies and lines time out, but not a pause
   ]);
 });
 
+Deno.test("a proxy that pauses a bulk publish gets no response before the last line", async () => {
+  await using node = await HttpNode.start();
+  using raw = await RawHttp.open(node.url);
+  const line = '{"body":"a"}\n';
+  await raw.send(
+    `${PUBLISH}X-Forwarded-Proto: http\r\nContent-Type: application/jsonl\r\n` +
+      `Content-Length: ${line.length + 3}\r\n\r\n${line}`,
+  );
+  await until("the line is stored", async () => (await node.json("GET /v1/queues/q")).ready === 1);
+  await new Promise((resolve) => setTimeout(resolve, 2_200));
+  await raw.send("{}\n");
+  assertMatch(await raw.readHead(), /^HTTP\/1.1 200 [^]*1 of 2 lines were rejected/);
+});
+
 Deno.test("unread lists count against the memory limit, and time out", async () => {
   await using node = await HttpNode.start({}, { ...SMALL, timeouts: { stallMs: 2_000 } });
   for (let i = 0; i < 10; i++) {

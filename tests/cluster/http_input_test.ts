@@ -111,6 +111,10 @@ Deno.test("ignored input causes a warning, and stops a purge", async () => {
     [`POST ${Q}:purge`, "400", { body: { key: "a" } }],
     [`POST ${Q}/dead-letters:purge`, "400", { body: { ids: ["jobs/0/0"] } }],
     [`POST ${Q}:resume`, "204 header-ignored", { headers: { "idempotency-key": "k" } }],
+    [`POST ${Q}/messages`, "400", { headers: { "idempotency-key": '""' } }],
+    [`POST ${Q}/messages?lines=true&unique=u`, "200 shared-deduplication-key", {
+      body: '{"body":"a"}\n{"body":"b"}\n',
+    }],
     [`PUT ${Q}/schedules/s`, "201 field-ignored", {
       body: { everyMs: 60_000, body: "a", bodyBase64: "Yg==" },
     }],
