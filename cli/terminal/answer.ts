@@ -33,8 +33,13 @@ export function jsonLine(object: object): Uint8Array {
 export function tell(answer: Answer, asJson: boolean, { stdout, stderr }: Terminal): ExitCode {
   const { json, text, notes = [], textNotes = [], exitCode = ExitCode.ok } = answer;
   const lines = asJson ? [json].flat().map((object) => JSON.stringify(object)) : [text].flat();
-  // At once, as there may be very many.
-  if (lines.length > 0) stdout.text(lines.map((line) => safeLine(line) + "\n").join(""));
+  try {
+    // At once, as there may be very many.
+    if (lines.length > 0) stdout.text(lines.map((line) => safeLine(line) + "\n").join(""));
+  } catch (error) {
+    // A closed pipe alone is no failure, but it must not hide one: `flowmq verify | head -1`.
+    if (!(error instanceof Deno.errors.BrokenPipe) || exitCode === ExitCode.ok) throw error;
+  }
   for (const note of asJson ? notes : [...notes, ...textNotes]) {
     if (note !== undefined) stderr.line(note);
   }

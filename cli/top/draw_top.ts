@@ -136,6 +136,12 @@ export function drawPage(
   ].map((line) => line.trimEnd());
 }
 
+/** The page without queues, for when they cannot be counted. */
+export function drawCluster(clusterId: string, cluster: ClusterNumbers, paint: Paint): string[] {
+  const view = { clusterId, cluster, overview: undefined, problem: undefined, reasons: undefined };
+  return headLines(view, Infinity, paint).map((line) => line.trimEnd());
+}
+
 /** Cuts a line off that is too long; then it has no colours. */
 function fit(line: string, columns: number): string {
   return visibleLength(line) <= columns ? line : oneLine(withoutColors(line), columns);

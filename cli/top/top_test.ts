@@ -1,6 +1,10 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../../mod.ts";
-import { withNode } from "../_testing.ts";
+import { TestCluster } from "../../tests/cluster/test_cluster.ts";
+import { until } from "../../tests/waiting.ts";
+import { flowmq, withNode } from "../_testing.ts";
+import { ExitCode } from "../terminal/exit_codes.ts";
+import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import type { Screen } from "../terminal/screen.ts";
 import { paintFor } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
@@ -68,3 +72,27 @@ Deno.test("top ends with Ctrl-C, and when it cannot draw", () =>
     const failing = new Top(client, "", paintFor(false)).run(broken, signal);
     await assertRejects(() => failing, Deno.errors.BrokenPipe);
   }));
+
+Deno.test("top reports a lost quorum as text and JSON, and a closed pipe keeps its exit code", async () => {
+  await using cluster = await TestCluster.start(3);
+  await cluster.leader();
+  await Promise.all([cluster.stopNode(2), cluster.stopNode(3)]);
+  const words = ["top", "-s", cluster.server(1), "--timeout", "500ms"];
+  await until("all shards are leaderless", async () => {
+    const { shards } = JSON.parse((await flowmq([...words, "--json"])).stdout);
+    return shards.leaderless.length === shards.count;
+  });
+  const closed = new MemoryTerminal();
+  closed.stdout.isClosed = true;
+  const [text, json, unread] = await Promise.all([
+    flowmq(words),
+    flowmq([...words, "--json"]),
+    flowmq(words, closed),
+  ]);
+  assertEquals([text.code, json.code, unread.code], Array(3).fill(ExitCode.unreachable));
+  assertMatch(text.stdout, /away: 2, 3 .* without a leader: 0/);
+  assertMatch(text.stderr.join(), /cannot list the queues within 500 ms/);
+  const { findings, queues, error } = JSON.parse(json.stdout);
+  assertEquals([findings[0].severity, queues], ["critical", undefined]);
+  assertMatch(error, /cannot list the queues/);
+});

@@ -88,14 +88,18 @@ export class Overviews {
     this.#reports = client.liveReports();
   }
 
-  /** The newest overview; another one than `before`, which somebody has seen already. */
-  async get(before?: Overview): Promise<Overview> {
+  /**
+   * The newest overview; another one than `before`, which somebody has seen already.
+   *
+   * @param timeoutMs How long shards may take to count their messages.
+   */
+  async get(before?: Overview, timeoutMs: number = QUEUES_MS): Promise<Overview> {
     if (this.#coming !== undefined) return await this.#coming;
     const newest = this.#newest;
     if (newest !== undefined && newest !== before && this.#now() < newest.untilMs) {
       return newest;
     }
-    this.#coming = this.#look(newest);
+    this.#coming = this.#look(newest, timeoutMs);
     try {
       return this.#newest = await this.#coming;
     } finally {
@@ -126,7 +130,7 @@ export class Overviews {
     };
   }
 
-  async #look(before: Overview | undefined): Promise<Overview> {
+  async #look(before: Overview | undefined, timeoutMs: number): Promise<Overview> {
     const startMs = this.#now();
     if (before !== undefined && startMs < before.countedUntilMs - EARLY_MS) {
       const untilMs = Math.min(before.countedUntilMs, startMs + NODES_MS);
@@ -134,7 +138,7 @@ export class Overviews {
     }
     // Meanwhile nodes tell how they are.
     await this.cluster();
-    const reports = await this.#reports.next({ timeoutMs: QUEUES_MS });
+    const reports = await this.#reports.next({ timeoutMs });
     const cluster = await this.cluster();
     const monotonicMs = this.#now();
     const tookMs = monotonicMs - startMs;
