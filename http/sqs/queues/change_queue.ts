@@ -31,7 +31,7 @@ export async function changeQueue(
 }
 
 /**
- * The settings that make later changes and purges work as in SQS; none during a rolling upgrade. A queue that SQS
+ * The settings that apply changes and purges to existing state; none during a rolling upgrade. A queue that SQS
  * created before feature level 3 gets them with its next change or purge.
  */
 export function retroactiveSettings({ host }: Call, isForFifo: boolean): Partial<QueueSettings> {
