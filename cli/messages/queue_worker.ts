@@ -14,13 +14,14 @@ import {
 import { coreOf } from "../../client/client.ts";
 import { bodyOf } from "../../http/common/json_forms.ts";
 import { writeDuration } from "../../text/times.ts";
+import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatCount, formatMany, formatMs } from "../terminal/format.ts";
 import type { Terminal } from "../terminal/terminal.ts";
-import { aborted } from "../terminal/waiting.ts";
+import { aborted, sleep } from "../terminal/waiting.ts";
 import { OutageWatch } from "./outage_watch.ts";
-import { runShellJob } from "./shell_job.ts";
+import { OutputLostError, runShellJob, TerminatedError } from "./shell_job.ts";
 
 /** The flags of `sub --exec`. */
 export interface QueueWorkerOptions
@@ -31,6 +32,9 @@ export interface QueueWorkerOptions
   readonly reply: boolean;
   readonly failEmpty: boolean;
 }
+
+/** A service manager may signal a command slightly before this process. */
+const signalLagMs = 250;
 
 /** Runs a command for each message of a queue, until the worker stops. */
 export async function workByCommand(
@@ -46,7 +50,16 @@ export async function workByCommand(
   using watch = new OutageWatch(client, stderr, patienceMs);
   let begun = 0;
   let running = 0;
+  let terminated = 0;
   let isReplyHintDue = !reply;
+  let unwritten: { readonly cause: unknown } | undefined;
+  const write = (bytes: Uint8Array): Promise<void> =>
+    terminal.stdout.write(bytes).catch((cause) => {
+      unwritten ??= { cause };
+      stop.abort();
+      throw cause;
+    });
+  const shell = { stdout: { write }, stderr, variableNames: () => terminal.variableNames() };
   void aborted(interrupted).then(() => {
     if (running > 0) {
       stderr.line(
@@ -69,7 +82,16 @@ export async function workByCommand(
           "flowmq: requests get an empty reply; add --reply to send the command's stdout",
         );
       }
-      return await runShellJob(command, job, signal, terminal);
+      return await runShellJob(command, job, signal, shell);
+    } catch (error) {
+      if (signal.aborted) throw error;
+      if (error instanceof TerminatedError) {
+        await sleep(signalLagMs, interrupted);
+        if (!interrupted.aborted) throw error;
+        terminated++;
+      } else if (!(error instanceof OutputLostError)) throw error;
+      // The message is not at fault, so this must not use up an attempt.
+      await job.release({ reason: error });
     } finally {
       running--;
     }
@@ -93,10 +115,20 @@ export async function workByCommand(
       `flowmq: ${formatMany(lost, "message")} could not be settled and may be redelivered`,
     );
   }
-  if (returned > 0) {
+  if (unwritten !== undefined) {
     throw new CommandError(
-      `released ${formatMany(returned, "message")} whose command did not finish within ${grace}: ` +
-        "--grace allows more time",
+      `cannot write to stdout: ${describeError(unwritten.cause).line}. ` +
+        "Messages whose output was lost are not acked, and will be redelivered",
+      ExitCode.failed,
+      unwritten,
+    );
+  }
+  if (returned > 0) {
+    const why = terminated > 0
+      ? "got SIGTERM during the shutdown: signal only sub to let commands finish (systemd: KillMode=mixed)"
+      : `did not finish within ${grace}: --grace allows more time`;
+    throw new CommandError(
+      `released ${formatMany(returned, "message")} whose command ${why}`,
       ExitCode.interrupted,
     );
   }

@@ -7,6 +7,7 @@
 
 import type { Delivery } from "../../mod.ts";
 import { reasonBytesMax } from "../../wire/format/limits.ts";
+import { formatCount } from "../terminal/format.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
@@ -15,6 +16,7 @@ const killAfterMs = 3_000;
 
 /** How long to wait for more output when a command has ended: it may have left others behind that keep the pipe. */
 const outputPatienceMs = 500;
+const flushStepMs = 10;
 
 /** So much of the end of stderr goes into the reason of a failure: room is left for what stands before it. */
 const reasonTailBytes = reasonBytesMax - 64;
@@ -27,6 +29,15 @@ export type ShellMessage = Pick<
   Delivery,
   "id" | "queue" | "key" | "headers" | "deliveryCount" | "publishedAt" | "body"
 >;
+
+/** The command succeeded, but its stdout could not be written. */
+export class OutputLostError extends Error {}
+
+/** The command was ended by SIGTERM. */
+export class TerminatedError extends Error {}
+
+/** How a shell reports that SIGTERM ended its child. */
+const terminatedCode = 128 + 15;
 
 const isWindows = Deno.build.os === "windows";
 
@@ -42,6 +53,7 @@ function endAll(): void {
  *
  * @param signal Stops the command and its child processes: with SIGTERM, and a little later with SIGKILL.
  * @throws When its exit code is not 0, with the end of its stderr.
+ * @throws {OutputLostError} When its stdout could not be written.
  */
 export async function runShellJob(
   command: string,
@@ -52,7 +64,7 @@ export async function runShellJob(
   const child = new Deno.Command(isWindows ? "cmd.exe" : "/bin/sh", {
     args: isWindows ? ["/d", "/s", "/c", `"${command}"`] : ["-c", command],
     windowsRawArguments: true,
-    env: variablesOf(job, terminal.variableNames()),
+    env: variablesOf(job, terminal),
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",
@@ -73,24 +85,30 @@ export async function runShellJob(
   else signal.addEventListener("abort", end, { once: true });
   try {
     const tail = new Tail(reasonTailBytes);
-    const output = Promise.all([
-      pass(child.stdout, (bytes) => terminal.stdout.write(bytes)),
-      pass(child.stderr, (bytes) => {
-        tail.add(bytes);
-        return terminal.stderr.write(bytes);
-      }),
-    ]);
+    const stdout = new Relay(child.stdout, (bytes) => terminal.stdout.write(bytes));
+    const stderr = new Relay(child.stderr, (bytes) => {
+      tail.add(bytes);
+      return terminal.stderr.write(bytes);
+    });
+    const output = Promise.all([stdout.ended, stderr.ended]);
     // A command need not read its stdin.
     const input = ReadableStream.from([job.body]).pipeTo(child.stdin).catch(() => {});
     const status = await child.status;
     // The shell may exit before its children, which must not go on working when the message is redelivered.
     if (killed !== undefined) await Promise.race([output, killed]);
     ended.abort();
-    await Promise.race([Promise.all([input, output]), sleep(outputPatienceMs)]);
-    if (status.success) return;
+    await Promise.all([
+      stdout.flush(),
+      Promise.race([Promise.all([input, stderr.ended]), sleep(outputPatienceMs)]),
+    ]);
+    if (status.success) {
+      if (stdout.failure === undefined) return;
+      throw new OutputLostError("its output could not be written", stdout.failure);
+    }
     const how = status.signal === null ? `exit code ${status.code}` : `ended by ${status.signal}`;
     const last = tail.text.trim();
-    throw new Error(last === "" ? how : `${how}: ${last}`);
+    const reason = last === "" ? how : `${how}: ${last}`;
+    throw status.code === terminatedCode ? new TerminatedError(reason) : new Error(reason);
   } finally {
     ended.abort();
     signal.removeEventListener("abort", end);
@@ -110,13 +128,16 @@ function send(child: Deno.ChildProcess, signal: Deno.Signal): void {
 }
 
 /** What a command is told about its message. Headers are there in one variable, and each in one of its own. */
-function variablesOf(job: ShellMessage, names: readonly string[]): Record<string, string> {
+function variablesOf(
+  job: ShellMessage,
+  terminal: Pick<Terminal, "stderr" | "variableNames">,
+): Record<string, string> {
   const { id, queue, key = "", headers, deliveryCount, publishedAt } = job;
   const prefix = "MESSAGE_HEADER_";
   const variables = Object.entries({
     // Of the message that has started this program, if there is one.
     ...Object.fromEntries(
-      names.filter((name) => name.startsWith(prefix)).map((name) => [name, ""]),
+      terminal.variableNames().filter((name) => name.startsWith(prefix)).map((name) => [name, ""]),
     ),
     ...Object.fromEntries(
       Object.entries(headers).map(([name, value]) => [
@@ -133,17 +154,40 @@ function variablesOf(job: ShellMessage, names: readonly string[]): Record<string
   });
   // No system takes these. The command gets an empty text.
   const fits = (value: string) => value.length <= variableLengthMax && !value.includes("\0");
+  const emptied = variables.filter(([, value]) => !fits(value)).map(([name]) => name);
+  if (emptied.length > 0) {
+    terminal.stderr.line(
+      `flowmq: ${id}: left ${emptied.join(", ")} empty: a variable cannot contain NUL, ` +
+        `or more than ${formatCount(variableLengthMax)} characters`,
+    );
+  }
   return Object.fromEntries(variables.map(([name, value]) => [name, fits(value) ? value : ""]));
 }
 
-/** Passes output on. If nobody reads it any more, the rest is dropped, so that the command can finish. */
-async function pass(
-  output: ReadableStream<Uint8Array>,
-  write: (bytes: Uint8Array) => Promise<void>,
-): Promise<void> {
-  let isBroken = false;
-  for await (const bytes of output) {
-    if (!isBroken) await write(bytes).catch(() => isBroken = true);
+/** Copies one output stream of a command. After a write error it drops the rest, so that the command can finish. */
+class Relay {
+  /** Resolves when the stream has ended and all writes are done. */
+  readonly ended: Promise<void>;
+  failure: { readonly cause: unknown } | undefined;
+  #isEnded = false;
+  #writing: Promise<unknown> | undefined;
+
+  constructor(output: ReadableStream<Uint8Array>, write: (bytes: Uint8Array) => Promise<void>) {
+    this.ended = (async () => {
+      for await (const bytes of output) {
+        if (this.failure !== undefined) continue;
+        await (this.#writing = write(bytes).catch((cause) => this.failure = { cause }));
+      }
+      this.#isEnded = true;
+    })();
+  }
+
+  /** Waits for the output of a command that has exited. Time spent waiting for a slow reader does not count. */
+  async flush(): Promise<void> {
+    for (let ms = 0; ms < outputPatienceMs && !this.#isEnded; ms += flushStepMs) {
+      await Promise.race([this.ended, sleep(flushStepMs)]);
+      await this.#writing;
+    }
   }
 }
 

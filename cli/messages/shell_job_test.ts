@@ -1,8 +1,8 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { until } from "../../tests/waiting.ts";
-import { runShellJob, type ShellMessage } from "./shell_job.ts";
+import { OutputLostError, runShellJob, type ShellMessage } from "./shell_job.ts";
 
 const message: ShellMessage = {
   id: "jobs/0/0",
@@ -24,6 +24,7 @@ Deno.test("a command need not read its message, and what no variable can hold is
     terminal,
   );
   assertEquals(terminal.stdout.all, "jobs/0/0");
+  assertMatch(terminal.stderr.all, /left MESSAGE_HEADER_LONG, MESSAGE_KEY, MESSAGE_HEADERS empty/);
 });
 
 Deno.test("the end of stderr says why a command has failed", async () => {
@@ -35,7 +36,7 @@ Deno.test("the end of stderr says why a command has failed", async () => {
     "exit code 7: ",
   );
   assertEquals([text.endsWith("line 1000: größer"), text.length < 1_024], [true, true]);
-  assertEquals(terminal.stderr.lines.length, 1_000);
+  assertEquals(terminal.stderr.lines.filter((line) => line.startsWith("line")).length, 1_000);
 });
 
 Deno.test("a command whose signal fires ends, with all that it has started", async () => {
@@ -72,4 +73,17 @@ Deno.test("a command that ignores SIGTERM is killed, even if its shell has exite
   const output = terminal.stdout.all;
   await sleep(300);
   assertEquals(terminal.stdout.all, output);
+});
+
+Deno.test("a job waits for a slow reader of its output, and fails if the last write does", async () => {
+  const write = async () => {
+    await sleep(800);
+    throw new Error("No space left on device");
+  };
+  const terminal = {
+    stdout: { write },
+    stderr: new MemoryTerminal().stderr,
+    variableNames: () => [],
+  };
+  await assertRejects(() => runShellJob("echo result", message, never, terminal), OutputLostError);
 });

@@ -99,6 +99,28 @@ export interface Sink {
   writeSync(bytes: Uint8Array): number;
 }
 
+/**
+ * Drops writes to a closed pipe. For stderr: a command ends with exit code 0 at a closed pipe, and a lost warning must not
+ * end it before its work is done.
+ */
+export function ignoringClosedPipe(sink: Sink): Sink {
+  const drop = (error: unknown, bytes: Uint8Array): number => {
+    if (error instanceof Deno.errors.BrokenPipe) return bytes.length;
+    throw error;
+  };
+  return {
+    isTerminal: () => sink.isTerminal(),
+    write: (bytes) => sink.write(bytes).catch((error) => drop(error, bytes)),
+    writeSync(bytes) {
+      try {
+        return sink.writeSync(bytes);
+      } catch (error) {
+        return drop(error, bytes);
+      }
+    },
+  };
+}
+
 /** How soon a full pipe is tried again. */
 const fullPipeMs = 5;
 
@@ -204,7 +226,7 @@ export function processTerminal(exitAtOnce: () => void): Terminal {
     stdinIsTerminal: Deno.stdin.isTerminal(),
     ...(Deno.stdin.isTerminal() && Deno.stdout.isTerminal() ? { openScreen } : {}),
     stdout: new StreamOutput(Deno.stdout, colors),
-    stderr: new StreamOutput(Deno.stderr, colors),
+    stderr: new StreamOutput(ignoringClosedPipe(Deno.stderr), colors),
     environment: (name) => withoutPermission(() => Deno.env.get(name), undefined),
     variableNames: () => withoutPermission(() => Object.keys(Deno.env.toObject()), []),
     interrupted: controller.signal,

@@ -1,7 +1,7 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { formatTable } from "./format.ts";
 import { MemoryOutput } from "./memory_terminal.ts";
-import { processTerminal, type Sink, StreamOutput } from "./terminal.ts";
+import { ignoringClosedPipe, processTerminal, type Sink, StreamOutput } from "./terminal.ts";
 
 Deno.test("StreamOutput waits for a full pipe that is in non-blocking mode", async () => {
   const taken: number[] = [];
@@ -60,4 +60,22 @@ Deno.test("processTerminal() does without a signal that the system does not have
   } finally {
     Deno.addSignalListener = addSignalListener;
   }
+});
+
+Deno.test("a closed pipe on stderr does not end a command, but other write errors do", async () => {
+  const failing = (error: Error) =>
+    new StreamOutput(
+      ignoringClosedPipe({
+        isTerminal: () => false,
+        write: () => Promise.reject(error),
+        writeSync() {
+          throw error;
+        },
+      }),
+      false,
+    );
+  const closed = failing(new Deno.errors.BrokenPipe("Broken pipe"));
+  closed.line("warning");
+  await closed.write(Uint8Array.of(1));
+  assertThrows(() => failing(new Error("No space")).line("warning"), Error, "No space");
 });

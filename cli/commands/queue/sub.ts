@@ -394,6 +394,8 @@ export const sub = clusterCommand({
     "as its reason: the message is retried, and dead-lettered after too many attempts. The command's environment has " +
     "MESSAGE_ID, MESSAGE_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS " +
     "(JSON); MESSAGE_HEADER_CONTENT_TYPE is the header content-type.",
+    "A message is acked only after its command's stdout is written. If that fails, for example on a full disk or a " +
+    "closed pipe, the message is released and sub exits with 1.",
     "After Ctrl-C or SIGTERM, running commands have the time of --grace to finish. Then they get SIGTERM, their " +
     "messages are released whatever their exit code, and sub exits with 130. --count only limits how many commands " +
     "start: they run to completion.",

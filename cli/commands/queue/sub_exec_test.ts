@@ -173,3 +173,39 @@ Deno.test("flowmq sub --exec replies with stdout only if --reply is given", asyn
     assertMatch(large.request.stderr.join(), /the reply has 2,000,000 bytes/);
   });
 });
+
+Deno.test("flowmq sub --exec releases a message whose output cannot be written, and exits with 1", async () => {
+  await withNode(async (call) => {
+    await call("queue add jobs --max-deliveries 1");
+    await call("pub jobs", "1\n2\n3\n");
+    const [closed, full] = [new MemoryTerminal(), new MemoryTerminal()];
+    closed.stdout.isClosed = true;
+    full.stdout.write = () => Promise.reject(new Error("No space left on device"));
+    for (const terminal of [closed, full]) {
+      const { code, stderr } = await call(
+        "sub jobs --no-wait --exec cat --concurrency 2",
+        terminal,
+      );
+      assertEquals(code, ExitCode.failed);
+      assertMatch(stderr.join("\n"), /^flowmq: cannot write to stdout: .* redelivered$/);
+    }
+    const { stdout } = await call("sub jobs --count 3");
+    assertEquals(stdout.trim().split("\n").toSorted(), ["1", "2", "3"]);
+  });
+});
+
+Deno.test("SIGTERM to a command is a failed attempt, unless sub is shutting down too", async () => {
+  await withNode(async (call) => {
+    await call("queue add jobs --max-deliveries 1");
+    await call("pub jobs x");
+    const terminal = new MemoryTerminal();
+    const worker = call(["sub", "jobs", "--exec", "echo $$; exec sleep 9"], terminal);
+    await until("the command runs", () => terminal.stdout.lines.length > 0);
+    Deno.kill(Number(terminal.stdout.lines[0]), "SIGTERM");
+    terminal.interrupt();
+    assertEquals((await worker).code, ExitCode.interrupted);
+    assertMatch(terminal.stderr.lines.at(-1)!, /released 1 message whose command got SIGTERM/);
+    const alone = await call(["sub", "jobs", "--count", "1", "--exec", "kill $$"]);
+    assertEquals(alone.stderr, ["flowmq: jobs/0/0 has failed: ended by SIGTERM"]);
+  });
+});
