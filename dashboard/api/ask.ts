@@ -83,6 +83,8 @@ export async function send(what: string, asked: Asked = {}): Promise<Response> {
       // A proxy in front of the node may require a password or a cookie. The node itself uses neither.
       credentials: "same-origin",
       cache: "no-store",
+      // The API never redirects. Following a proxy to its login page would look like a success.
+      redirect: "manual",
       headers: {
         ...asked.headers,
         ...(json === undefined ? {} : { "content-type": "application/json" }),
@@ -95,9 +97,13 @@ export async function send(what: string, asked: Asked = {}): Promise<Response> {
     if (signal?.aborted) throw error;
     throw new Refusal("The node does not answer", 0, "connectionLost", method !== "GET");
   }
+  const isPage = response.ok && response.headers.get("content-type")?.startsWith("text/html");
+  if (isPage || response.type === "opaqueredirect") throw new Refusal(PROXY_LOGIN, 407, "", false);
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
-  const { detail = `The answer was ${response.status}`, name = "", maybeApplied = false } = problem;
+  const { detail = `The request failed with status ${response.status}`, name = "" } = problem;
+  // A proxy that has given up on the node cannot tell what became of the request.
+  const { maybeApplied = name === "" && response.status >= 500 && method !== "GET" } = problem;
   if (response.status === 401) {
     // Errors of the node have a name. Callers take 401 to mean that a FlowMQ token is required.
     if (name === "") throw new Refusal(PROXY_LOGIN, 407, "", false);
@@ -109,7 +115,13 @@ export async function send(what: string, asked: Asked = {}): Promise<Response> {
 /** Sends a request whose answer is JSON, or nothing. */
 export async function ask<T>(what: string, asked?: Asked): Promise<T> {
   const response = await send(what, asked);
-  return response.status === 204 ? undefined as T : await response.json();
+  if (response.status === 204) return undefined as T;
+  try {
+    return await response.json();
+  } catch (error) {
+    if (asked?.signal?.aborted) throw error;
+    throw new Refusal("The response was cut off", 0, "connectionLost", !what.startsWith("GET "));
+  }
 }
 
 /** Reads an answer line by line, each as JSON, for as long as it goes on. */

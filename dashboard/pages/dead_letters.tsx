@@ -1,224 +1,396 @@
 /**
- * The dead letters of a queue by the reason why they died, and the way back.
+ * The dead letters of a queue, the newest first: search, groups by error, and Retry or Delete for a selection.
  *
  * @module
  */
 
-import { useState } from "preact/hooks";
+import { signal } from "@preact/signals";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { ask, path } from "../api/ask.ts";
-import type { DeadLetter } from "../api/json_forms.ts";
+import type { FoundLetter } from "../api/json_forms.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Trouble, When } from "../parts/marks.tsx";
 import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
-import { useAnswer } from "../state/answers.ts";
+import { deadLetterPlaceOf, deadLettersOf } from "../state/dead_letter_counts.ts";
+import { LETTERS_MAX, type Search, useSearch } from "../state/dead_letter_search.ts";
 import { live } from "../state/live.ts";
-import { progress, redrive, stop } from "../state/redrive.ts";
+import { tell } from "../state/notices.ts";
+import { applyToLetters, type LetterAction, progress, retryAll } from "../state/redrive.ts";
 import { messageLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { deadLetterPlaceOf, deadLettersOf } from "../state/dead_letter_counts.ts";
+import { type ErrorGroup, errorTitle, groupByError, reasonTitle } from "../words/errors.ts";
 import { count, many } from "../words/numbers.ts";
 import { previewOf } from "./messages.tsx";
 import type { QueueProps } from "./queue.tsx";
 
-const MAX = 1_000;
-const PREVIEW = 200;
+/** How many groups are shown at first, and at most. */
+const GROUPS_FIRST = 5;
+const GROUPS_MAX = 100;
 
-const REASONS: Readonly<Record<string, string>> = {
-  maxDeliveries: "failed too often",
-  rejected: "rejected",
-  expired: "expired",
-};
+/** The pause in typing after which a search starts, in milliseconds. */
+const TYPING_MS = 300;
 
-function wordsOf(reason = ""): string {
-  return REASONS[reason] ?? (reason === "" ? "without a reason" : reason);
+/** How long the live numbers may take to show a change, in milliseconds. */
+const COUNT_LAG_MS = 3_000;
+
+interface View {
+  readonly queue: string;
+  readonly text: string;
+  /** The key of the group that is shown. */
+  readonly group?: string | undefined;
 }
 
+/** Outside the component, so that it survives a visit to a dead letter. */
+const lastView = signal<View | undefined>(undefined);
+
 export function DeadLetters({ queue }: QueueProps) {
+  const place = deadLetterPlaceOf(queue);
+  return may("consume", place)
+    ? <DeadLetterList queue={queue} />
+    : <p class="nothing">Viewing dead letters requires the permission consume={place}.</p>;
+}
+
+function DeadLetterList({ queue }: QueueProps) {
   const { name } = queue;
   const place = deadLetterPlaceOf(queue);
-  const [reason, setReason] = useState<string | undefined>();
-  const [chosen, setChosen] = useState<ReadonlySet<string>>(new Set());
+  const view = lastView.value?.queue === name ? lastView.value : { queue: name, text: "" };
+  const search = useSearch(name, { text: view.text });
+  const { letters, scanned, isComplete, isRunning, error } = search.state.value;
+  const groups = useMemo(() => groupByError(letters), [letters]);
+  const group = groups.find(({ key }) => key === view.group);
+  const shown = group?.letters ?? letters;
+  const [selected, select] = useState<ReadonlySet<string>>(new Set());
+  // Only letters in the list count, so that an action never includes hidden ones.
+  const ids = useMemo(() => shown.map(({ id }) => id).filter((id) => selected.has(id)), [
+    shown,
+    selected,
+  ]);
+  const show = (change: Partial<View>) => {
+    lastView.value = { ...view, ...change };
+    select(new Set());
+  };
+
+  // A list holds still while the user works with it. An empty one follows the queue.
   const waiting = deadLettersOf(queue, live.value!.queues);
-  const mayLook = may("consume", place);
-  const { value, error, reload } = useAnswer<{ deadLetters: readonly DeadLetter[] }>(
-    mayLook ? `GET ${path`/queues/${name}/dead-letters`}` : undefined,
-    { max: MAX, preview: PREVIEW },
-    { stamp: waiting },
-  );
-  if (!mayLook) {
-    return <p class="nothing">To look at dead letters takes the permission consume={place}.</p>;
-  }
-  const letters = value?.deadLetters ?? [];
-  const groups = Map.groupBy(letters, (letter) => letter.reason ?? "");
-  const shown = reason === undefined ? letters : groups.get(reason) ?? [];
-  const ids = shown.filter(({ id }) => chosen.has(id)).map(({ id }) => id);
-  const total = Math.max(waiting, letters.length);
-  const wanted = ids.length || (reason === undefined ? total : shown.length);
-  const mayRedrive = may("publish") && shown.length > 0 && progress.value === undefined;
+  const isEmpty = letters.length === 0 && view.text === "";
+  const hasMore = isComplete ? waiting > scanned : scanned === 0;
+  const isOutdated = isEmpty && !isRunning && (error !== undefined || hasMore);
+  useEffect(() => {
+    if (isOutdated) search.restartSoon();
+  }, [isOutdated]);
 
-  const choose = (id: string, is: boolean) => {
-    const next = new Set(chosen);
-    if (is) next.add(id);
-    else next.delete(id);
-    setChosen(next);
-  };
-  const bringBack = async () => {
-    // The API has no name for the absence of a reason.
-    const named = ids.length === 0 && reason === "" ? shown.map(({ id }) => id) : ids;
-    const choice = named.length > 0 ? { ids: named } : { reason };
-    const done = await redrive(name, choice, wanted);
-    setChosen(new Set());
-    await reload();
-    return done;
-  };
-  const purge = async () => {
-    const { purged } = await ask<{ purged: number }>(
-      `POST ${path`/queues/${name}`}/dead-letters:purge`,
-    );
-    await reload();
-    return `${many(purged, "dead letter")} removed`;
-  };
-
-  if (value !== undefined && letters.length === 0) {
+  if (isEmpty && isComplete) {
     return (
       <p class="nothing">
-        No dead letters. What fails too often, is rejected or expires is kept in{" "}
-        {place}, and can be brought back from here.
+        No dead letters. Messages that run out of attempts, are rejected or expire are kept in{" "}
+        {place}, and can be retried from here.
       </p>
     );
   }
+  const mayRetry = queue.forDeadLetters === true ? may("publish") : may("publish", name);
+  const mayDelete = may("manage", place);
+  const maySelect = mayRetry || mayDelete;
+  const apply = async (action: LetterAction) => {
+    search.forget(await applyToLetters(name, action, ids));
+  };
+  // A shared dead-letter queue also counts the letters of other queues.
+  const isShared = queue.deadLetterQueue !== undefined ||
+    place !== name && live.value!.queues.get(place)?.forDeadLetters === true;
+  const total = Math.max(waiting, letters.length);
+  const all = `${isShared ? "up to " : ""}${many(total, "dead letter")}`;
+  const allCount = isShared ? "" : ` ${count(total)}`;
+  const isWholeQueue = ids.length === 0 && group === undefined && view.text === "";
+  const purge = async () => {
+    const route = `POST ${path`/queues/${name}`}/dead-letters:purge`;
+    const { purged } = await ask<{ purged: number }>(route);
+    search.restart();
+    tell(purged === 0 ? "No dead letters were deleted" : `Deleted ${many(purged, "dead letter")}`);
+  };
+  const toggle = (id: string) => {
+    const next = new Set(selected);
+    if (!next.delete(id)) next.add(id);
+    select(next);
+  };
   return (
-    <section aria-label="Dead letters">
+    <section aria-label="Dead letters" class="letters">
       <div class="tools">
-        <span class="switch" role="group" aria-label="Why they died">
-          <button
-            type="button"
-            aria-pressed={reason === undefined}
-            onClick={() => setReason(undefined)}
-          >
-            All <small>{count(total)}</small>
-          </button>
-          {[...groups].map(([one, group]) => (
-            <button
-              type="button"
-              key={one}
-              aria-pressed={reason === one}
-              onClick={() => setReason(one)}
-            >
-              {wordsOf(one)} <small>{count(group.length)}{letters.length === MAX && "+"}</small>
-            </button>
-          ))}
-        </span>
-        {mayRedrive && ids.length > 0 && (
-          <Action kind="main" run={bringBack}>Bring back {count(ids.length)} chosen</Action>
-        )}
-        {mayRedrive && ids.length === 0 && (
-          <Risk
-            kind="main"
-            asks={`Bring back the dead letters of ${name}?`}
-            loses={
-              <p>
-                <strong>{many(wanted, "dead letter")}</strong>
-                {reason !== undefined && letters.length === MAX && " or more"}{" "}
-                will be delivered again. Jobs that fail again return here, and are not retried by
-                this redrive.
-              </p>
-            }
-            yes={`Bring back ${many(wanted, "dead letter")}`}
-            no="Cancel"
-            isLong
-            run={bringBack}
-          >
-            Bring back all {count(wanted)}
-          </Risk>
-        )}
-        {may("manage", place) && letters.length > 0 && (
-          <Risk
-            asks={`Remove the dead letters of ${name}?`}
-            loses={
-              <p>
-                <strong>{many(total, "dead letter")}</strong>{" "}
-                will be gone for good, whatever the reason. Nothing can bring them back then.
-              </p>
-            }
-            yes={`Remove ${many(total, "dead letter")}`}
-            run={purge}
-          >
-            Remove all
-          </Risk>
-        )}
+        <SearchBox value={view.text} onSearch={(text) => show({ text, group: undefined })} />
+        <button type="button" onClick={() => search.restart()}>Refresh</button>
       </div>
-      <Way queue={name} />
+      <Coverage search={search} waiting={waiting} isFiltered={view.text !== ""} />
       <Trouble error={error} />
-      <VirtualTable
-        label="Dead letters"
-        items={shown}
-        keyOf={({ id }) => id}
-        columns={columnsFor(chosen, choose)}
-      />
-      {letters.length === MAX && <p class="hint">These are the oldest {count(MAX)}.</p>}
+      {groups.length > 0 && (
+        <Groups
+          groups={groups}
+          current={group}
+          onShow={(key) => show({ group: key })}
+        />
+      )}
+      {progress.value?.queue === name
+        ? <Way />
+        : maySelect && shown.length > 0 && (
+          <div class="tools selection">
+            <label class="pick">
+              <input
+                type="checkbox"
+                checked={ids.length === shown.length}
+                indeterminate={ids.length > 0 && ids.length < shown.length}
+                onChange={() => select(new Set(ids.length > 0 ? [] : shown.map(({ id }) => id)))}
+              />
+              {ids.length > 0 ? `${count(ids.length)} selected` : `Select ${count(shown.length)}`}
+            </label>
+            {progress.value === undefined && ids.length > 0 && (
+              <span class="choices">
+                {mayRetry && (
+                  <Action kind="main" run={() => apply("retry")}>Retry {count(ids.length)}</Action>
+                )}
+                {mayDelete && (
+                  <ConfirmDelete
+                    what={many(ids.length, "dead letter")}
+                    run={() => apply("delete")}
+                  >
+                    Delete {count(ids.length)}
+                  </ConfirmDelete>
+                )}
+              </span>
+            )}
+            {progress.value === undefined && isWholeQueue && (
+              <span class="choices">
+                {mayRetry && (
+                  <Risk
+                    kind="main"
+                    asks={`Retry all dead letters of ${name}?`}
+                    loses={
+                      <p>
+                        This redelivers{" "}
+                        <strong>{all}</strong>. Jobs that fail again return here, and are not
+                        retried a second time. The redrive continues if you close this page.
+                      </p>
+                    }
+                    yes={`Retry ${all}`}
+                    no="Cancel"
+                    isLong
+                    run={() => retryAll(name, total).finally(() => search.restart())}
+                  >
+                    Retry all{allCount}
+                  </Risk>
+                )}
+                {mayDelete && (
+                  <ConfirmDelete what={all} run={purge}>Delete all{allCount}</ConfirmDelete>
+                )}
+              </span>
+            )}
+          </div>
+        )}
+      {shown.length > 0 && (
+        <VirtualTable
+          label="Dead letters"
+          items={shown}
+          keyOf={({ id }) => id}
+          columns={columnsFor(selected, maySelect ? toggle : undefined)}
+        />
+      )}
     </section>
   );
 }
 
-/** How far the letters are that are being brought back. */
-function Way({ queue }: { queue: string }) {
-  const way = progress.value;
-  if (way?.queue !== queue) return null;
+function ConfirmDelete(
+  { what, run, children }: { what: string; run: () => Promise<void>; children: string | string[] },
+) {
+  return (
+    <Risk
+      kind="danger"
+      asks={`Delete ${what}?`}
+      loses={<p>Deleted messages cannot be retried or restored.</p>}
+      yes={`Delete ${what}`}
+      no="Cancel"
+      isLong
+      run={run}
+    >
+      {children}
+    </Risk>
+  );
+}
+
+function SearchBox({ value, onSearch }: { value: string; onSearch: (text: string) => void }) {
+  const [typed, setTyped] = useState(value);
+  useEffect(() => {
+    if (typed.trim() === value) return;
+    const timer = setTimeout(() => onSearch(typed.trim()), TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  return (
+    <input
+      type="search"
+      value={typed}
+      maxLength={500}
+      placeholder="Search errors and bodies"
+      aria-label="Search errors and bodies"
+      onInput={(event) => setTyped(event.currentTarget.value)}
+    />
+  );
+}
+
+interface CoverageProps {
+  readonly search: Search;
+  /** The messages in the dead-letter queue now. */
+  readonly waiting: number;
+  readonly isFiltered: boolean;
+}
+
+/** States which part of the dead-letter queue the list and its groups cover. */
+function Coverage({ search, waiting, isFiltered }: CoverageProps) {
+  const { letters, scanned, isComplete, isRunning, error } = search.state.value;
+  // The live count trails an action of this page by a moment.
+  const [isBehind, setBehind] = useState(false);
+  useEffect(() => {
+    setBehind(false);
+    const timer = setTimeout(() => setBehind(true), COUNT_LAG_MS);
+    return () => clearTimeout(timer);
+  }, [scanned]);
+  if (scanned === 0 && error !== undefined) return null;
+  const part = isComplete
+    ? `all ${many(scanned, "dead letter")}`
+    : `the newest ${count(scanned)}${
+      waiting > scanned ? ` of ${count(waiting)}` : ""
+    } dead letters`;
+  const isFull = letters.length >= LETTERS_MAX;
+  return (
+    <p class="why hint">
+      <span role="status">
+        {scanned === 0 && isRunning
+          ? "Searching …"
+          : isFiltered || letters.length < scanned
+          ? `${many(letters.length, "match", "matches")} in ${part}.`
+          : `Showing ${part}.`}
+        {isComplete && waiting > scanned && isBehind &&
+          ` ${count(waiting - scanned)} more have arrived.`}
+        {!isComplete && isFull && " The list is full: narrow the search to reach older ones."}
+      </span>
+      {isRunning && scanned > 0 && (
+        <button
+          type="button"
+          class="small"
+          onClick={() => search.stop()}
+        >
+          Stop
+        </button>
+      )}
+      {!isRunning && !isComplete && !isFull && (
+        <button
+          type="button"
+          class="small"
+          onClick={() => search.finish()}
+        >
+          {isFiltered ? "Search the rest" : "Load the rest"}
+        </button>
+      )}
+    </p>
+  );
+}
+
+interface GroupsProps {
+  readonly groups: readonly ErrorGroup<FoundLetter>[];
+  readonly current: ErrorGroup<FoundLetter> | undefined;
+  readonly onShow: (key: string | undefined) => void;
+}
+
+/** A click on a group shows only its letters, and another click shows all again. */
+function Groups({ groups, current, onShow }: GroupsProps) {
+  const [max, setMax] = useState(GROUPS_FIRST);
+  const shown = groups.filter((group, i) => i < max || group === current);
+  const more = many(groups.length - shown.length, "more error");
+  return (
+    <div class="card groups" role="group" aria-label="Errors">
+      {shown.map(({ key, title, reason, letters }) => (
+        <button
+          type="button"
+          class="group"
+          key={key}
+          title={title}
+          aria-pressed={key === current?.key}
+          onClick={() => onShow(key === current?.key ? undefined : key)}
+        >
+          <strong>{count(letters.length)}</strong> <span>{title}</span>{" "}
+          <small>{title !== reasonTitle(reason) && reasonTitle(reason)}</small>
+        </button>
+      ))}
+      {shown.length < groups.length &&
+        (max < GROUPS_MAX
+          ? <button type="button" class="small" onClick={() => setMax(GROUPS_MAX)}>{more}</button>
+          : <small class="small">{more}. Search to find them.</small>)}
+    </div>
+  );
+}
+
+/** The progress of a retry or a deletion. */
+function Way() {
+  const { verb, done, total, stop } = progress.value!;
   return (
     <p class="way">
-      <progress max={way.total} value={way.moved} aria-label="Brought back" />
-      {count(way.moved)} of {count(way.total)} brought back
-      {way.id !== undefined && <Action kind="small" run={stop}>Stop</Action>}
+      <progress max={total} value={done} aria-label={verb} />
+      {verb} {count(done)} of {count(total)}
+      <Action run={stop}>Stop</Action>
     </p>
   );
 }
 
 function columnsFor(
-  chosen: ReadonlySet<string>,
-  choose: (id: string, is: boolean) => void,
-): Column<DeadLetter>[] {
+  selected: ReadonlySet<string>,
+  toggle: ((id: string) => void) | undefined,
+): Column<FoundLetter>[] {
   return [
     {
       name: "Message",
-      cell: ({ id, message }) => (
-        <span class="pick">
-          <input
-            type="checkbox"
-            aria-label={`Choose ${message ?? id}`}
-            checked={chosen.has(id)}
-            onChange={(event) => choose(id, event.currentTarget.checked)}
-          />
-          <a href={messageLink(id)}>{message ?? id}</a>
-        </span>
-      ),
+      width: 200,
+      cell: (letter) => {
+        const { id, message = id, died } = letter;
+        return (
+          <span class="pick">
+            {toggle !== undefined && (
+              <input
+                type="checkbox"
+                aria-label={`Select ${message}`}
+                checked={selected.has(id)}
+                onChange={() => toggle(id)}
+              />
+            )}
+            <span>
+              <a href={messageLink(id)} title={message}>{message}</a>
+              {died !== undefined && (
+                <small class="narrow">
+                  <When at={died} />
+                </small>
+              )}
+              <span class="below">{errorTitle(letter)}</span>
+              <span class="below preview">{previewOf(letter)}</span>
+            </span>
+          </span>
+        );
+      },
     },
     {
-      name: "Why",
-      cell: ({ reason, detail }) => (
-        <span class="preview" title={detail}>
-          {wordsOf(reason)}
-          {detail !== undefined && <>: {detail}</>}
-        </span>
-      ),
-    },
-    {
-      name: "Died",
-      width: 110,
+      name: "Error",
       isWide: true,
-      cell: ({ died }) => died === undefined ? "–" : <When at={died} />,
-    },
-    {
-      name: "Deliveries",
-      width: 90,
-      isNumber: true,
-      isWide: true,
-      cell: ({ deliveries }) => deliveries === undefined ? "–" : count(deliveries),
+      cell: (letter) => <span title={letter.detail}>{errorTitle(letter)}</span>,
     },
     {
       name: "Body",
       isWide: true,
       cell: (letter) => <span class="preview">{previewOf(letter)}</span>,
+    },
+    {
+      name: "Attempts",
+      width: 80,
+      isNumber: true,
+      isWide: true,
+      cell: ({ deliveries }) => typeof deliveries === "number" ? count(deliveries) : "–",
+    },
+    {
+      name: "Failed",
+      width: 110,
+      isWide: true,
+      cell: ({ died }) => died === undefined ? "–" : <When at={died} />,
     },
   ];
 }

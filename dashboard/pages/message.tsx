@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { ComponentChildren } from "preact";
+import { useEffect, useRef } from "preact/hooks";
 import { isDeadLetterQueue, originOfDead } from "../../queue/format/queue_name.ts";
 import { ask, path } from "../api/ask.ts";
 import type {
@@ -18,12 +20,16 @@ import { Action, Risk } from "../parts/buttons.tsx";
 import { Card, type Mood, StateBadge, Trouble } from "../parts/marks.tsx";
 import { Why } from "../parts/why.tsx";
 import { type Answer, useAnswer } from "../state/answers.ts";
+import { deadLetterPlaceOf, deadLettersOf } from "../state/dead_letter_counts.ts";
+import { useSearch } from "../state/dead_letter_search.ts";
+import { tell } from "../state/notices.ts";
 import { change } from "../state/orders.ts";
 import { live } from "../state/live.ts";
-import { redrive } from "../state/redrive.ts";
+import { applyToLetters, type LetterAction } from "../state/redrive.ts";
 import { goTo, messageLink, queueLink } from "../state/route.ts";
 import { may } from "../state/session.ts";
-import { ago, moment, span } from "../words/numbers.ts";
+import { reasonTitle } from "../words/errors.ts";
+import { ago, count, moment, span } from "../words/numbers.ts";
 
 /** What happened: a colour, the words before and after whoever did it, and what it means. */
 const HAPPENINGS: {
@@ -31,18 +37,18 @@ const HAPPENINGS: {
 } = {
   published: ["calm", "Published by"],
   leased: ["busy", "Delivered to"],
-  acked: ["good", "Acked by", "it is done"],
-  nacked: ["warn", "Nacked by", "it comes again"],
-  rejected: ["bad", "Rejected by", "it does not come again"],
-  returned: ["calm", "Given back by", "it comes again"],
-  leaseExpired: ["warn", "The lease was over of", "it comes again"],
-  sessionTimedOut: ["warn", "Lost the connection to", "it comes again"],
-  dead: ["bad", "Moved to the dead letters by"],
+  acked: ["good", "Acked by"],
+  nacked: ["warn", "Nacked by"],
+  rejected: ["bad", "Rejected by"],
+  returned: ["calm", "Released by"],
+  leaseExpired: ["warn", "Lease expired at"],
+  sessionTimedOut: ["warn", "Lost the connection to"],
+  dead: ["bad", "Dead-lettered by"],
   expired: ["bad", "Expired by"],
   dropped: ["bad", "Dropped by", "the queue was full"],
-  removed: ["bad", "Removed by"],
+  removed: ["bad", "Deleted by"],
   purged: ["bad", "Purged by"],
-  replayed: ["calm", "Replayed by", "a copy came back into the queue"],
+  replayed: ["calm", "Replayed by", "a copy was added to the queue"],
 };
 
 interface MessageProps {
@@ -71,37 +77,45 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
   const { state, message } = found.value ?? {};
   const death = message && state !== "acked" ? deathOf(message) : undefined;
   if (message !== undefined && death !== undefined) {
-    return <DeadLetterPage queue={queue} place={place} message={message} death={death} />;
+    return <DeadLetterPage queue={queue} message={message} death={death} />;
   }
+  const explanations = why.value?.explanations.map((one) => (
+    <Why
+      key={one.reason}
+      explanation={{ ...one, sentence: one.sentence.replace(`${id} `, "It ") }}
+      queue={queue}
+    />
+  ));
   return (
     <article>
       <header class="title">
         <h2>{id}</h2>
         {state !== undefined && <StateBadge state={state} />}
+        {may("manage", queue) && message?.state === "delayed" && (
+          <RunNow queue={queue} message={message} reload={found.reload} />
+        )}
         {may("manage", queue) && (state === "ready" || state === "delayed") && (
           <Risk
-            asks={`Remove ${id}?`}
-            loses={<p>The message will be gone for good. It does not become a dead letter.</p>}
-            yes="Remove the message"
+            kind="danger"
+            asks={`Delete ${id}?`}
+            loses={<p>The message is deleted permanently. It does not become a dead letter.</p>}
+            yes="Delete the message"
+            no="Cancel"
             run={async () => {
               const { removal } = await ask<{ removal: string }>(`DELETE ${place}`);
               goTo(queueLink(queue, "messages"));
-              return removal === "removed" ? `${id} is removed` : `${id} was gone before`;
+              return removal === "gone" ? `${id} was already gone` : `Deleted ${id}`;
             }}
           >
-            Remove
+            Delete message
           </Risk>
         )}
         <a href={queueLink(queue, "messages")}>All messages</a>
       </header>
       <Trouble error={found.error ?? why.error} />
-      {why.value?.explanations.map((one) => (
-        <Why
-          key={one.reason}
-          explanation={{ ...one, sentence: one.sentence.replace(`${id} `, "It ") }}
-          queue={queue}
-        />
-      ))}
+      {state === "gone"
+        ? <DeadLetterLink queue={queue} id={id}>{explanations}</DeadLetterLink>
+        : explanations}
       <div class="columns">
         {message !== undefined && (
           <Card title="Body">
@@ -117,6 +131,78 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
   );
 }
 
+/** Why a message was not promoted. */
+const NOT_PROMOTED: Readonly<Record<string, string>> = {
+  ready: "is already ready",
+  leased: "is already leased by a consumer",
+  gone: "is no longer in the queue",
+  unknown: "is no longer delayed",
+};
+
+interface RunNowProps {
+  readonly queue: string;
+  readonly message: Message;
+  readonly reload: () => Promise<void>;
+  readonly isSmall?: boolean;
+}
+
+/** Ends the delay of a message. */
+export function RunNow({ queue, message, reload, isSmall }: RunNowProps) {
+  const { id, partition, offset } = message;
+  const run = async (): Promise<void> => {
+    const route = `POST ${path`/queues/${queue}/messages/${partition}/${offset}`}:promote`;
+    const { promotion } = await ask<{ promotion: string }>(route);
+    tell(`${id} ${promotion === "promoted" ? "is ready for delivery" : NOT_PROMOTED[promotion]}`);
+    await reload();
+  };
+  return <Action kind={isSmall ? "small" : "main"} run={run}>Run now</Action>;
+}
+
+/** Links to the dead letter of a message that has left its queue. Without one, it shows its children. */
+function DeadLetterLink(
+  { queue, id, children }: { queue: string; id: string; children: ComponentChildren },
+) {
+  const { queues } = live.value!;
+  const numbers = queues.get(queue)!;
+  const place = deadLetterPlaceOf(numbers);
+  const waiting = place !== queue && may("consume", place) ? deadLettersOf(numbers, queues) : 0;
+  const search = useSearch(waiting > 0 ? queue : undefined, { message: id });
+  const { letters: [letter], scanned, isComplete, isRunning, error } = search.state.value;
+  // The letter arrives a moment after the message has left.
+  const hasRetried = useRef(false);
+  useEffect(() => {
+    if (letter !== undefined || !isComplete || hasRetried.current) return;
+    hasRetried.current = true;
+    search.restartSoon();
+  }, [waiting]);
+  if (letter !== undefined) {
+    return (
+      <Card title="Dead-lettered">
+        <p>
+          <strong>{reasonTitle(letter.reason)}</strong>. It is now the dead letter{" "}
+          <a href={messageLink(letter.id)}>{letter.id}</a>.
+        </p>
+        {letter.detail !== undefined && <pre class="error-detail">{letter.detail}</pre>}
+      </Card>
+    );
+  }
+  return (
+    <>
+      {children}
+      <Trouble error={error} />
+      {waiting > 0 && !isComplete &&
+        (isRunning ? <p class="hint">Searching the dead letters …</p> : (
+          <p class="why">
+            {scanned > 0 && `It is not among the newest ${count(scanned)} dead letters.`}
+            <button type="button" class="small" onClick={() => search.finish()}>
+              Search the rest
+            </button>
+          </p>
+        ))}
+    </>
+  );
+}
+
 const DEAD_PREFIX = "flowmq-dead-";
 
 /** The dead-letter headers of a message. Any publisher can set them, so each may be missing or malformed. */
@@ -128,13 +214,8 @@ interface Death {
   readonly deliveries?: string;
   readonly at?: string;
   readonly detail?: string;
+  readonly stack?: string;
 }
-
-const DEATH_TITLES: ReadonlyMap<string, string> = new Map([
-  ["maxDeliveries", "Failed too often"],
-  ["rejected", "Rejected"],
-  ["expired", "Expired"],
-]);
 
 function deathOf({ headers }: Message): Death | undefined {
   const { queue, reason, ...others } = Object.fromEntries(
@@ -147,16 +228,14 @@ function deathOf({ headers }: Message): Death | undefined {
 interface DeadLetterProps {
   /** The dead-letter queue. */
   readonly queue: string;
-  /** The path of the message in the API. */
-  readonly place: string;
   readonly message: Message;
   readonly death: Death;
 }
 
 /** A dead letter: the error first, then the attempts and the payload. */
-function DeadLetterPage({ queue, place, message, death }: DeadLetterProps) {
+function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
   const { id, state } = message;
-  const { queue: origin, partition = "", offset = "", deliveries, at = "", detail } = death;
+  const { queue: origin, partition = "", offset = "", deliveries, at = "", detail, stack } = death;
   const original = /^\d+\/\d+$/.test(`${partition}/${offset}`)
     ? `${origin}/${partition}/${offset}`
     : undefined;
@@ -174,15 +253,8 @@ function DeadLetterPage({ queue, place, message, death }: DeadLetterProps) {
     ? originOfDead(queue)
     : origin;
   const list = queueLink(owner, "dead-letters");
-  const retry = async (): Promise<string> => {
-    const done = await redrive(owner, { ids: [id] }, 1);
-    goTo(list);
-    return done;
-  };
-  const remove = async (): Promise<string> => {
-    const { removal } = await ask<{ removal: string }>(`DELETE ${place}`);
-    goTo(list);
-    return removal === "removed" ? `${id} is deleted` : `${id} was already gone`;
+  const apply = async (action: LetterAction): Promise<void> => {
+    if ((await applyToLetters(owner, action, [id])).length > 0) goTo(list);
   };
   const headers = Object.fromEntries(
     Object.entries(message.headers).filter(([name]) => !name.startsWith(DEAD_PREFIX)),
@@ -193,7 +265,12 @@ function DeadLetterPage({ queue, place, message, death }: DeadLetterProps) {
         <h2>Dead letter {id}</h2>
         {state === "leased" && <StateBadge state={state} />}
         {state !== "leased" && may("publish", origin) && (
-          <Action kind="main" run={retry}>Retry</Action>
+          <Action
+            kind="main"
+            run={() => apply("retry")}
+          >
+            Retry
+          </Action>
         )}
         {state !== "leased" && may("manage", queue) && (
           <Risk
@@ -201,7 +278,8 @@ function DeadLetterPage({ queue, place, message, death }: DeadLetterProps) {
             loses={<p>The dead letter cannot be retried or restored afterwards.</p>}
             yes="Delete the dead letter"
             no="Cancel"
-            run={remove}
+            kind="danger"
+            run={() => apply("delete")}
           >
             Delete message
           </Risk>
@@ -210,13 +288,16 @@ function DeadLetterPage({ queue, place, message, death }: DeadLetterProps) {
       </header>
       <Card title="Error">
         <p>
-          <strong>{DEATH_TITLES.get(death.reason) ?? death.reason}</strong> in{" "}
+          <strong>{reasonTitle(death.reason)}</strong> in{" "}
           {original === undefined ? origin : <a href={messageLink(original)}>{original}</a>}
           {!Number.isNaN(Date.parse(at)) && <>, {moment(at)} ({ago(at)})</>}
         </p>
         {detail === undefined
           ? <p class="nothing">No consumer reported an error.</p>
           : <pre class="error-detail">{detail}</pre>}
+        {stack !== undefined && (
+          <pre class="error-stack" role="group" aria-label="Stack trace" tabIndex={0}>{stack}</pre>
+        )}
       </Card>
       <History
         title={deliveries === undefined ? "Attempts" : `Attempts: ${deliveries}`}
@@ -240,7 +321,7 @@ function Details({ message, isDead }: { message: Message; isDead?: boolean }) {
     ["Deliveries", isDead ? undefined : String(deliveryCount)],
     ["Key", key],
     ["Due", dueAt && moment(dueAt)],
-    ["Held by", lease && `${lease.client || "a client"} until ${moment(lease.endsAt)}`],
+    ["Leased by", lease && `${lease.client || "a client"} until ${moment(lease.endsAt)}`],
     ...Object.entries(options).map(([name, value]): [string, string] => [
       name.replace(/Ms$/, ""),
       name === "atMs"
@@ -282,7 +363,7 @@ interface HistoryProps {
   readonly history: Answer<MessageHistory>;
 }
 
-function History({ title = "What happened", queue, history }: HistoryProps) {
+function History({ title = "History", queue, history }: HistoryProps) {
   const { value, error, reload } = history;
   const keep = async () => {
     const done = await change(queue, { historyMs: DAY_MS });
@@ -296,7 +377,7 @@ function History({ title = "What happened", queue, history }: HistoryProps) {
         <p class="why">
           {queue} keeps no history.{" "}
           {may("manage", queue) && (
-            <Action kind="small" run={keep}>Keep what happens from now on for a day</Action>
+            <Action kind="small" run={keep}>Keep a history of one day</Action>
           )}
         </p>
       )}
@@ -318,11 +399,13 @@ function Step({ what, at, client, deliveryCount, detail }: Happening) {
     <li class={mood}>
       <time dateTime={at} title={at}>{moment(at)}</time>
       <p>
-        {who === "" ? words.replace(/ (by|to|of)$/, "") : `${words} ${who}`}
+        {who === "" ? words.replace(/ (by|to|at)$/, "") : `${words} ${who}`}
         {means !== undefined && `: ${means}`}
         {deliveryCount !== undefined && <small>delivery {deliveryCount}</small>}
       </p>
-      {detail !== undefined && <blockquote>{detail}</blockquote>}
+      {detail !== undefined && (
+        <blockquote>{what === "dead" ? reasonTitle(detail) : detail}</blockquote>
+      )}
     </li>
   );
 }

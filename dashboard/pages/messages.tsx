@@ -13,7 +13,7 @@ import { useAnswer } from "../state/answers.ts";
 import { messageLink, route } from "../state/route.ts";
 import { may } from "../state/session.ts";
 import { ago, count, until } from "../words/numbers.ts";
-import { MessagePage } from "./message.tsx";
+import { MessagePage, RunNow } from "./message.tsx";
 import type { QueueProps } from "./queue.tsx";
 
 const STATES = ["ready", "leased", "delayed"] as const;
@@ -30,7 +30,7 @@ export function Messages({ queue }: QueueProps) {
     return <MessagePage queue={queue.name} partition={partition} offset={offset} />;
   }
   if (!may("consume", queue.name)) {
-    return <p class="nothing">To look at messages takes the permission consume={queue.name}.</p>;
+    return <p class="nothing">Viewing messages requires the permission consume={queue.name}.</p>;
   }
   return <MessageList queue={queue} />;
 }
@@ -42,14 +42,14 @@ function MessageList({ queue }: QueueProps) {
   const [offset, setOffset] = useState("");
   const [max, setMax] = useState(PAGES[0]!);
   const all = queue.ready + queue.leased + queue.delayed;
-  const { value, error } = useAnswer<{ messages: readonly Message[] }>(
+  const { value, error, reload } = useAnswer<{ messages: readonly Message[] }>(
     `GET ${path`/queues/${name}/messages`}`,
     { state, key, offset, max, preview: PREVIEW },
     { stamp: [queue.published, queue.acked, queue.ready, queue.leased, queue.delayed].join() },
   );
   const messages = value?.messages;
   return (
-    <section aria-label="Messages">
+    <section aria-label="Messages" class="messages">
       <div class="tools">
         <span class="switch" role="group" aria-label="Which messages">
           <button type="button" aria-pressed={state === ""} onClick={() => setState("")}>
@@ -86,10 +86,10 @@ function MessageList({ queue }: QueueProps) {
           label="Messages"
           items={messages}
           keyOf={({ id }) => id}
-          columns={COLUMNS}
+          columns={columnsFor(name, reload, messages.some(({ state }) => state === "delayed"))}
         />
       )}
-      {messages?.length === 0 && <p class="nothing">No message fits.</p>}
+      {messages?.length === 0 && <p class="nothing">No matching messages.</p>}
       {messages?.length === max && max < PAGES.at(-1)! && (
         <p class="nothing">
           <button type="button" onClick={() => setMax(PAGES.at(-1)!)}>Show more</button>
@@ -110,25 +110,47 @@ export function previewOf({ body, bodyBase64 }: Pick<Message, "body" | "bodyBase
   return body === "" ? <em>empty</em> : body.replaceAll(/\s+/g, " ");
 }
 
+function columnsFor(
+  queue: string,
+  reload: () => Promise<void>,
+  hasDelayed: boolean,
+): Column<Message>[] {
+  const runNow: Column<Message> = {
+    name: "Action",
+    width: 92,
+    cell: (message) =>
+      message.state === "delayed" && (
+        <RunNow queue={queue} message={message} reload={reload} isSmall />
+      ),
+  };
+  return hasDelayed && may("manage", queue) ? [...COLUMNS, runNow] : COLUMNS;
+}
+
+function State({ message: { state, dueAt, lease } }: { message: Message }) {
+  return (
+    <>
+      <StateBadge state={state} />
+      {dueAt !== undefined && <small>{until(dueAt)}</small>}
+      {lease !== undefined && <small>{lease.client || "a client"}</small>}
+    </>
+  );
+}
+
 const COLUMNS: Column<Message>[] = [
   {
     name: "Message",
-    width: 100,
-    cell: ({ id, partition, offset }) => <a href={messageLink(id)}>{partition}/{offset}</a>,
-  },
-  {
-    name: "State",
-    width: 190,
-    cell: ({ state, dueAt, lease }) => (
-      <span class="condition">
-        <StateBadge state={state} />
-        {dueAt !== undefined && <small>{until(dueAt)}</small>}
-        {lease !== undefined && <small>{lease.client || "a client"}</small>}
-      </span>
+    cell: (message) => (
+      <>
+        <span class="condition">
+          <a href={messageLink(message.id)}>{message.partition}/{message.offset}</a>
+          <State message={message} />
+        </span>
+        <span class="below preview">{previewOf(message)}</span>
+      </>
     ),
   },
   { name: "Published", isWide: true, width: 110, cell: ({ publishedAt }) => ago(publishedAt) },
-  { name: "Key", isWide: true, width: 160, cell: ({ key }) => key ?? "–" },
+  { name: "Key", isWide: true, width: 120, cell: ({ key }) => key ?? "–" },
   {
     name: "Deliveries",
     width: 90,
@@ -136,5 +158,9 @@ const COLUMNS: Column<Message>[] = [
     isWide: true,
     cell: ({ deliveryCount }) => count(deliveryCount),
   },
-  { name: "Body", cell: (message) => <span class="preview">{previewOf(message)}</span> },
+  {
+    name: "Body",
+    isWide: true,
+    cell: (message) => <span class="preview">{previewOf(message)}</span>,
+  },
 ];

@@ -12,7 +12,7 @@ import { ConditionBadge } from "../parts/condition.tsx";
 import { AwaitingQueues } from "../parts/health.tsx";
 import { live } from "../state/live.ts";
 import { pause, purge, remove } from "../state/orders.ts";
-import { goTo, queueLink } from "../state/route.ts";
+import { goTo, queueLink, route } from "../state/route.ts";
 import { may } from "../state/session.ts";
 import { deadLettersOf } from "../state/dead_letter_counts.ts";
 import { brief, many } from "../words/numbers.ts";
@@ -65,13 +65,16 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
   }
   // The consumers are a part of the first page.
   const current = Object.hasOwn(TABS, tab) ? tab : "now";
+  // Beside the buttons for messages, "Purge" and "Delete" for the whole queue would be easy to mistake.
+  const hasOwnActions = current === "dead-letters" ||
+    current === "messages" && route.value.length > 3;
   const Page = TABS[current]!.page;
   return (
     <>
       <header class="title">
         <h1>{name}</h1>
         <ConditionBadge queue={queue} />
-        <Orders queue={queue} />
+        {!hasOwnActions && <Orders queue={queue} />}
       </header>
       <nav class="tabs" aria-label={`Parts of ${name}`}>
         {Object.entries(TABS).map(([part, { title, count }]) => {
@@ -106,46 +109,47 @@ function Orders({ queue }: QueueProps) {
       {may("manage", name) && (
         <>
           {!paused && <Action run={() => pause(name)}>Pause</Action>}
-          <span class="destructive">
-            <Risk
-              asks={`Purge ${name}?`}
-              loses={
-                <>
-                  <p>
-                    <strong>{many(waiting, "message")}</strong> will be gone for good:{" "}
-                    {many(ready, "ready one")}, {many(delayed, "delayed one")}.
-                  </p>
-                  <p>
-                    What consumers hold stays ({many(leased, "message")}), and so do dead letters.
-                  </p>
-                </>
-              }
-              yes={`Purge ${many(waiting, "message")}`}
-              run={() => purge(name)}
-            >
-              Purge
-            </Risk>
-            <Risk
-              asks={`Delete ${name}?`}
-              loses={
-                <>
-                  <p>
-                    The queue, its settings, its schedules and{" "}
-                    <strong>{many(waiting + leased, "message")}</strong> will be gone for good.
-                  </p>
-                  <p>Its dead letters stay in a queue of their own.</p>
-                </>
-              }
-              yes={`Delete ${name}`}
-              run={async () => {
-                const done = await remove(name);
-                goTo("#/");
-                return done;
-              }}
-            >
-              Delete
-            </Risk>
-          </span>
+
+          <Risk
+            kind="danger"
+            asks={`Purge ${name}?`}
+            loses={
+              <>
+                <p>
+                  <strong>{many(waiting, "message")}</strong> will be gone for good:{" "}
+                  {many(ready, "ready one")}, {many(delayed, "delayed one")}.
+                </p>
+                <p>
+                  What consumers hold stays ({many(leased, "message")}), and so do dead letters.
+                </p>
+              </>
+            }
+            yes={`Purge ${many(waiting, "message")}`}
+            run={() => purge(name)}
+          >
+            Purge
+          </Risk>
+          <Risk
+            kind="danger"
+            asks={`Delete ${name}?`}
+            loses={
+              <>
+                <p>
+                  The queue, its settings, its schedules and{" "}
+                  <strong>{many(waiting + leased, "message")}</strong> will be gone for good.
+                </p>
+                <p>Its dead letters stay in a queue of their own.</p>
+              </>
+            }
+            yes={`Delete ${name}`}
+            run={async () => {
+              const done = await remove(name);
+              goTo("#/");
+              return done;
+            }}
+          >
+            Delete
+          </Risk>
         </>
       )}
     </div>

@@ -12,7 +12,7 @@ import { Dialog } from "./dialog.tsx";
 interface ActionProps {
   /** Returns what to tell once it is done. */
   readonly run: () => Promise<string | void>;
-  readonly kind?: "main" | "risky" | "small";
+  readonly kind?: "main" | "risky" | "danger" | "small";
   readonly title?: string;
   readonly children: ComponentChildren;
 }

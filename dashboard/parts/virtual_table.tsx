@@ -77,7 +77,8 @@ export function VirtualTable<T>(props: VirtualTableProps<T>) {
   const gap = (rows: number) =>
     rows > 0 && (
       <tr aria-hidden="true">
-        <td class="gap" colSpan={columns.length} style={{ height: `${rows * rowPx.current}px` }} />
+        {/* A span over all columns would keep the width of those that a phone hides. */}
+        <td class="gap" style={{ height: `${rows * rowPx.current}px` }} />
       </tr>
     );
   return (

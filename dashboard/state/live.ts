@@ -59,6 +59,34 @@ const SILENCE_MS = 30_000;
  */
 const HIDDEN_MS = 3_000;
 
+/**
+ * For the same reason, only this many visible pages keep their stream open: those that were loaded last. The others poll,
+ * which leaves connections free for requests.
+ */
+const STREAMS_MAX = 3;
+const POLL_MS = 2_000;
+
+/** When this page was loaded. The fraction tells pages apart that a browser restores together. */
+const loadedAtMs = Date.now() + Math.random();
+
+/** The visible pages that were loaded later, each with the time of its last announcement. */
+const newerPages = new Map<number, number>();
+
+// Web Locks would be simpler, but browsers offer them only over HTTPS.
+const pages = new BroadcastChannel("flowmq-pages");
+pages.onmessage = ({ data }: MessageEvent<number>) => {
+  if (data > loadedAtMs) newerPages.set(data, performance.now());
+};
+
+/** Announces this page to the others, and returns whether it may keep its stream open. */
+function mayStream(): boolean {
+  pages.postMessage(loadedAtMs);
+  for (const [page, atMs] of newerPages) {
+    if (performance.now() - atMs > SILENCE_MS) newerPages.delete(page);
+  }
+  return newerPages.size < STREAMS_MAX;
+}
+
 const queues = new Map<string, QueueNumbers>();
 let edition = 0;
 
@@ -125,6 +153,7 @@ function loggedIn(): Promise<void> {
 /** Reads the stream, again and again. */
 export async function follow(): Promise<void> {
   let pauseMs = AGAIN_MS;
+  let isPolling = false;
   for (;;) {
     await inSight();
     await loggedIn();
@@ -134,15 +163,18 @@ export async function follow(): Promise<void> {
     let silent = silence();
     try {
       const response = await send("GET /watch", { signal: reading.signal });
-      let isFirst = true;
+      let isFirst = !isPolling;
       for await (const event of readLines<WatchEvent>(response)) {
         take(event, isFirst);
         isFirst = false;
         pauseMs = AGAIN_MS;
         clearTimeout(silent);
         silent = silence();
+        isPolling = !mayStream();
+        if (isPolling) break;
       }
-      trouble.value = "The node has ended the stream of numbers";
+      if (isPolling) reading.abort();
+      else trouble.value = "The node has ended the stream of numbers";
     } catch (error) {
       if (error instanceof Refusal && error.status === 401) continue;
       if (!reading.signal.aborted) trouble.value = textOf(error);
@@ -150,7 +182,11 @@ export async function follow(): Promise<void> {
       leave();
       clearTimeout(silent);
     }
-    if (reading.signal.aborted) continue;
+    if (reading.signal.aborted) {
+      // Each poll transfers all queues, so it is rarer with thousands of them.
+      if (isPolling) await sleep(Math.max(POLL_MS, queues.size));
+      continue;
+    }
     await sleep(pauseMs);
     pauseMs = Math.min(pauseMs * 2, AGAIN_MS_MAX);
   }

@@ -37,6 +37,6 @@ export function tellError(error: unknown): void {
 /** An error in a sentence, and whether it may have been done. */
 export function sentenceOf({ message, maybeDone }: Refusal): string {
   return maybeDone
-    ? `${message}. It may have been done all the same: look before you repeat it`
+    ? `${message}. The request may have been applied: check before you repeat it`
     : message;
 }

@@ -1,96 +1,126 @@
 /**
- * Starts a redrive in the cluster, and follows its progress.
+ * Retries or deletes dead letters, and reports the progress and the outcome. The cluster runs the redrives.
  *
  * @module
  */
 
 import { signal } from "@preact/signals";
 import { ask, path, Refusal } from "../api/ask.ts";
+import type { Redrive } from "../api/json_forms.ts";
+import { count, many } from "../words/numbers.ts";
+import { sentenceOf, tell } from "./notices.ts";
 
-/** Selects dead letters: all, those with a reason, or those with these ids. */
-export interface Choice {
-  readonly reason?: string | undefined;
-  readonly ids?: readonly string[] | undefined;
-}
+export type LetterAction = "retry" | "delete";
 
+/** The response of `dead-letters:redrive` or `dead-letters:delete`. */
 interface Report {
-  readonly moved: number;
-  readonly left: readonly { readonly error: { readonly detail: string } }[];
-}
-
-interface BackgroundRedrive {
-  readonly id: string;
-  readonly state: string;
-  readonly moved: number;
-  readonly left: number;
+  readonly moved?: number;
+  readonly deleted?: number;
+  readonly left: readonly { readonly id: string; readonly error: { readonly detail: string } }[];
+  readonly unlisted?: number;
 }
 
 export interface Progress {
   readonly queue: string;
-  /** Set for a background redrive, which can be cancelled. */
-  readonly id?: string;
-  readonly moved: number;
+  /** "Retried" or "Deleted". */
+  readonly verb: string;
+  readonly done: number;
   readonly total: number;
+  readonly stop: () => Promise<void>;
 }
 
-/** The redrive that this tab has started, while it runs. */
+/** The action that this tab has started, while it runs. */
 export const progress = signal<Progress | undefined>(undefined);
 
+const ACTIONS = {
+  retry: { method: "redrive", verb: "Retried" },
+  delete: { method: "delete", verb: "Deleted" },
+} as const;
+
+/** The ids per request. With the longest queue name, they still fit the node's limit for JSON. */
+const BATCH = 500;
 const POLL_MS = 250;
 
-/** Cancels the running redrive. */
-export async function stop(): Promise<void> {
-  const { queue, id } = progress.value ?? {};
-  if (queue === undefined || id === undefined) return;
-  await ask(`POST ${path`/queues/${queue}/redrives/${id}`}:cancel`);
-}
-
 /**
- * Redrives dead letters, and returns a summary for the user.
+ * Retries or deletes the letters with these ids, and shows the outcome. It continues only while this tab is open.
  *
- * @param total The expected number, for the progress bar.
+ * @returns The ids for which the cluster has confirmed it.
  */
-export async function redrive(queue: string, choice: Choice, total: number): Promise<string> {
-  progress.value = { queue, moved: 0, total };
+export async function applyToLetters(
+  queue: string,
+  action: LetterAction,
+  ids: readonly string[],
+): Promise<string[]> {
+  const { method, verb } = ACTIONS[action];
+  const route = `POST ${path`/queues/${queue}`}/dead-letters:${method}`;
+  const confirmed: string[] = [];
+  let done = 0;
+  let problem: string | undefined;
+  let isStopped = false;
+  const stop = () => Promise.resolve(void (isStopped = true));
   try {
-    // A few letters need no progress bar, and the report has the error of each.
-    const started = choice.ids === undefined ? await start(queue, choice) : undefined;
-    if (started !== undefined) return await follow(queue, started, total);
-    const route = `POST ${path`/queues/${queue}`}/dead-letters:redrive`;
-    const { moved, left } = await ask<Report>(route, { json: choice });
-    return summary(moved, left.length, left[0]?.error.detail);
+    for (let i = 0; i < ids.length && !isStopped; i += BATCH) {
+      progress.value = { queue, verb, done, total: ids.length, stop };
+      const batch = ids.slice(i, i + BATCH);
+      const { moved, deleted, left, unlisted } = await ask<Report>(route, { json: { ids: batch } });
+      done += moved ?? deleted ?? 0;
+      problem ??= left[0]?.error.detail;
+      const failed = new Set(left.map(({ id }) => id));
+      if (unlisted === undefined) confirmed.push(...batch.filter((id) => !failed.has(id)));
+    }
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    problem = sentenceOf(error);
   } finally {
     progress.value = undefined;
   }
+  report(verb, done, ids.length, problem ?? (isStopped ? "Stopped" : "Refresh to see the others"));
+  return confirmed;
 }
 
-/** Starts a background redrive; `undefined` if the cluster's upgrade does not allow it yet. */
-async function start(queue: string, choice: Choice): Promise<BackgroundRedrive | undefined> {
+/**
+ * Retries all dead letters of a queue with a background redrive, and shows the outcome.
+ *
+ * @param total The expected number, for the progress bar.
+ */
+export async function retryAll(queue: string, total: number): Promise<void> {
+  const { verb } = ACTIONS.retry;
+  const base = path`/queues/${queue}`;
+  let current: Redrive | undefined;
   try {
-    return await ask(`POST ${path`/queues/${queue}/redrives`}`, { json: choice });
+    current = await ask<Redrive>(`POST ${base}/redrives`, { json: {} });
   } catch (error) {
-    if (error instanceof Refusal && error.code === "unknownRequest") return undefined;
-    throw error;
+    if (!(error instanceof Refusal && error.code === "unknownRequest")) throw error;
+    // The cluster's upgrade does not allow background redrives yet.
+    const { moved = 0, left, unlisted = 0 } = await ask<Report>(
+      `POST ${base}/dead-letters:redrive`,
+    );
+    return report(verb, moved, moved + left.length + unlisted, left[0]?.error.detail);
   }
-}
-
-async function follow(queue: string, started: BackgroundRedrive, total: number): Promise<string> {
-  const { id } = started;
-  let current: BackgroundRedrive | undefined = started;
-  while (current?.state === "running") {
-    progress.value = { queue, id, moved: current.moved, total };
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    const route = `GET ${path`/queues/${queue}/redrives`}`;
-    const { redrives } = await ask<{ redrives: readonly BackgroundRedrive[] }>(route);
-    current = redrives.find((one) => one.id === id);
+  const { id } = current;
+  const stop = async () => void await ask(`POST ${base}${path`/redrives/${id}`}:cancel`);
+  try {
+    while (current?.state === "running") {
+      progress.value = { queue, verb, done: current.moved, total, stop };
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      const { redrives } = await ask<{ redrives: Redrive[] }>(`GET ${base}/redrives`);
+      current = redrives.find((one) => one.id === id);
+    }
+  } catch (error) {
+    if (!(error instanceof Refusal)) throw error;
+    return tell(`The redrive has started, but its progress is unknown. ${error.message}`, true);
+  } finally {
+    progress.value = undefined;
   }
-  if (current === undefined) throw new Error("The result of the redrive is no longer available");
+  if (current === undefined) return tell("The result of the redrive is no longer available", true);
   const { state, moved, left } = current;
-  const causes = "they are leased, or their queue is unknown, deleted or not permitted";
-  return (state === "done" ? "" : `Redrive ${state}: `) + summary(moved, left, causes);
+  if (state !== "done") return tell(`Redrive ${state} after ${many(moved, "dead letter")}`, true);
+  const causes = "The others are leased, or their queue is unknown, deleted or not permitted";
+  report(verb, moved, moved + left, causes);
 }
 
-function summary(moved: number, left: number, cause: string | undefined): string {
-  return `${moved} on their way back to their queue` +
-    (left === 0 ? "" : `; ${left} stay: ${cause}`);
+/** Shows a success only if all letters are done. Otherwise the notice stays until it is dismissed. */
+function report(verb: string, done: number, wanted: number, problem = ""): void {
+  if (done === wanted) tell(`${verb} ${many(done, "dead letter")}`);
+  else tell(`${verb} ${count(done)} of ${many(wanted, "dead letter")}. ${problem}`, true);
 }

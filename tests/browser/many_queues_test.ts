@@ -82,7 +82,7 @@ Deno.test("ten thousand queues are found, sorted and scrolled without a wait", a
   assertEquals(await table.getAttribute("aria-rowcount"), String(MANY + 1));
 });
 
-Deno.test("Bring back all asks first, shows its progress, and ends while the worker still fails", async () => {
+Deno.test("Retry all asks first, shows its progress, and ends while the worker still fails", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1 });
   stack.use(cluster);
@@ -93,7 +93,7 @@ Deno.test("Bring back all asks first, shows its progress, and ends while the wor
 
   const browser = stack.use(await TestBrowser.open());
   const page = await browser.page(`${url(1)}#/queues/jobs/dead-letters`);
-  await page.getByRole("button", { name: "Bring back all 600" }).click();
+  await page.getByRole("button", { name: "Retry all 600" }).click();
   assertEquals(await jobs.redrives(), [], "it asks first");
   // The worker still fails: each job must run only once more.
   let runs = 0;
@@ -104,9 +104,9 @@ Deno.test("Bring back all asks first, shows its progress, and ends while the wor
       void delivery.reject("too old");
     }
   })();
-  await page.getByRole("button", { name: "Bring back 600 dead letters" }).click();
-  await page.getByText(/^\d+ of 600 brought back/).waitFor();
-  await page.getByText("600 on their way back to their queue").waitFor();
+  await page.getByRole("button", { name: "Retry 600 dead letters" }).click();
+  await page.getByText(/^Retried \d+ of 600/).waitFor();
+  await page.getByText("Retried 600 dead letters").waitFor();
   await until("all have failed again", async () => (await jobs.info()).dead === 1_200);
   await consumer.close();
   await failing;
@@ -142,6 +142,26 @@ Deno.test("a page that nobody sees asks the node nothing", async () => {
   await again;
 });
 
+Deno.test("six visible pages of one browser all stay live, and can send requests", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { cluster, url } = await startWithPages({ nodes: 1 });
+  stack.use(cluster);
+  const client = stack.use(await connect(cluster.servers));
+  await client.createQueue("jobs");
+  const browser = stack.use(await TestBrowser.open());
+  const address = `${url(1)}#/queues/jobs/messages`;
+  const pages = [await browser.page(address)];
+  while (pages.length < 6) {
+    const page = await pages[0]!.context().newPage();
+    await page.goto(address);
+    await page.getByText("No matching messages").waitFor();
+    pages.push(page);
+  }
+  await client.queue("jobs").publish("for everybody");
+  for (const page of pages) await page.getByRole("cell", { name: "for everybody" }).waitFor();
+  assertEquals(browser.problems, []);
+});
+
 Deno.test("what users write is text, wherever it is shown", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1 });
@@ -169,7 +189,7 @@ Deno.test("what users write is text, wherever it is shown", async () => {
   ];
   for (const address of ["", ...parts.map((part) => place + part)]) {
     await page.goto(url(1) + address);
-    await page.getByText(text).first().waitFor();
+    await page.getByText(text).filter({ visible: true }).first().waitFor();
     assertEquals(await page.locator("main img[src], main script").count(), 0, address);
     assert(!(await page.title()).startsWith("owned"), address);
   }

@@ -130,11 +130,12 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
   });
 
   await step("the history of a message can be switched on where it is missing", async () => {
-    await press(page, "Keep what happens from now on for a day", /mails has its new settings/);
+    await press(page, "Keep a history of one day", /mails has its new settings/);
     assertEquals((await shop.client.queue("mails").info()).settings.historyMs, 86_400_000);
   });
 
   await step("a message is published by hand, and has a time line", async () => {
+    await open("queues/mails/messages");
     await page.getByRole("button", { name: "Publish a message" }).click();
     await field(/^Body/).fill('{"to":"<b>you</b>"}');
     await page.getByText("Key, delay, priority, headers").click();
@@ -154,9 +155,9 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
   });
 
   await step("a message is removed after a question", async () => {
-    await page.getByRole("button", { name: "Remove", exact: true }).click();
-    await page.getByText("The message will be gone for good").waitFor();
-    await press(page, "Remove the message", /mails\/0\/40 is removed/);
+    await page.getByRole("button", { name: "Delete message" }).click();
+    await page.getByText("The message is deleted permanently").waitFor();
+    await press(page, "Delete the message", /Deleted mails\/0\/40/);
     assertEquals((await shop.client.message("mails/0/40")).state, "gone");
   });
 
@@ -176,21 +177,14 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await page.getByRole("img", { name: /over the last hour/ }).first().waitFor();
   });
 
-  await step("dead letters go back: a chosen one, those of a reason, all", async () => {
-    await open("queues/payments/dead-letters");
-    await page.getByRole("checkbox", { name: "Choose payments/0/1" }).check();
-    await press(page, "Bring back 1 chosen", /^1 on their way back/);
-    await page.getByRole("checkbox", { name: "Choose payments/0/1" }).waitFor({
-      state: "detached",
-    });
-    await page.getByRole("button", { name: /^rejected/ }).click();
-    await page.getByRole("button", { name: "Bring back all 2" }).click();
-    await press(page, "Bring back 2 dead letters", /^2 on their way back/);
-    await page.getByRole("button", { name: /^All/ }).click();
-    await page.getByRole("button", { name: "Bring back all 2" }).click();
-    await press(page, "Bring back 2 dead letters", /^2 on their way back/);
-    await page.getByText("No dead letters").waitFor();
-    assertEquals((await shop.client.queue("payments.dead").info()).ready, 0);
+  await step("a delayed message runs now, from the list and from its page", async () => {
+    const reports = shop.client.queue("reports");
+    await reports.publish("sales of the week", { delayMs: 3_600_000 });
+    await open("queues/reports/messages/0/1");
+    await press(page, "Run now", /reports\/0\/1 is ready for delivery/);
+    await open("queues/reports/messages");
+    await press(page, "Run now", /reports\/0\/0 is ready for delivery/);
+    assertEquals((await reports.info()).ready, 2);
   });
 
   await step("settings explain themselves, refuse nonsense, and are saved", async () => {
@@ -259,6 +253,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
         "queues/orders",
         "queues/payments/messages",
         "queues/payments/messages/0/9",
+        "queues/payments/dead-letters",
         "queues/reports/schedules",
         "queues/reports/settings",
       ];

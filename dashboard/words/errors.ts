@@ -1,0 +1,63 @@
+/**
+ * The errors of dead letters: their titles, and which of them are the same error.
+ *
+ * @module
+ */
+
+/** What grouping needs of a dead letter. */
+interface Failure {
+  readonly reason?: string | undefined;
+  readonly detail?: string | undefined;
+}
+
+const REASON_TITLES: ReadonlyMap<string, string> = new Map([
+  ["maxDeliveries", "Out of attempts"],
+  ["rejected", "Rejected"],
+  ["expired", "Expired"],
+]);
+
+/** The details that the cluster sets if the last consumer did not settle the message. */
+const DETAIL_TITLES: ReadonlyMap<string, string> = new Map([
+  ["leaseExpired", "The lease expired"],
+  ["sessionTimedOut", "The consumer disconnected"],
+]);
+
+export function reasonTitle(reason: string | undefined): string {
+  return reason === undefined ? "Published directly" : REASON_TITLES.get(reason) ?? reason;
+}
+
+/** The error in one line. */
+export function errorTitle({ reason, detail = "" }: Failure): string {
+  const line = detail.trimStart().split("\n", 1)[0]!.slice(0, 300);
+  return DETAIL_TITLES.get(line) ?? (line || reasonTitle(reason));
+}
+
+/** A status or exit code, which identifies an error; or an email address, UUID, hash or number, which does not. */
+const VARIABLE =
+  /(\b(?:http|status|code|errno|error|exit|returned)\W{1,3}\d{1,5}\b)|[\w.+-]+@[\w.-]*\w|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b(?=[a-f]*\d)[\da-f]{8,}\b|\d+(?:[.:]\d+)*/gi;
+
+export interface ErrorGroup<T> {
+  readonly key: string;
+  /** The error, with `*` for the parts that vary if its letters differ. */
+  readonly title: string;
+  readonly reason: string | undefined;
+  readonly letters: readonly T[];
+}
+
+/** Groups dead letters by reason and error, the largest group first. */
+export function groupByError<T extends Failure>(letters: readonly T[]): ErrorGroup<T>[] {
+  const groups = new Map<string, Omit<ErrorGroup<T>, "title"> & { title: string; letters: T[] }>();
+  for (const letter of letters) {
+    const { reason } = letter;
+    const title = errorTitle(letter);
+    const pattern = title.replace(VARIABLE, (_, code?: string) => code ?? "*");
+    const key = `${reason} ${pattern}`;
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, { key, title, reason, letters: [letter] });
+    else {
+      group.letters.push(letter);
+      if (group.title !== title) group.title = pattern;
+    }
+  }
+  return [...groups.values()].sort((a, b) => b.letters.length - a.letters.length);
+}
