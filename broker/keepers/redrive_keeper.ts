@@ -165,7 +165,7 @@ export class RedriveKeeper extends Keeper<Redrive> {
     const partition = this.shard.machine.partition(partitionId)!;
     const { queueName, number: partitionNumber } = partition.identity;
     const seen = partition.look({
-      fromOffset: redrive.nextOffset,
+      fromOffset: firstCandidate(redrive, `${queueName}/${partitionNumber}/`),
       messagesMax: STEP_COUNT_MAX,
       offsetsMax: Infinity,
       ...(priority === undefined ? {} : { priority }),
@@ -254,6 +254,23 @@ export class RedriveKeeper extends Keeper<Redrive> {
 
 const UNLIMITED = { messages: Infinity, bytes: Infinity } as const;
 const LEASED: SkipCause = { cause: "leased" };
+
+/**
+ * The next offset that a redrive may select. Ids in the dead-letter queue name their offsets, so the letters between them
+ * need no scan. An id in the original queue can be anywhere.
+ *
+ * @param prefix The start of the ids of this partition.
+ */
+function firstCandidate({ ids, nextOffset, endOffset }: Redrive, prefix: string): number {
+  if (ids === undefined) return nextOffset;
+  let first = endOffset;
+  for (const id of ids) {
+    const rest = id.startsWith(prefix) ? id.slice(prefix.length) : "";
+    if (!/^\d+$/.test(rest)) return nextOffset;
+    if (Number(rest) >= nextOffset) first = Math.min(first, Number(rest));
+  }
+  return first;
+}
 
 function headerBytes(headers: MessageHeaders): number {
   return Object.keys(headers).length === 0 ? 0 : encodeHeaders(headers).length;

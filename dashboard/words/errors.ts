@@ -36,6 +36,25 @@ export function errorTitle({ reason, detail = "" }: Failure): string {
 const VARIABLE =
   /(\b(?:http|status|code|errno|error|exit|returned)\W{1,3}\d{1,5}\b)|[\w.+-]+@[\w.-]*\w|\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b|\b(?=[a-f]*\d)[\da-f]{8,}\b|\d+(?:[.:]\d+)*/gi;
 
+interface Signature {
+  readonly title: string;
+  readonly pattern: string;
+  readonly key: string;
+}
+
+/** A list is grouped again for each page that it loads, up to a hundred times. */
+const signatures = new WeakMap<Failure, Signature>();
+
+function signatureOf(letter: Failure): Signature {
+  let signature = signatures.get(letter);
+  if (signature === undefined) {
+    const title = errorTitle(letter);
+    const pattern = title.replace(VARIABLE, (_, code?: string) => code ?? "*");
+    signatures.set(letter, signature = { title, pattern, key: `${letter.reason} ${pattern}` });
+  }
+  return signature;
+}
+
 export interface ErrorGroup<T> {
   readonly key: string;
   /** The error, with `*` for the parts that vary if its letters differ. */
@@ -49,9 +68,7 @@ export function groupByError<T extends Failure>(letters: readonly T[]): ErrorGro
   const groups = new Map<string, Omit<ErrorGroup<T>, "title"> & { title: string; letters: T[] }>();
   for (const letter of letters) {
     const { reason } = letter;
-    const title = errorTitle(letter);
-    const pattern = title.replace(VARIABLE, (_, code?: string) => code ?? "*");
-    const key = `${reason} ${pattern}`;
+    const { title, pattern, key } = signatureOf(letter);
     const group = groups.get(key);
     if (group === undefined) groups.set(key, { key, title, reason, letters: [letter] });
     else {

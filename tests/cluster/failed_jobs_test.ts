@@ -127,3 +127,18 @@ Deno.test("search and delete cover only the queue's own letters, and report what
   const refused = await node.json("GET /v1/queues/mail/dead-letters:search", { headers });
   assertEquals(refused["status"], 403);
 });
+
+Deno.test("a redrive of a few dead letters by id does not scan the others", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("jobs");
+  const dead = client.queue("jobs.dead");
+  await dead.publishBatch(Array.from({ length: 10_000 }, (_, i) => ({ body: `${i}` })));
+  const logIndex = async () => (await dead.publish("marker")).index;
+  const before = await logIndex();
+  const ids = ["jobs.dead/0/9999", "jobs.dead/0/5000", "jobs.dead/0/77777"];
+  const { moved, left } = await client.queue("jobs").redriveDeadLetters({ ids, to: "jobs" });
+  assertEquals([moved, left.map(({ id }) => id)], [2, ["jobs.dead/0/77777"]]);
+  const commands = await logIndex() - before;
+  assert(commands < 20, `${commands} commands: a scan takes 40`);
+});
