@@ -98,6 +98,11 @@ export function unsettled(errorOf: (position: number) => FlowMQError): SettleOut
   return { isComplete: false, errorOf, resultOf };
 }
 
+/** Whether a retry gets the same status. After a nack, a rejection or a release, it finds the lease lost. */
+export function isIdempotent(operation: SettleOperation): boolean {
+  return operation === SettleOperation.ack || operation === SettleOperation.extend;
+}
+
 /** A batch of acks, of nacks, of rejections, of extensions or of releases. */
 export class SettleBatch {
   /** The messages. */
@@ -200,12 +205,8 @@ export class SettleBatch {
     this.#outcome.resolve(unsettled((position) => errorOf(this.offsets[position]!)));
   }
 
-  /**
-   * Whether the batch was carried out at the first attempt. What gives messages back, or up, and is sent again then
-   * finds the lease over. An ack that is sent again gets `ok`, as acked messages stay acked.
-   */
+  /** Whether a lost lease may be the result of an earlier attempt. */
   #wasDoneBefore(): boolean {
-    const { ack, extend } = SettleOperation;
-    return this.operation !== ack && this.operation !== extend && this.attemptsInDoubt > 1;
+    return this.attemptsInDoubt > 1 && !isIdempotent(this.operation);
   }
 }

@@ -30,7 +30,13 @@ import { Posting, type PreparedMessages } from "./posting.ts";
 import { clientLimits } from "../common/options.ts";
 import type { PartitionPlace } from "../cluster/partitions.ts";
 import type { Session } from "../cluster/session.ts";
-import { type AckResult, plainSettle, SettleBatch, type SettleOptions } from "./settle_batch.ts";
+import {
+  type AckResult,
+  isIdempotent,
+  plainSettle,
+  SettleBatch,
+  type SettleOptions,
+} from "./settle_batch.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 
 /** What a settler tells its consumer. */
@@ -114,9 +120,7 @@ export class Settler {
 
   /** Whether all that is not answered may be said twice. A message that was given back twice seems to be lost. */
   get isRepeatable(): boolean {
-    return this.#batches.every(({ operation }) =>
-      operation === SettleOperation.ack || operation === SettleOperation.extend
-    );
+    return this.#batches.every(({ operation }) => isIdempotent(operation));
   }
 
   /** Goes on in another shard, where `session` holds the same messages. */

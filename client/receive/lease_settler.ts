@@ -32,7 +32,12 @@ import {
   wholeMs,
 } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
-import { type AckResult, type SettleOptions, withReason } from "../consume/settle_batch.ts";
+import {
+  type AckResult,
+  isIdempotent,
+  type SettleOptions,
+  withReason,
+} from "../consume/settle_batch.ts";
 import { type LeasePlace, parseLeaseId } from "./lease_id.ts";
 
 /** What to do with a message that `Queue.receive()` has leased. */
@@ -184,9 +189,7 @@ export class LeaseSettler {
         if (shard === undefined || shard === partition.shard) throw error;
         settled = await this.#ask(batch, shard, repeats);
       }
-      // A message that was given back by the first attempt does not belong to its lease any more.
-      const { ack, extend } = SettleOperation;
-      const isDone = isRepeated && operation !== ack && operation !== extend;
+      const isDone = isRepeated && !isIdempotent(operation);
       const { term, index, statuses } = settled;
       outcome.resolve({ term, index, statuses: isDone ? statuses.map(() => 0) : statuses });
     } catch (error) {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isJsonObject } from "../../runtime/realms.ts";
 import type { MessageOptions, MessageProperties, PublishMessageOptions } from "../../client/mod.ts";
 import type { Delivery } from "./shapes.ts";
 
@@ -50,7 +51,7 @@ export function publishedMessage(
   object: unknown,
   onIgnored: (field: string) => void,
 ): SourceMessage {
-  if (!isObject(object)) throw new SyntaxError("it is no JSON object");
+  if (!isJsonObject(object)) throw new SyntaxError("it is no JSON object");
   // Our own lines have an offset, and fields to be ignored. By hand, an unknown field is a mistake.
   if (!("offset" in object)) refuseOthers("field", object, fields);
   else {
@@ -60,11 +61,12 @@ export function publishedMessage(
   const { key, headers, options, publishedAt = "" } = withoutNulls(object) as Partial<Delivery>;
   // PHP encodes an empty map as [].
   if (
-    headers !== undefined && !isObject(headers) && !["[]", '""'].includes(JSON.stringify(headers))
+    headers !== undefined && !isJsonObject(headers) &&
+    !["[]", '""'].includes(JSON.stringify(headers))
   ) {
     throw new SyntaxError('headers must be a JSON object, such as {"name":"value"}');
   }
-  if (options !== undefined && !isObject(options)) {
+  if (options !== undefined && !isJsonObject(options)) {
     throw new SyntaxError("options is no JSON object");
   }
   refuseOthers("option", options ?? {}, optionNames);
@@ -72,7 +74,7 @@ export function publishedMessage(
     body: bodyOf(object),
     properties: {
       ...(key === undefined || key === null ? {} : { key }),
-      headers: isObject(headers) ? headers : {},
+      headers: isJsonObject(headers) ? headers : {},
       ...propertiesOf(withoutNulls(options ?? {}), Date.parse(publishedAt)),
     },
   };
@@ -124,10 +126,6 @@ function withoutNulls<T extends object>(object: T): Partial<T> {
   if (!Object.values(object).includes(null)) return object;
   const entries = Object.entries(object).filter(([, value]) => value !== null);
   return Object.fromEntries(entries) as Partial<T>;
-}
-
-function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** The options of one message: its own, and those for all messages, which count more. */

@@ -129,9 +129,9 @@ export function receive(tables: ShardTables, command: CommandOf<"receive">): Rep
 export function settle(tables: ShardTables, command: SettleCommand): Reply {
   const { sessionId, consumerId, partitionId, operation, offsets, deliveryCounts, delayMs = 0 } =
     command;
-  const isLoose = sessionId === 0 && hasFeature(tables.level, "sessionlessLeases");
+  const isSessionless = sessionId === 0 && hasFeature(tables.level, "sessionlessLeases");
   const session = tables.sessions.get(sessionId);
-  if (session === undefined && !isLoose) return sessionNotFound(sessionId);
+  if (session === undefined && !isSessionless) return sessionNotFound(sessionId);
   if (
     offsets.length > COMMAND_BOUNDS.settleCountMax || offsets.length !== deliveryCounts.length ||
     !isIntegerIn(operation, 0, hasFeature(tables.level, "sessionlessLeases") ? 4 : 3) ||
@@ -144,10 +144,8 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   if (partition === undefined) return tables.absent(partitionId);
   tables.touch(partition);
   // A consumer that has ended holds nothing, but its repeated acks still get the right answer.
-  const statuses = isLoose
-    ? partition.settleLoose(command, tables.nowMs)
-    : partition.settle(session!.consumer(consumerId, partitionId), command, tables.nowMs);
-  return { kind: "settled", statuses };
+  const consumer = session?.consumer(consumerId, partitionId);
+  return { kind: "settled", statuses: partition.settle(consumer, command, tables.nowMs) };
 }
 
 /** Removes or promotes one message, unless it is leased. */

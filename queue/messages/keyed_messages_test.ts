@@ -94,11 +94,8 @@ class Bench {
       deliveryCounts,
       ...(delayMs === undefined ? {} : { delayMs }),
     };
-    if (consumer !== undefined) this.partition.settle(consumer, words, this.nowMs);
-    else {
-      const nobody = { kind: "settle", sessionId: 0, consumerId: 0, partitionId: 1 } as const;
-      this.partition.settleLoose({ ...nobody, ...words }, this.nowMs);
-    }
+    const request = consumer === undefined ? { sessionId: 0, consumerId: 0, ...words } : words;
+    this.partition.settle(consumer, request, this.nowMs);
   }
 
   /** Acks what was delivered, again and again, until nothing is left. */

@@ -7,7 +7,7 @@
  * Consumers that ask for no time of their own share a lane: most partitions have one.
  *
  * A **loose** lease belongs to no session: whoever knows the delivery may settle it. A **shared** one is a loose lease
- * that belongs to everybody who has received the message in this way, ever (`loose_leases.ts`). Each lasts as long as
+ * that belongs to everybody who has received the message in this way, ever (`outcomes.ts`). Each lasts as long as
  * somebody has said, so these are in no lane but in a heap.
  *
  * @module

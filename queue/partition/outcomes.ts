@@ -14,7 +14,7 @@
  * @module
  */
 
-import { type SettleCommand, SettleOperation } from "../format/commands.ts";
+import { EVERYBODY, type SettleCommand, SettleOperation } from "../format/commands.ts";
 import { backoffMs } from "../messages/backoff.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { Copies } from "./copies.ts";
@@ -25,6 +25,7 @@ import type { MessageLabels } from "../format/feeds.ts";
 import type { MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
 import { NO_MAP, NO_SET } from "../structures/nothing.ts";
+import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { deadLetterQueueOf } from "../format/queue_name.ts";
@@ -51,8 +52,10 @@ interface OutcomesTables {
   readonly retention: Retention;
 }
 
-/** What the holder of a message says of it. */
-type HolderWords = Pick<SettleCommand, "operation" | "delayMs" | "reason" | "stack" | "leaseMs">;
+/** A settle command, without what only routes it. Session 0 settles sessionless leases. */
+export type SettleRequest =
+  & Omit<SettleCommand, "kind" | "partitionId" | "sessionId" | "consumerId">
+  & Partial<Pick<SettleCommand, "sessionId" | "consumerId">>;
 
 /** Why a consumer lost a message that it did not settle. */
 export type Failure = "leaseExpired" | "sessionTimedOut";
@@ -155,12 +158,12 @@ export class Outcomes {
     return count;
   }
 
-  /** Does with a message what its holder says. */
+  /** Settles a message for its lease holder, with or without a session. */
   settle(
     offset: number,
     holder: Consumer,
     deliveryCount: number,
-    { operation, delayMs, reason, stack, leaseMs }: HolderWords,
+    { operation, delayMs, reason, stack, leaseMs }: SettleRequest,
     nowMs: number,
   ): void {
     switch (operation) {
@@ -177,35 +180,64 @@ export class Outcomes {
     }
   }
 
+  /**
+   * Settles a delivery whose lease has no session. Returns `false` if the lease is lost.
+   *
+   * A shared lease accepts any past delivery count, and stays valid after it expires, unless the message is leased in
+   * another way by then.
+   */
+  settleSessionless(
+    offset: number,
+    deliveryCount: number,
+    request: SettleRequest,
+    nowMs: number,
+  ): boolean {
+    const messages = this.#messages;
+    const { consumerId, operation } = request;
+    const isFinal = operation === SettleOperation.ack || operation === SettleOperation.reject;
+    if (messages.hasEnded(offset)) return isFinal;
+    if (offset >= messages.nextOffset) return false;
+    const { everybody } = messages.leases;
+    const lease = messages.leaseOf(offset);
+    const holder = lease === NO_SLOT ? undefined : messages.leases.holderAt(lease);
+    const newest = messages.deliveryCountOf(offset);
+    const isTheirs = consumerId === EVERYBODY
+      ? deliveryCount > 0 && deliveryCount <= newest && (holder ?? everybody) === everybody
+      : deliveryCount === newest && holder?.sessionId === 0;
+    if (!isTheirs) return false;
+    if (holder === undefined && !isFinal) return this.#settleWaiting(offset, request, nowMs);
+    this.settle(offset, holder ?? everybody, newest, request, nowMs);
+    return true;
+  }
+
+  /**
+   * Extends, nacks or releases an expired shared lease. Its delivery is not counted a second time. An extension fails
+   * while the message's key is busy.
+   */
+  #settleWaiting(offset: number, request: SettleRequest, nowMs: number): boolean {
+    const messages = this.#messages;
+    const { everybody } = messages.leases;
+    const { operation, delayMs, reason, leaseMs = this.#partition.identity.settings.leaseMs } =
+      request;
+    if (operation === SettleOperation.extend) {
+      if (messages.keyed?.mayLeaseAgain(offset) === false) return false;
+      messages.makeReady(offset, messages.deliveryCountOf(offset) - 1);
+      messages.lease(offset, everybody, nowMs, leaseMs);
+      this.#note(HappeningKind.leased, offset, everybody);
+      return true;
+    }
+    const isNack = operation === SettleOperation.nack;
+    this.#note(isNack ? HappeningKind.nacked : HappeningKind.returned, offset, everybody, reason);
+    // A nack without a delay keeps the backoff that began when the lease expired.
+    if (!isNack || delayMs !== undefined) this.#wait(offset, nowMs, delayMs ?? 0);
+    return true;
+  }
+
   /** Takes a message from a consumer that has not failed with it. */
   return(offset: number, consumer: Consumer, nowMs: number, detail?: string, delayMs = 0): void {
     this.#note(HappeningKind.returned, offset, consumer, detail);
     this.#setUnfailed(offset, (this.#unfailed.get(offset) ?? 0) + 1);
     this.#wait(offset, nowMs, delayMs);
-  }
-
-  /**
-   * Has a message that waits do so for another time; without `delayMs`, it goes on as it does. Its last delivery is over,
-   * and counts no second time.
-   */
-  postpone(
-    kind: HappeningKind,
-    offset: number,
-    consumer: Consumer,
-    nowMs: number,
-    detail?: string,
-    delayMs?: number,
-  ): void {
-    this.#note(kind, offset, consumer, detail);
-    if (delayMs !== undefined) this.#wait(offset, nowMs, delayMs);
-  }
-
-  /** Leases a message again that waits. It stays the delivery that it was. */
-  leaseAgain(offset: number, consumer: Consumer, nowMs: number, leaseMs: number): void {
-    const messages = this.#messages;
-    messages.makeReady(offset, messages.deliveryCountOf(offset) - 1);
-    messages.lease(offset, consumer, nowMs, leaseMs);
-    this.#note(HappeningKind.leased, offset, consumer);
   }
 
   /** Takes a message from a consumer that never got it. */

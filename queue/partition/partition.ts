@@ -11,7 +11,6 @@
 import {
   type MessageDetails,
   type PublishDetails,
-  type SettleCommand,
   SettleOperation,
   SettleStatus,
 } from "../format/commands.ts";
@@ -25,7 +24,7 @@ import { invariant } from "../structures/invariant.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import { MessageRanges } from "../messages/message_ranges.ts";
 import { Messages } from "../messages/messages.ts";
-import { type Failure, Outcomes } from "./outcomes.ts";
+import { type Failure, Outcomes, type SettleRequest } from "./outcomes.ts";
 import {
   capturePartition,
   type PartitionState,
@@ -43,7 +42,6 @@ import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { Repeat } from "../format/replies.ts";
 import { Retention } from "./retention.ts";
 import { type QueueSettings, sharedSettings } from "../format/settings.ts";
-import { settleLoose } from "./loose_leases.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { type Tally, UNREAD } from "./tally.ts";
 import { UniqueMessages } from "../messages/unique_messages.ts";
@@ -53,12 +51,6 @@ import { hasFeature } from "../format/feature_level.ts";
 export type QueueState = Pick<
   PartitionIdentity,
   "settings" | "paused" | "revision" | "growingFrom" | "movingTo" | "feedPartitions"
->;
-
-/** What a consumer says about deliveries. */
-export type SettleWords = Pick<
-  SettleCommand,
-  "operation" | "offsets" | "deliveryCounts" | "delayMs" | "reason" | "stack"
 >;
 
 /** A partition, and everything that may happen to it. */
@@ -316,33 +308,28 @@ export class Partition {
   /**
    * Acks, nacks, extends, rejects or returns deliveries, one after the other: if a delivery comes twice, the
    * second time finds what the first has left. A consumer that is not attached holds nothing, but its
-   * repeated acks get the right answer.
+   * repeated acks get the right answer. Sessionless leases have no `consumer`.
    */
-  settle(consumer: Consumer | undefined, words: SettleWords, nowMs: number): Uint8Array {
-    const { operation, offsets, deliveryCounts } = words;
+  settle(consumer: Consumer | undefined, request: SettleRequest, nowMs: number): Uint8Array {
+    const { operation, offsets, deliveryCounts } = request;
+    const isSessionless = request.sessionId === 0;
     const messages = this.#messages;
     let statuses: Uint8Array | undefined;
     for (let at = 0; at < offsets.length; at++) {
       const offset = offsets[at]!;
       const deliveryCount = deliveryCounts[at]!;
       if (consumer === undefined || !this.isHeld(consumer, offset, deliveryCount)) {
-        if (messages.hasEnded(offset)) continue;
+        const isOk = isSessionless
+          ? this.#outcomes.settleSessionless(offset, deliveryCount, request, nowMs)
+          : messages.hasEnded(offset);
+        if (isOk) continue;
         statuses ??= new Uint8Array(offsets.length);
         statuses[at] = SettleStatus.leaseLost;
-      } else this.#outcomes.settle(offset, consumer, deliveryCount, words, nowMs);
+      } else this.#outcomes.settle(offset, consumer, deliveryCount, request, nowMs);
     }
     if (consumer !== undefined) this.refresh(consumer);
-    if (operation !== SettleOperation.extend) this.dropGone();
+    if (operation !== SettleOperation.extend || isSessionless) this.dropGone();
     return statuses ?? allOk(offsets.length);
-  }
-
-  /** The same of messages that are leased to no session. */
-  settleLoose(command: SettleCommand, nowMs: number): Uint8Array {
-    const [messages, outcomes] = [this.#messages, this.#outcomes];
-    const { settings } = this.#identity;
-    const statuses = settleLoose({ messages, outcomes, settings }, command, nowMs);
-    this.dropGone();
-    return statuses;
   }
 
   /** Tells whether a consumer has this very delivery. */

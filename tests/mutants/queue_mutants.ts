@@ -23,7 +23,7 @@ export const QUEUE_MUTANTS: readonly Mutant[] = [
     name: "lets-shared-leases-disturb-consumers",
     breaks: "by a shared lease nobody settles what somebody holds in another way",
     edits: [{
-      file: "queue/partition/loose_leases.ts",
+      file: "queue/partition/outcomes.ts",
       find: "(holder ?? everybody) === everybody",
       replace: "true",
     }],
