@@ -121,6 +121,19 @@ Deno.test("a nack or a return says how long a message waits that nobody has, and
   assertEquals(shard.settle(reject, "0.1"), "0");
 });
 
+Deno.test("the history records a nack, a release and an extension of an expired shared lease", () => {
+  const shard = new Bench({ historyMs: 60_000 });
+  shard.publish(1);
+  shard.receive(1);
+  shard.pass(1_000);
+  for (const operation of [nack, giveBack, extend]) shard.settle(operation, "0.1");
+  const { happenings } = shard.machine.partition(1)!.historyOf(0)!;
+  assertEquals(
+    happenings.map(({ what }) => what),
+    ["published", "leased", "leaseExpired", "nacked", "returned", "leased"],
+  );
+});
+
 Deno.test("whoever holds a message in another way is left alone", () => {
   const shard = new Bench();
   const consumer = { sessionId: shard.sessionId, consumerId: 1, partitionId: 1 };
