@@ -45,6 +45,7 @@ import { type MovedPartition, spreadQueues } from "./manage/move_queue.ts";
 import { clusterMetadata, nodeStatus, type WhoAmI, whoAmI } from "./manage/nodes.ts";
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
+import { warnOnce } from "./common/warnings.ts";
 import { Queue } from "./queue.ts";
 import { QueueHost } from "./queue_host.ts";
 import { type QueueReport, queueReports } from "./manage/queue_report.ts";
@@ -120,6 +121,8 @@ export class Client implements AsyncDisposable {
   readonly #core: ClientCore;
   readonly #queues: QueueHost;
   #closing: Promise<void> | undefined;
+  /** Aborted at the timeout of a repeated `close()`. */
+  readonly #closeOverdue = new AbortController();
 
   static {
     coreOf = (client) => client.#core;
@@ -225,7 +228,17 @@ export class Client implements AsyncDisposable {
         if (!hasCode(error, ErrorCode.queueExists)) throw error;
       }
       try {
-        return await this.editQueue(name, await this.#withoutShrinking(name, options));
+        const info = await this.editQueue(name, await this.#withoutShrinking(name, options));
+        if (info.settings.forDeadLetters && !options.forDeadLetters && options.maxDeliveries) {
+          warnOnce(
+            `maxDeliveries of ${name}`,
+            `ignores maxDeliveries of queue ${
+              JSON.stringify(name)
+            } and drops its rejected messages, as it ` +
+              "is a dead-letter queue (forDeadLetters). Set its deadLetterQueue to make it a work queue.",
+          );
+        }
+        return info;
       } catch (error) {
         // Removed in between.
         if (!(error instanceof QueueNotFoundError)) throw error;
@@ -561,11 +574,17 @@ export class Client implements AsyncDisposable {
    * until their running jobs have ended. Then it rejects new publishes, waits until pending publishes and acks are
    * confirmed, releases the messages of its consumers, and closes its connections. Calls still pending at the timeout fail.
    *
-   * @param options How long to wait.
+   * @param options How long to wait. A repeated call can shorten the wait, but not extend it.
    */
   close(options: CloseOptions = {}): Promise<void> {
     checkOptionNames<CloseOptions>("close a client", options, ["timeoutMs"]);
     const { timeoutMs } = options;
+    if (this.#closing !== undefined && timeoutMs !== undefined) {
+      const { parts, runtime: { clock } } = this.#core;
+      for (const part of [...parts]) void part.shutDown?.(timeoutMs);
+      const timer = clock.setTimeout(() => this.#closeOverdue.abort(), timeoutMs);
+      return this.#closing.finally(() => clock.clearTimeout(timer));
+    }
     return this.#closing ??= this.#core.keepAlive.during(() => this.#close(timeoutMs));
   }
 
@@ -576,14 +595,16 @@ export class Client implements AsyncDisposable {
 
   async #close(timeoutMs: number | undefined): Promise<void> {
     const { parts, runtime: { clock }, settings: { requestTimeoutMs } } = this.#core;
-    let timeUp = timeoutMs === undefined ? undefined : new Deadline(clock, timeoutMs, undefined);
+    const overdue = this.#closeOverdue.signal;
+    const deadline = (ms: number) => new Deadline(clock, ms, undefined, overdue);
+    let timeUp = timeoutMs === undefined ? undefined : deadline(timeoutMs);
     this.#core.isShuttingDown = true;
     const workers = [...parts].flatMap((part) => part.shutDown?.(timeoutMs ?? Infinity) ?? []);
     if (workers.length > 0) {
-      await untilAborted(Promise.all(workers), timeUp?.signal).catch(() => {});
+      await untilAborted(Promise.all(workers), timeUp?.signal ?? overdue).catch(() => {});
     }
     this.#core.isClosing = true;
-    timeUp ??= new Deadline(clock, requestTimeoutMs, undefined);
+    timeUp ??= deadline(requestTimeoutMs);
     try {
       const work = Promise.all([...parts].map((part) => part.finish()));
       await untilAborted(work, timeUp.signal).catch(() => {});

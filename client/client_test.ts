@@ -535,3 +535,19 @@ Deno.test("a client asks for the process to live while something is under way, a
   await consumer.close();
   assertEquals(needs.at(-1), false);
 });
+
+Deno.test("an older node's rejection of a newer setting mentions the upgrade", async () => {
+  const { server, client } = await startClient();
+  const mentionsUpgrade = async (text: string) => {
+    server.behaviour.createQueue = () => refusal(ErrorCode.settingsInvalid, text);
+    const error = await assertRejects(() => client.createQueue("jobs"), FlowMQError, text);
+    assertEquals(error.code, ErrorCode.settingsInvalid);
+    return error.message.endsWith("on all nodes");
+  };
+  const chain = "is for dead letters: nothing dies there that another queue could take";
+  assert(await mentionsUpgrade('A queue has no setting "rateBurst"'));
+  assert(await mentionsUpgrade(`Queue "jobs" ${chain}`));
+  assert(!await mentionsUpgrade('A queue has no setting "colour"'));
+  assert(!await mentionsUpgrade(`Queue "jobs.dead" ${chain}`));
+  await client.close();
+});

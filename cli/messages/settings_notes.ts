@@ -6,6 +6,7 @@
 
 import { deduplicationWarning } from "../../http/sqs/queues/fifo.ts";
 import { type Client, type QueueInfo, QueueNotFoundError, type QueueSettings } from "../../mod.ts";
+import { isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 import { formatMs } from "../terminal/format.ts";
 
 /** Returns the warnings that apply to a queue's settings. */
@@ -21,6 +22,21 @@ export async function settingsNotes(
     await missingFeedsNote(client, settings),
   ]
     .filter((note) => note !== undefined);
+}
+
+/** Warns that an ordinary queue becomes a dead-letter queue. Call it before the settings are applied. */
+export async function conversionNote(
+  client: Client,
+  { deadLetterQueue: target = "" }: Partial<QueueSettings>,
+): Promise<string | undefined> {
+  if (target === "") return undefined;
+  const info = await client.queue(target).info().catch(() => undefined);
+  if (info === undefined || isDeadLetterQueue(target, info.settings)) return undefined;
+  if (info.settings.deadLetterQueue !== "") return undefined;
+  return `queue ${
+    JSON.stringify(target)
+  } is now a dead-letter queue: it drops rejected messages, and retries ` +
+    "failed ones without limit. If it is a work queue, give it its own: flowmq queue edit NAME --dead-letter-queue OTHER";
 }
 
 function backoffNote({ backoffFirstMs, backoffMaxMs }: QueueSettings): string | undefined {

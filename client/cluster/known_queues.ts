@@ -4,12 +4,20 @@
  * @module
  */
 
+import { LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import type { GivenSettings } from "../../queue/format/settings.ts";
-import type { QueueInfo, ReplyTo, RequestToAsk } from "../../wire/mod.ts";
+import {
+  ErrorCode,
+  QUEUE_SETTINGS,
+  type QueueInfo,
+  type ReplyTo,
+  type RequestToAsk,
+} from "../../wire/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import {
   ClientClosedError,
   FlowMQError,
+  hasCode,
   QueueNotFoundError,
   RequestTimeoutError,
 } from "../common/errors.ts";
@@ -31,7 +39,13 @@ type QueueRequest = RequestToAsk<
   "findQueue" | "createQueue" | "editQueue" | "moveQueue" | "cancelMove"
 >;
 
-/** See the module comment. */
+/** Recognizes how nodes before 0.4.0 reject a newer setting, or a dead-letter chain. They do not mention the upgrade. */
+function isFromOlderNode(message: string): boolean {
+  const setting = /A queue has no setting "(\w+)"$/.exec(message)?.[1];
+  if (setting !== undefined) return Object.hasOwn(QUEUE_SETTINGS, setting);
+  return /(?<!\.dead)" is for dead letters: nothing dies there/.test(message);
+}
+
 export class KnownQueues {
   readonly #shards: Shards;
   readonly #clock: Clock;
@@ -59,7 +73,19 @@ export class KnownQueues {
   /** Asks the catalog about a queue, or to change it. `verb` is for the error: "Cannot {verb} queue …". */
   async ask(verb: string, request: QueueRequest, options: WaitOptions): Promise<QueueInfo> {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;
-    return (await this.#shards.ask(what, request, options)).queue;
+    try {
+      return (await this.#shards.ask(what, request, options)).queue;
+    } catch (error) {
+      if (!hasCode(error, ErrorCode.settingsInvalid) || !isFromOlderNode(error.message)) {
+        throw error;
+      }
+      throw new FlowMQError(
+        `${error.message}. The cluster runs an older version: this needs FlowMQ ${
+          LEVEL_VERSIONS.at(-1)
+        } on all nodes`,
+        { code: error.code, maybeApplied: error.maybeApplied, cause: error },
+      );
+    }
   }
 
   /** Finds a queue, or creates it with the default settings. */

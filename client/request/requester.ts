@@ -141,7 +141,9 @@ export class Requester implements ClientPart {
           this.#receiveEarly(one);
         };
         const failed = (error: unknown) => this.#notPublished(id, error);
-        const timed = { ...options, timeoutMs: leftMs, ttlMs: leftMs };
+        // Not `...options`: a request that `unique` deduplicates would never get a reply.
+        const { key, headers, priority, create } = options;
+        const timed = { key, headers, priority, create, signal, timeoutMs: leftMs, ttlMs: leftMs };
         try {
           publisher = this.#publisherOf(queue);
           publisher.send(body, timed, stored, failed, { replyTo, id });

@@ -2,7 +2,7 @@ import { assert, assertEquals, assertInstanceOf, assertStringIncludes } from "@s
 import { ErrorCode, isReplyQueue, type Message, type MessageHeaders } from "../../wire/mod.ts";
 import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
 import { refusal } from "../_server_testing.ts";
-import { FakeNetwork } from "../_testing.ts";
+import { FakeNetwork, warningsOf } from "../_testing.ts";
 import { ClientCore } from "../cluster/core.ts";
 import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { formatMessageId } from "../common/message_id.ts";
@@ -296,5 +296,15 @@ Deno.test("an aborted request is removed from its queue, until that is denied", 
   await abort(true);
   await abort(true);
   assertEquals(removed.length, 3);
+  await close();
+});
+
+Deno.test("a request does not apply the publish options that it reports as ignored", async () => {
+  const { ask, requests, close } = start();
+  const options = { unique: "u", delayMs: 50, timeoutMs: 5_000 };
+  const warnings = await warningsOf(() => ask("a", options));
+  await runMicrotasks();
+  assertStringIncludes(warnings.join(), 'ignores "unique", "delayMs"');
+  assertEquals(requests()[0]!.options, { ttlMs: 5_000 });
   await close();
 });

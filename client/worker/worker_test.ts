@@ -450,6 +450,17 @@ Deno.test("close() with a timeout releases unfinished jobs within it", async () 
   assertEquals(server.requestsOf("detachConsumer").length, 1);
 });
 
+Deno.test("a second close() with a timeout shortens the first", async () => {
+  const { clock, client, deliver, outcome } = await startWorker(heldJobs().handler);
+  await deliver(0);
+  const calls = [client.close(), client.close({ timeoutMs: 1_000 })];
+  const closing = outcomeOf(Promise.all(calls).then(() => "closed"));
+  await clock.advance(1_000);
+  assertEquals([closing.value, outcome.value], ["closed", { ...nothing, returned: 1 }]);
+  await client.close({ timeoutMs: 1_000 });
+  assertEquals(clock.timerCount, 0);
+});
+
 Deno.test("an async onFailure may fail, and the worker waits for it", async () => {
   const logged = Promise.withResolvers<void>();
   const { client, deliver, end, outcome } = await startWorker(() => Promise.reject("failed"), {

@@ -112,7 +112,10 @@ export class QueueLinks {
     const name = JSON.stringify(queue);
     if (target === queue) return `Queue ${name} cannot take its own dead letters`;
     if (target !== "" && isDeadLetterQueue(queue, settings)) {
-      return `Queue ${name} is for dead letters: nothing dies there that another queue could take`;
+      const fix = this.#allowsChains
+        ? "A chain needs a queue without forDeadLetters whose name does not end in .dead"
+        : "Dead-letter chains need FlowMQ 0.4.0 on all nodes";
+      return `Queue ${name} is a dead-letter queue and cannot have one of its own. ${fix}`;
     }
     const further = this.#find(target)?.settings.deadLetterQueue ?? "";
     if (further !== "" && !this.#allowsChains) {

@@ -80,8 +80,14 @@ Deno.test("dead-letter chains are rejected until all nodes support them", () => 
   const rig = new Rig();
   rig.create("mail", { deadLetterQueue: "morgue" });
   assertMatch(problemOf(rig.edit("mail", { deadLetterQueue: "mail" })), /cannot take its own/);
-  assertMatch(problemOf(rig.edit("morgue", { deadLetterQueue: "mail" })), /nothing dies there/);
-  assertMatch(problemOf(rig.create("x.dead", { deadLetterQueue: "y" })), /nothing dies there/);
+  assertMatch(
+    problemOf(rig.edit("morgue", { deadLetterQueue: "mail" })),
+    /cannot have one of its own/,
+  );
+  assertMatch(
+    problemOf(rig.create("x.dead", { deadLetterQueue: "y" })),
+    /cannot have one of its own/,
+  );
   assertMatch(problemOf(rig.edit("morgue", { forDeadLetters: false })), /those of queue "mail"/);
   const further = /"mail" cannot take dead letters, as its own go to queue "morgue"/;
   assertMatch(problemOf(rig.create("sms", { deadLetterQueue: "mail" })), further);
@@ -144,7 +150,7 @@ Deno.test("a queue with its own dead-letter queue passes dead letters on, in any
   assertEquals(rig.edit("b", { deadLetterQueue: "" }).kind, "queue");
   assertEquals(marked(), ["b", "d"]);
   const both = { deadLetterQueue: "c", forDeadLetters: true };
-  assertMatch(problemOf(rig.edit("b", both)), /nothing dies there/);
+  assertMatch(problemOf(rig.edit("b", both)), /cannot have one of its own/);
   assertMatch(problemOf(rig.edit("a", { deadLetterQueue: "a" })), /cannot take its own/);
 });
 

@@ -12,7 +12,7 @@ import {
   type QueueSettings,
 } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
-import { settingsNotes } from "../../messages/settings_notes.ts";
+import { conversionNote, settingsNotes } from "../../messages/settings_notes.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import {
@@ -41,8 +41,10 @@ export const queueAdd = clusterCommand({
 
   async answer({ flags, positionals: [name] }, ask) {
     const [{ settings, partitions }, notes] = await ask(async (client) => {
-      const queue = await makeQueue(client, name!, givenSettings(flags));
-      return [queue, await settingsNotes(client, queue)] as const;
+      const given = givenSettings(flags);
+      const converted = await conversionNote(client, given);
+      const queue = await makeQueue(client, name!, given);
+      return [queue, [converted, ...await settingsNotes(client, queue)]] as const;
     });
     return {
       json: { name, settings, partitions },

@@ -139,10 +139,16 @@ const queueDlqRedrive = clusterCommand({
       "A million, and the mail server lives.",
   },
 
-  async answer({ flags, positionals: [name, ...letters] }, ask, { interrupted: signal }) {
+  async answer({ flags, positionals: [name, ...letters] }, ask, { interrupted: signal, stderr }) {
     const { limit, reason, to, background, rate } = flags;
     for (const letter of letters) checkLetter(name!, letter);
     const optionsIn = ({ queue }: DeadLetterPlace): StartRedriveOptions => {
+      if (to === queue) {
+        stderr.line(
+          "warning: --to names the dead-letter queue itself. The messages lose their original queue and reason, " +
+            "so a later redrive needs --to",
+        );
+      }
       const ids = letters.map((letter) => /^\d+$/.test(letter) ? `${queue}/0/${letter}` : letter);
       const selection = { limit, reason, ids: ids.length === 0 ? undefined : ids };
       return onlyGiven({ ...selection, to, ratePerSecond: rate });
@@ -222,8 +228,9 @@ async function startRedrive(
   }
   return {
     json: redriveJson(name, redrive),
-    text: `the cluster brings ${formatMany(redrive.total, "message")} of queue ${name} back: ` +
-      `flowmq queue dlq redrives ${name} tells how far it is`,
+    // The cluster finds out later which of the messages match the selection.
+    text: `started a redrive of up to ${formatMany(redrive.total, "message")} of queue ${name}: ` +
+      `flowmq queue dlq redrives ${name} shows the result`,
   };
 }
 

@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import type { IncomingMessage } from "../../../mod.ts";
+import { connect, type IncomingMessage } from "../../../mod.ts";
+import { warningsOf } from "../../../client/_testing.ts";
 import { DeadLetterHeader } from "../../../wire/mod.ts";
 import { withNode } from "../../_testing.ts";
 import { notArrived } from "./queue_dlq.ts";
@@ -96,7 +97,7 @@ Deno.test("flowmq queue dlq redrive --background has the cluster do it", async (
       assertEquals((await call(`queue dlq redrive mail ${wrong}`)).code, ExitCode.usage);
     }
     const begun = await call("queue dlq redrive mail --background --rate 1");
-    assertMatch(begun.stdout, /^the cluster brings 3 messages of queue mail back/);
+    assertMatch(begun.stdout, /^started a redrive of up to 3 messages of queue mail/);
     const twice = await call("queue dlq redrive mail --background");
     assertEquals(twice.code, ExitCode.refused);
     assertMatch(twice.stderr[0]!, /being redriven already.*flowmq queue dlq cancel ends that/);
@@ -110,3 +111,27 @@ Deno.test("flowmq queue dlq redrive --background has the cluster do it", async (
     assertEquals([queue, state, total], ["mail", "cancelled", 3]);
   });
 });
+
+Deno.test("turning a work queue into a dead-letter queue causes a warning", () =>
+  withNode(async (call, server) => {
+    await call("queue add jobs");
+    const { stderr } = await call("queue add wait --dead-letter-queue jobs");
+    assertMatch(stderr.join(), /"jobs" is now a dead-letter queue: it drops rejected messages/);
+    await using client = await connect(server);
+    const warnings = await warningsOf(() => client.ensureQueue("jobs", { maxDeliveries: 1 }));
+    assertMatch(warnings.join(), /ignores maxDeliveries of queue "jobs"/);
+    assertEquals((await call("queue edit jobs --dead-letter-queue morgue")).stderr, []);
+    assertEquals((await call("queue add other --dead-letter-queue jobs")).stderr, []);
+  }));
+
+Deno.test("a redrive to the dead-letter queue itself warns, and names the way to recover", () =>
+  withNode(async (call) => {
+    await call("queue add mail");
+    await call(
+      `pub mail.dead x -H ${DeadLetterHeader.queue}:mail -H ${DeadLetterHeader.reason}:rejected`,
+    );
+    const { stderr } = await call("queue dlq redrive mail --to mail.dead");
+    assertMatch(stderr[0]!, /lose their original queue .* needs --to$/);
+    assertEquals((await call("queue dlq redrive mail --to mail")).code, ExitCode.ok);
+    assertEquals((await call("sub mail --count 1")).stdout, "x\n");
+  }));

@@ -10,7 +10,7 @@ import { queueArgument } from "../../flags/common_arguments.ts";
 import { textsFlag } from "../../flags/flags.ts";
 import { UsageError } from "../../terminal/failures.ts";
 import { describeSettings, editFlags, givenSettings } from "../../messages/queue_settings.ts";
-import { settingsNotes } from "../../messages/settings_notes.ts";
+import { conversionNote, settingsNotes } from "../../messages/settings_notes.ts";
 
 export const queueEdit = clusterCommand({
   name: "queue edit",
@@ -43,8 +43,9 @@ export const queueEdit = clusterCommand({
       throw new UsageError("there is nothing to change: name a setting, such as --lease 1m");
     }
     const [{ settings, partitions }, notes] = await ask(async (client) => {
+      const converted = await conversionNote(client, others);
       const queue = await client.editQueue(name!, given);
-      return [queue, await settingsNotes(client, queue)] as const;
+      return [queue, [converted, ...await settingsNotes(client, queue)]] as const;
     });
     return {
       json: { name, settings, partitions },
