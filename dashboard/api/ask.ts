@@ -6,6 +6,8 @@
  */
 
 import { signal } from "@preact/signals";
+import type { Api } from "../../http/api/mod.ts";
+import type { NamesIn } from "../../http/api/operation.ts";
 import { pathPartOf } from "../../text/path_part.ts";
 
 const KEY = "flowmq-token";
@@ -56,18 +58,33 @@ export interface Asked {
   readonly signal?: AbortSignal;
 }
 
-/** A path below `/v1`: each value in it is one part, whatever characters it has. */
-export function path(parts: TemplateStringsArray, ...values: (string | number)[]): string {
-  return String.raw(parts, ...values.map((value) => pathPartOf(`${value}`)));
+/** A method and a path, as in `GET /v1/queues`, whose response is a `Result`. */
+export type Endpoint<Result> = string & { readonly result: Result };
+
+/** The parameters of a path, as arguments. */
+type Arguments<Template extends string> = [NamesIn<Template>] extends [never] ? []
+  : [parameters: { readonly [Name in NamesIn<Template>]: string | number }];
+
+/**
+ * Fills in the path of an operation. Each parameter becomes one segment, whatever characters it has. The compiler checks
+ * the template against the table of operations, and takes the type of the response from there.
+ */
+export function endpoint<Template extends Api["route"]>(
+  template: Template,
+  ...[parameters]: Arguments<Template>
+): Endpoint<Extract<Api, { route: Template }>["result"]> {
+  const values = parameters as Readonly<Record<string, string | number>>;
+  return template.replaceAll(/\{(\w+)\}/g, (_, name) => pathPartOf(`${values[name]}`)) as Endpoint<
+    never
+  >;
 }
 
 /**
  * Sends a request.
  *
- * @param what As in `GET /queues`.
  * @throws {Refusal} If it was not done, or nobody knows.
  */
-export async function send(what: string, asked: Asked = {}): Promise<Response> {
+export async function send(what: Endpoint<unknown>, asked: Asked = {}): Promise<Response> {
   const [method, path] = what.split(" ") as [string, string];
   const { query = {}, json, body, signal } = asked;
   const given = Object.entries(query).flatMap(([name, value = []]) => {
@@ -78,7 +95,7 @@ export async function send(what: string, asked: Asked = {}): Promise<Response> {
   let response: Response;
   try {
     // Relative, for proxies that have the port at another path.
-    response = await fetch(`v1${path}${search}`, {
+    response = await fetch(`.${path}${search}`, {
       method,
       // A proxy in front of the node may require a password or a cookie. The node itself uses neither.
       credentials: "same-origin",
@@ -113,7 +130,7 @@ export async function send(what: string, asked: Asked = {}): Promise<Response> {
 }
 
 /** Sends a request whose answer is JSON, or nothing. */
-export async function ask<T>(what: string, asked?: Asked): Promise<T> {
+export async function ask<T>(what: Endpoint<T>, asked?: Asked): Promise<T> {
   const response = await send(what, asked);
   if (response.status === 204) return undefined as T;
   try {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Cluster, Node } from "../api/json_forms.ts";
+import type { Cluster, Node } from "../../http/common/shapes.ts";
 import { Health } from "../parts/health.tsx";
 import { Badge, Card, When, WideTable } from "../parts/marks.tsx";
 import { clusterNumbers } from "../state/live.ts";

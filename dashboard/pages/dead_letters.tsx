@@ -6,8 +6,8 @@
 
 import { signal } from "@preact/signals";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { ask, path } from "../api/ask.ts";
-import type { FoundLetter } from "../api/json_forms.ts";
+import { ask, endpoint } from "../api/ask.ts";
+import type { FoundLetter } from "../../http/common/shapes.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Trouble, When } from "../parts/marks.tsx";
 import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
@@ -101,8 +101,8 @@ function DeadLetterList({ queue }: QueueProps) {
   const allCount = isShared ? "" : ` ${count(total)}`;
   const isWholeQueue = ids.length === 0 && group === undefined && view.text === "";
   const purge = async () => {
-    const route = `POST ${path`/queues/${name}`}/dead-letters:purge`;
-    const { purged } = await ask<{ purged: number }>(route);
+    const request = endpoint("POST /v1/queues/{queue}/dead-letters:purge", { queue: name });
+    const { purged } = await ask(request);
     search.restart();
     tell(purged === 0 ? "No dead letters were deleted" : `Deleted ${many(purged, "dead letter")}`);
   };

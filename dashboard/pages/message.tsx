@@ -7,14 +7,8 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import { isDeadLetterQueue, originOfDead } from "../../queue/format/queue_name.ts";
-import { ask, path } from "../api/ask.ts";
-import type {
-  Explanation,
-  FoundMessage,
-  Happening,
-  Message,
-  MessageHistory,
-} from "../api/json_forms.ts";
+import { ask, endpoint } from "../api/ask.ts";
+import type { Happening, Message, MessageHistory } from "../../http/common/shapes.ts";
 import { BodyView } from "../parts/body_view.tsx";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Card, type Mood, StateBadge, Trouble } from "../parts/marks.tsx";
@@ -61,16 +55,20 @@ interface MessageProps {
 const OLD_MS = 5_000;
 
 export function MessagePage({ queue, partition, offset }: MessageProps) {
-  const place = path`/queues/${queue}/messages/${partition}/${offset}`;
   const id = `${queue}/${partition}/${offset}`;
-  const found = useAnswer<FoundMessage>(`GET ${place}`, {}, { everyMs: OLD_MS });
-  const why = useAnswer<{ explanations: readonly Explanation[] }>(
-    `GET ${place}/explanation`,
+  const place = { queue, partition, offset };
+  const found = useAnswer(
+    endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}", place),
+    {},
+    { everyMs: OLD_MS },
+  );
+  const why = useAnswer(
+    endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/explanation", place),
     {},
     { stamp: found.value?.state, everyMs: OLD_MS },
   );
-  const history = useAnswer<MessageHistory>(
-    `GET ${place}/history`,
+  const history = useAnswer(
+    endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/history", place),
     {},
     { stamp: found.value?.state, everyMs: OLD_MS },
   );
@@ -102,7 +100,9 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
             yes="Delete the message"
             no="Cancel"
             run={async () => {
-              const { removal } = await ask<{ removal: string }>(`DELETE ${place}`);
+              const { removal } = await ask(
+                endpoint("DELETE /v1/queues/{queue}/messages/{partition}/{offset}", place),
+              );
               goTo(queueLink(queue, "messages"));
               return removal === "gone" ? `${id} was already gone` : `Deleted ${id}`;
             }}
@@ -150,8 +150,12 @@ interface RunNowProps {
 export function RunNow({ queue, message, reload, isSmall }: RunNowProps) {
   const { id, partition, offset } = message;
   const run = async (): Promise<void> => {
-    const route = `POST ${path`/queues/${queue}/messages/${partition}/${offset}`}:promote`;
-    const { promotion } = await ask<{ promotion: string }>(route);
+    const request = endpoint("POST /v1/queues/{queue}/messages/{partition}/{offset}:promote", {
+      queue,
+      partition,
+      offset,
+    });
+    const { promotion } = await ask(request);
     tell(`${id} ${promotion === "promoted" ? "is ready for delivery" : NOT_PROMOTED[promotion]}`);
     await reload();
   };
@@ -241,9 +245,13 @@ function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
     : undefined;
   const mayReadHistory = original !== undefined && live.value?.queues.has(origin) === true &&
     may("consume", origin);
-  const history = useAnswer<MessageHistory>(
+  const history = useAnswer(
     mayReadHistory
-      ? `GET ${path`/queues/${origin}/messages/${partition}/${offset}/history`}`
+      ? endpoint("GET /v1/queues/{queue}/messages/{partition}/{offset}/history", {
+        queue: origin,
+        partition,
+        offset,
+      })
       : undefined,
   );
   // The queue whose list of dead letters has this one.

@@ -5,8 +5,8 @@
  */
 
 import { useState } from "preact/hooks";
-import { path } from "../api/ask.ts";
-import type { Message } from "../api/json_forms.ts";
+import { endpoint } from "../api/ask.ts";
+import type { Message } from "../../http/common/shapes.ts";
 import { StateBadge, Trouble } from "../parts/marks.tsx";
 import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
 import { useAnswer } from "../state/answers.ts";
@@ -42,8 +42,8 @@ function MessageList({ queue }: QueueProps) {
   const [offset, setOffset] = useState("");
   const [max, setMax] = useState(PAGES[0]!);
   const all = queue.ready + queue.leased + queue.delayed;
-  const { value, error, reload } = useAnswer<{ messages: readonly Message[] }>(
-    `GET ${path`/queues/${name}/messages`}`,
+  const { value, error, reload } = useAnswer(
+    endpoint("GET /v1/queues/{queue}/messages", { queue: name }),
     { state, key, offset, max, preview: PREVIEW },
     { stamp: [queue.published, queue.acked, queue.ready, queue.leased, queue.delayed].join() },
   );

@@ -7,7 +7,8 @@
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { needsAttention } from "../../health/queue_health.ts";
-import type { NodeNumbers, QueueNumbers, Trend } from "../api/json_forms.ts";
+import { endpoint } from "../api/ask.ts";
+import type { NodeNumbers, QueueNumbers } from "../../http/common/shapes.ts";
 import { Chart } from "../parts/chart.tsx";
 import { AwaitingQueues, Health } from "../parts/health.tsx";
 import { Card, Figure } from "../parts/marks.tsx";
@@ -93,7 +94,7 @@ const SPANS = { "10 minutes": 600_000, "1 hour": 3_600_000 } as const;
 
 function Flow() {
   const [span, setSpan] = useState<keyof typeof SPANS>("10 minutes");
-  const trend = useAnswer<Trend>("GET /trend", {}, { everyMs: 60_000 }).value;
+  const trend = useAnswer(endpoint("GET /v1/trend"), {}, { everyMs: 60_000 }).value;
   const { totals, queues } = live.value!;
   // Before this page has seen two events, the last minute has to do.
   const lastMinute = trend?.minutes.at(-1);

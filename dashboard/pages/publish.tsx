@@ -5,7 +5,7 @@
  */
 
 import { useState } from "preact/hooks";
-import { ask, path } from "../api/ask.ts";
+import { ask, endpoint } from "../api/ask.ts";
 import { Dialog } from "../parts/dialog.tsx";
 import { tell } from "../state/notices.ts";
 import { goTo, queueLink } from "../state/route.ts";
@@ -34,7 +34,7 @@ export function Publish({ queue, kind, onPublished }: PublishProps) {
     const target = queue ?? text("queue").trim();
     const header = text("headers").split("\n").filter((line) => line.trim() !== "");
     const options = Object.fromEntries(OPTIONS.map(([name]) => [name, text(name).trim()]));
-    const { id } = await ask<{ id: string }>(`POST ${path`/queues/${target}/messages`}`, {
+    const { id } = await ask(endpoint("POST /v1/queues/{queue}/messages", { queue: target }), {
       query: { ...options, header },
       // A text would get a content type by the browser.
       body: new Blob([text("body")]),

@@ -7,7 +7,7 @@
 import type { ComponentType } from "preact";
 import { originOfDead } from "../../queue/format/queue_name.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
-import type { QueueNumbers } from "../api/json_forms.ts";
+import type { QueueNumbers } from "../../http/common/shapes.ts";
 import { ConditionBadge } from "../parts/condition.tsx";
 import { AwaitingQueues } from "../parts/health.tsx";
 import { live } from "../state/live.ts";

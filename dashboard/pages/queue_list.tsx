@@ -7,7 +7,7 @@
 import { signal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import { needsAttention } from "../../health/queue_health.ts";
-import type { QueueNumbers } from "../api/json_forms.ts";
+import type { QueueNumbers } from "../../http/common/shapes.ts";
 import { type Column, type Sorting, VirtualTable } from "../parts/virtual_table.tsx";
 import { Condition, ConditionBadge } from "../parts/condition.tsx";
 import { live } from "../state/live.ts";

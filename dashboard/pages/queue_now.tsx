@@ -5,15 +5,8 @@
  */
 
 import { useEffect, useRef } from "preact/hooks";
-import { path } from "../api/ask.ts";
-import type {
-  Activity,
-  Cluster,
-  Explanation,
-  Queue,
-  QueueNumbers,
-  Trend,
-} from "../api/json_forms.ts";
+import { endpoint } from "../api/ask.ts";
+import type { Activity, QueueNumbers } from "../../http/common/shapes.ts";
 import { Chart } from "../parts/chart.tsx";
 import { Badge, Card, Figure, Trouble, When, WideTable } from "../parts/marks.tsx";
 import { HowToConsume, Why } from "../parts/why.tsx";
@@ -36,8 +29,8 @@ function stampOf({ published, acked, ready, leased, delayed, consumers, paused }
 
 export function QueueNow({ queue }: QueueProps) {
   const stamp = stampOf(queue);
-  const activity = useAnswer<{ partitions: readonly Activity[] }>(
-    `GET ${path`/queues/${queue.name}/activity`}`,
+  const activity = useAnswer(
+    endpoint("GET /v1/queues/{queue}/activity", { queue: queue.name }),
     {},
     { stamp, everyMs: 30_000 },
   );
@@ -60,8 +53,8 @@ function Reasons({ queue }: QueueProps) {
   const { name, ready, leased, delayed, condition } = queue;
   const isWaiting = ready + leased + delayed > 0 && condition !== "active" &&
     condition !== "deadLetters";
-  const { value, error } = useAnswer<{ explanations: readonly Explanation[] }>(
-    isWaiting ? `GET ${path`/queues/${name}/explanation`}` : undefined,
+  const { value, error } = useAnswer(
+    isWaiting ? endpoint("GET /v1/queues/{queue}/explanation", { queue: name }) : undefined,
     {},
     { stamp: stampOf(queue), everyMs: 15_000 },
   );
@@ -98,7 +91,9 @@ function LastHour({ queue }: QueueProps) {
     seen.current.push({ atMs, ready, leased, delayed, ...known });
     if (seen.current.length > MOMENTS_MAX) seen.current.shift();
   }
-  const trend = useAnswer<Trend>(`GET ${path`/queues/${name}/trend`}`, {}, { everyMs: 60_000 });
+  const trend = useAnswer(endpoint("GET /v1/queues/{queue}/trend", { queue: name }), {}, {
+    everyMs: 60_000,
+  });
   const minutes = trend.value?.minutes ?? [];
   const depth = series(DEPTHS, minutes, (minute) => minute, seen.current);
   const flow = series(["published", "acked"], minutes, ratesOf, seen.current);
@@ -225,12 +220,12 @@ function ConsumerRow(group: WorkerGroup) {
 }
 
 function Partitions({ queue, partitions }: PartitionsProps) {
-  const { value: info } = useAnswer<Queue>(
-    `GET ${path`/queues/${queue.name}`}`,
+  const { value: info } = useAnswer(
+    endpoint("GET /v1/queues/{queue}", { queue: queue.name }),
     {},
     { stamp: stampOf(queue) },
   );
-  const { value: cluster } = useAnswer<Cluster>("GET /cluster", {}, { stamp: partitions });
+  const { value: cluster } = useAnswer(endpoint("GET /v1/cluster"), {}, { stamp: partitions });
   const leaders = new Map(cluster?.shards.map(({ id, leader }) => [id, leader]));
   return (
     <Card title="Partitions">

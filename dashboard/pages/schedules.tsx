@@ -6,8 +6,8 @@
 
 import { useState } from "preact/hooks";
 import { parseDuration, writeDuration } from "../../text/times.ts";
-import { ask, path, Refusal } from "../api/ask.ts";
-import type { Schedule } from "../api/json_forms.ts";
+import { ask, type Endpoint, endpoint, Refusal } from "../api/ask.ts";
+import type { Schedule } from "../../http/common/shapes.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { Badge, Trouble, When } from "../parts/marks.tsx";
@@ -20,8 +20,8 @@ import type { QueueProps } from "./queue.tsx";
 
 export function Schedules({ queue }: QueueProps) {
   const { name } = queue;
-  const { value, error, reload } = useAnswer<{ schedules: readonly Schedule[] }>(
-    `GET ${path`/queues/${name}/schedules`}`,
+  const { value, error, reload } = useAnswer(
+    endpoint("GET /v1/queues/{queue}/schedules", { queue: name }),
     {},
     { everyMs: 10_000 },
   );
@@ -73,9 +73,8 @@ interface RowProps {
 
 function Row({ queue, schedule, reload }: RowProps) {
   const { id, cron, timeZone, everyMs, paused, nextAt, lastAt, fired, bodyBytes } = schedule;
-  const place = path`/queues/${queue}/schedules/${id}`;
-  const change = async (order: string, done: string) => {
-    await ask(order);
+  const change = async (request: Endpoint<unknown>, done: string) => {
+    await ask(request);
     await reload();
     return `${id} ${done}`;
   };
@@ -106,8 +105,20 @@ function Row({ queue, schedule, reload }: RowProps) {
               kind="small"
               run={() =>
                 paused
-                  ? change(`POST ${place}:resume`, "goes on")
-                  : change(`POST ${place}:pause`, "is paused")}
+                  ? change(
+                    endpoint("POST /v1/queues/{queue}/schedules/{schedule}:resume", {
+                      queue,
+                      schedule: id,
+                    }),
+                    "goes on",
+                  )
+                  : change(
+                    endpoint("POST /v1/queues/{queue}/schedules/{schedule}:pause", {
+                      queue,
+                      schedule: id,
+                    }),
+                    "is paused",
+                  )}
             >
               {paused ? "Resume" : "Pause"}
             </Action>
@@ -116,7 +127,14 @@ function Row({ queue, schedule, reload }: RowProps) {
               asks={`Remove the schedule ${id}?`}
               loses={<p>It publishes nothing more. What it has published stays.</p>}
               yes="Remove it"
-              run={() => change(`DELETE ${place}`, "is removed")}
+              run={() =>
+                change(
+                  endpoint("DELETE /v1/queues/{queue}/schedules/{schedule}", {
+                    queue,
+                    schedule: id,
+                  }),
+                  "is removed",
+                )}
             >
               Remove
             </Risk>
@@ -144,7 +162,7 @@ function NewSchedule({ queue, onAdded }: { queue: string; onAdded: () => Promise
   const [submit, isBusy] = useRequest(async (event: SubmitEvent) => {
     const given = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(given.get(name) ?? "").trim();
-    const { id, nextAt } = await ask<Schedule>(`POST ${path`/queues/${queue}/schedules`}`, {
+    const { id, nextAt } = await ask(endpoint("POST /v1/queues/{queue}/schedules", { queue }), {
       json: {
         ...timingOf(text("when"), text("zone")),
         ...(text("id") === "" ? {} : { id: text("id") }),

@@ -5,8 +5,7 @@
  */
 
 import { useState } from "preact/hooks";
-import { path } from "../api/ask.ts";
-import type { Queue } from "../api/json_forms.ts";
+import { endpoint } from "../api/ask.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Card, Trouble } from "../parts/marks.tsx";
@@ -34,7 +33,7 @@ type Draft = { readonly [N in SettingName]?: string };
 
 export function Settings({ queue }: QueueProps) {
   const { name } = queue;
-  const { value, error, reload } = useAnswer<Queue>(`GET ${path`/queues/${name}`}`);
+  const { value, error, reload } = useAnswer(endpoint("GET /v1/queues/{queue}", { queue: name }));
   const [draft, setDraft] = useState<Draft>({});
   if (value === undefined) return <Trouble error={error} />;
   const { settings } = value;

@@ -5,7 +5,7 @@
  */
 
 import { useMemo, useState } from "preact/hooks";
-import type { Body } from "../api/json_forms.ts";
+import type { Body } from "../../http/common/shapes.ts";
 import { bytesOf, type Form, formsOf, hexDump, indented } from "../words/bodies.ts";
 import { bytes } from "../words/numbers.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import type { QueueCondition } from "../../health/queue_health.ts";
-import { path } from "../api/ask.ts";
-import type { Explanation, QueueNumbers } from "../api/json_forms.ts";
+import { endpoint } from "../api/ask.ts";
+import type { QueueNumbers } from "../../http/common/shapes.ts";
 import { useAnswer } from "../state/answers.ts";
 import { deadLettersOf } from "../state/dead_letter_counts.ts";
 import { live } from "../state/live.ts";
@@ -67,8 +67,8 @@ export function Condition({ queue }: ConditionProps) {
 
 /** Only the cluster knows: it is asked for queues in sight. */
 function Reason({ queue }: { queue: string }) {
-  const { value } = useAnswer<{ explanations: readonly Explanation[] }>(
-    `GET ${path`/queues/${queue}/explanation`}`,
+  const { value } = useAnswer(
+    endpoint("GET /v1/queues/{queue}/explanation", { queue }),
     {},
     { everyMs: OLD_MS },
   );

@@ -6,7 +6,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { Explanation } from "../api/json_forms.ts";
+import type { Explanation } from "../../http/common/shapes.ts";
 import { serverFlag } from "../state/nodes.ts";
 import { resume } from "../state/orders.ts";
 import { link, queueLink } from "../state/route.ts";

@@ -7,7 +7,7 @@
 
 import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import { ask, type Asked, Refusal } from "../api/ask.ts";
+import { ask, type Asked, type Endpoint, Refusal } from "../api/ask.ts";
 
 /** The same is asked for so often at most, in milliseconds. */
 const PACE_MS = 3_000;
@@ -34,7 +34,7 @@ export interface Freshness {
  * @param what As for `ask()`. Nothing is asked for without it.
  */
 export function useAnswer<T>(
-  what: string | undefined,
+  what: Endpoint<T> | undefined,
   query: Asked["query"] = {},
   { stamp, everyMs }: Freshness = {},
 ): Answer<T> {
@@ -49,7 +49,7 @@ export function useAnswer<T>(
 
 class Asking<T> {
   readonly answer: Signal<Answer<T>>;
-  readonly #what: string | undefined;
+  readonly #what: Endpoint<T> | undefined;
   readonly #query: Asked["query"];
   readonly #everyMs: number | undefined;
   readonly #closed = new AbortController();
@@ -58,7 +58,7 @@ class Asking<T> {
   /** While a request is under way, and whether its answer will be old already. */
   #state: "idle" | "asking" | "again" = "idle";
 
-  constructor(what: string | undefined, query: Asked["query"], everyMs: number | undefined) {
+  constructor(what: Endpoint<T> | undefined, query: Asked["query"], everyMs: number | undefined) {
     this.#what = what;
     this.#query = query;
     this.#everyMs = everyMs;
@@ -91,7 +91,7 @@ class Asking<T> {
     const { signal } = this.#closed;
     const { reload } = this.answer.value;
     try {
-      const value = await ask<T>(this.#what!, { query: this.#query ?? {}, signal });
+      const value = await ask(this.#what!, { query: this.#query ?? {}, signal });
       this.answer.value = { value, reload };
     } catch (error) {
       if (signal.aborted) return;

@@ -9,7 +9,7 @@ import {
   isDeadLetterQueue,
   originOfDead,
 } from "../../queue/format/queue_name.ts";
-import type { QueueNumbers } from "../api/json_forms.ts";
+import type { QueueNumbers } from "../../http/common/shapes.ts";
 
 function isForDeadLetters({ name, forDeadLetters = false }: QueueNumbers): boolean {
   return isDeadLetterQueue(name, { forDeadLetters });

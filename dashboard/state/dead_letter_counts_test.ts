@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { QueueNumbers } from "../api/json_forms.ts";
+import type { QueueNumbers } from "../../http/common/shapes.ts";
 import { deadLettersOf, hasDeadLetters } from "./dead_letter_counts.ts";
 
 function queue(more: Partial<QueueNumbers>): QueueNumbers {

@@ -6,14 +6,8 @@
 
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import { ask, path, Refusal } from "../api/ask.ts";
-import type { FoundLetter } from "../api/json_forms.ts";
-
-interface SearchPage {
-  readonly deadLetters: readonly FoundLetter[];
-  readonly scanned: number;
-  readonly cursor?: string;
-}
+import { ask, endpoint, Refusal } from "../api/ask.ts";
+import type { FoundLetter } from "../../http/common/shapes.ts";
 
 export interface SearchState {
   readonly letters: readonly FoundLetter[];
@@ -93,14 +87,14 @@ export class Search {
   async #run(lettersMax: number, scannedMax: number): Promise<void> {
     if (this.#queue === undefined) return;
     const { signal } = this.#running = new AbortController();
-    const route = `GET ${path`/queues/${this.#queue}`}/dead-letters:search`;
+    const request = endpoint("GET /v1/queues/{queue}/dead-letters:search", { queue: this.#queue });
     if (this.#query.message !== undefined) lettersMax = 1;
     this.#update({ isRunning: true, error: undefined });
     try {
       while (this.state.peek().isRunning) {
         const max = Math.min(PAGE_SIZE, lettersMax - this.state.peek().letters.length);
         const query = { ...this.#query, cursor: this.#cursor, max };
-        const page = await ask<SearchPage>(route, { query, signal });
+        const page = await ask(request, { query, signal });
         if (signal.aborted) return;
         this.#cursor = page.cursor;
         const letters = this.state.peek().letters.concat(page.deadLetters);

@@ -6,8 +6,8 @@
  */
 
 import { signal } from "@preact/signals";
-import { loginWanted, readLines, Refusal, send } from "../api/ask.ts";
-import type { ClusterNumbers, QueueNumbers, WatchEvent } from "../api/json_forms.ts";
+import { endpoint, loginWanted, readLines, Refusal, send } from "../api/ask.ts";
+import type { ClusterNumbers, QueueNumbers, WatchEvent } from "../../http/common/shapes.ts";
 
 /** Numbers of all queues together. */
 export type Totals = Pick<QueueNumbers, "ready" | "leased" | "delayed" | "dead"> & {
@@ -162,7 +162,7 @@ export async function follow(): Promise<void> {
     const silence = () => setTimeout(() => trouble.value = "No numbers come", SILENCE_MS);
     let silent = silence();
     try {
-      const response = await send("GET /watch", { signal: reading.signal });
+      const response = await send(endpoint("GET /v1/watch"), { signal: reading.signal });
       let isFirst = !isPolling;
       for await (const event of readLines<WatchEvent>(response)) {
         take(event, isFirst);

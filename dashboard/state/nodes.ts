@@ -6,7 +6,8 @@
 
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { Cluster, Node } from "../api/json_forms.ts";
+import { endpoint } from "../api/ask.ts";
+import type { Cluster, Node } from "../../http/common/shapes.ts";
 import { useAnswer } from "./answers.ts";
 import { clusterNumbers } from "./live.ts";
 import { may } from "./session.ts";
@@ -22,8 +23,8 @@ function stampOf(): string {
 
 /** The nodes as they describe themselves; none for those who may not know. */
 export function useNodes(everyMs: number): readonly Node[] {
-  const what = may("monitor") ? "GET /nodes" : undefined;
-  const { value } = useAnswer<{ nodes: readonly Node[] }>(what, {}, { stamp: stampOf(), everyMs });
+  const what = may("monitor") ? endpoint("GET /v1/nodes") : undefined;
+  const { value } = useAnswer(what, {}, { stamp: stampOf(), everyMs });
   return value?.nodes ?? [];
 }
 
@@ -40,7 +41,7 @@ export function serverFlag(): string {
 /** Keeps that fresh, for all who look at it. */
 export function useFreshCluster(): void {
   const freshness = { stamp: stampOf(), everyMs: OLD_MS };
-  const { value } = useAnswer<Cluster>("GET /cluster", {}, freshness);
+  const { value } = useAnswer(endpoint("GET /v1/cluster"), {}, freshness);
   useEffect(() => {
     if (value === undefined) return;
     // A node that is down has no port. Keep its last one, so that the link to its dashboard works once it is back.

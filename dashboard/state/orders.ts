@@ -4,30 +4,30 @@
  * @module
  */
 
-import { ask, path } from "../api/ask.ts";
+import { ask, endpoint } from "../api/ask.ts";
 import { many } from "../words/numbers.ts";
 
 export async function pause(queue: string): Promise<string> {
-  await ask(`POST ${path`/queues/${queue}`}:pause`);
+  await ask(endpoint("POST /v1/queues/{queue}:pause", { queue }));
   return `${queue} is paused: nothing is delivered`;
 }
 
 export async function resume(queue: string): Promise<string> {
-  await ask(`POST ${path`/queues/${queue}`}:resume`);
+  await ask(endpoint("POST /v1/queues/{queue}:resume", { queue }));
   return `${queue} delivers again`;
 }
 
 export async function purge(queue: string): Promise<string> {
-  const { purged } = await ask<{ purged: number }>(`POST ${path`/queues/${queue}`}:purge`);
+  const { purged } = await ask(endpoint("POST /v1/queues/{queue}:purge", { queue }));
   return `${many(purged, "message")} removed from ${queue}`;
 }
 
 export async function remove(queue: string): Promise<string> {
-  await ask(`DELETE ${path`/queues/${queue}`}`);
+  await ask(endpoint("DELETE /v1/queues/{queue}", { queue }));
   return `${queue} is gone`;
 }
 
 export async function change(queue: string, settings: object): Promise<string> {
-  await ask(`PATCH ${path`/queues/${queue}`}`, { json: settings });
+  await ask(endpoint("PATCH /v1/queues/{queue}", { queue }), { json: settings });
   return `${queue} has its new settings`;
 }

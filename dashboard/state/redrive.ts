@@ -5,20 +5,12 @@
  */
 
 import { signal } from "@preact/signals";
-import { ask, path, Refusal } from "../api/ask.ts";
-import type { Redrive } from "../api/json_forms.ts";
+import { ask, endpoint, Refusal } from "../api/ask.ts";
+import type { Redrive } from "../../http/common/shapes.ts";
 import { count, many } from "../words/numbers.ts";
 import { sentenceOf, tell } from "./notices.ts";
 
 export type LetterAction = "retry" | "delete";
-
-/** The response of `dead-letters:redrive` or `dead-letters:delete`. */
-interface Report {
-  readonly moved?: number;
-  readonly deleted?: number;
-  readonly left: readonly { readonly id: string; readonly error: { readonly detail: string } }[];
-  readonly unlisted?: number;
-}
 
 export interface Progress {
   readonly queue: string;
@@ -33,8 +25,8 @@ export interface Progress {
 export const progress = signal<Progress | undefined>(undefined);
 
 const ACTIONS = {
-  retry: { method: "redrive", verb: "Retried" },
-  delete: { method: "delete", verb: "Deleted" },
+  retry: { template: "POST /v1/queues/{queue}/dead-letters:redrive", verb: "Retried" },
+  delete: { template: "POST /v1/queues/{queue}/dead-letters:delete", verb: "Deleted" },
 } as const;
 
 /** The ids per request. With the longest queue name, they still fit the node's limit for JSON. */
@@ -51,8 +43,7 @@ export async function applyToLetters(
   action: LetterAction,
   ids: readonly string[],
 ): Promise<string[]> {
-  const { method, verb } = ACTIONS[action];
-  const route = `POST ${path`/queues/${queue}`}/dead-letters:${method}`;
+  const { template, verb } = ACTIONS[action];
   const confirmed: string[] = [];
   let done = 0;
   let problem: string | undefined;
@@ -62,11 +53,12 @@ export async function applyToLetters(
     for (let i = 0; i < ids.length && !isStopped; i += BATCH) {
       progress.value = { queue, verb, done, total: ids.length, stop };
       const batch = ids.slice(i, i + BATCH);
-      const { moved, deleted, left, unlisted } = await ask<Report>(route, { json: { ids: batch } });
-      done += moved ?? deleted ?? 0;
+      const result = await ask(endpoint(template, { queue }), { json: { ids: batch } });
+      const { left } = result;
+      done += "moved" in result ? result.moved : result.deleted;
       problem ??= left[0]?.error.detail;
       const failed = new Set(left.map(({ id }) => id));
-      if (unlisted === undefined) confirmed.push(...batch.filter((id) => !failed.has(id)));
+      if (!("unlisted" in result)) confirmed.push(...batch.filter((id) => !failed.has(id)));
     }
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
@@ -85,25 +77,27 @@ export async function applyToLetters(
  */
 export async function retryAll(queue: string, total: number): Promise<void> {
   const { verb } = ACTIONS.retry;
-  const base = path`/queues/${queue}`;
   let current: Redrive | undefined;
   try {
-    current = await ask<Redrive>(`POST ${base}/redrives`, { json: {} });
+    current = await ask(endpoint("POST /v1/queues/{queue}/redrives", { queue }), { json: {} });
   } catch (error) {
     if (!(error instanceof Refusal && error.code === "unknownRequest")) throw error;
     // The cluster's upgrade does not allow background redrives yet.
-    const { moved = 0, left, unlisted = 0 } = await ask<Report>(
-      `POST ${base}/dead-letters:redrive`,
+    const { moved, left, unlisted = 0 } = await ask(
+      endpoint("POST /v1/queues/{queue}/dead-letters:redrive", { queue }),
     );
     return report(verb, moved, moved + left.length + unlisted, left[0]?.error.detail);
   }
   const { id } = current;
-  const stop = async () => void await ask(`POST ${base}${path`/redrives/${id}`}:cancel`);
+  const stop = async () =>
+    void await ask(
+      endpoint("POST /v1/queues/{queue}/redrives/{redrive}:cancel", { queue, redrive: id }),
+    );
   try {
     while (current?.state === "running") {
       progress.value = { queue, verb, done: current.moved, total, stop };
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-      const { redrives } = await ask<{ redrives: Redrive[] }>(`GET ${base}/redrives`);
+      const { redrives } = await ask(endpoint("GET /v1/queues/{queue}/redrives", { queue }));
       current = redrives.find((one) => one.id === id);
     }
   } catch (error) {

@@ -6,15 +6,15 @@
 
 import { signal } from "@preact/signals";
 import { matches, type Verb } from "../../queue/tables/access.ts";
-import { ask, hasToken, keepToken, loginWanted, Refusal } from "../api/ask.ts";
-import type { Me } from "../api/json_forms.ts";
+import { ask, endpoint, hasToken, keepToken, loginWanted, Refusal } from "../api/ask.ts";
+import type { Identity } from "../../http/common/shapes.ts";
 
 /** `undefined` until the node has said it. */
-export const me = signal<Me | undefined>(undefined);
+export const me = signal<Identity | undefined>(undefined);
 
 /** Asks the node who is there. */
 export async function findOut(): Promise<void> {
-  const known = await ask<Me>("GET /whoami");
+  const known = await ask(endpoint("GET /v1/whoami"));
   loginWanted.value = undefined;
   me.value = known;
 }

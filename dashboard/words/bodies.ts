@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Body } from "../api/json_forms.ts";
+import type { Body } from "../../http/common/shapes.ts";
 
 export type Form = "text" | "json" | "hex";
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Activity, Consumer } from "../api/json_forms.ts";
+import type { Activity, Consumer } from "../../http/common/shapes.ts";
 
 /** The workers that share a name and a host. */
 export interface WorkerGroup

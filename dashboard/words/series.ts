@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Trend } from "../api/json_forms.ts";
+import type { Trend } from "../../http/common/shapes.ts";
 
 /** Values of one moment, by name. `null` where nobody knows. */
 export type Values<Name extends string> = { readonly [N in Name]: number | null };

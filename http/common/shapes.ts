@@ -213,6 +213,7 @@ export const redrive = timestamped({
   }),
 });
 
+export type Explanation = client.Explanation;
 export const explanations = readerOf({
   explanations: [named(
     "Explanation",
@@ -298,6 +299,7 @@ export const queue = named(
   }),
 );
 
+export type Consumer = Activity["consumers"][number];
 export type Activity = TypeOf<typeof activity>;
 export const activity = named(
   "Activity",

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
-import type { QueueNumbers, WatchEvent } from "../../dashboard/api/json_forms.ts";
+import type { QueueNumbers, WatchEvent } from "../../http/common/shapes.ts";
 import { until } from "../waiting.ts";
 import { TestBrowser } from "./browser.ts";
 import { startWithPages } from "./cluster_with_pages.ts";
