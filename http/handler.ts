@@ -41,7 +41,9 @@ function isOfSqs({ method, url, headers }: HttpRequest, path: string): boolean {
     headers.get("authorization")?.startsWith("AWS4-");
   if (isFromSdk && !PARTS.some(([paths]) => paths.test(path))) return true;
   if (path !== "/") return /^\/\d{12}\/[^/]+\/?$/.test(path);
-  return method === "POST" || /[?&]Action=/.test(url);
+  // An incomplete SQS request must get an error, and not 200 with the index page.
+  return method === "POST" ||
+    /[?&](?:Action|QueueUrl|QueueName|MessageBody|X-Amz-[\w-]+)=/i.test(url);
 }
 
 /** Answers all requests of a port. An error that is no bug becomes an answer that describes it. */

@@ -140,7 +140,8 @@ class Server implements HttpServer, Transport {
     }
     const ended = Promise.all([
       closed,
-      this.#clients.close(CLOSE_MS),
+      // Half the time is left to send the results of requests that this ends.
+      this.#clients.close(CLOSE_MS / 2),
       ...this.#connections.values(),
     ]);
     await inTime(ended, this.clock, CLOSE_MS, undefined);

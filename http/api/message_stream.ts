@@ -249,6 +249,12 @@ class MessageStream {
     this.#warnOfRejections();
     if (this.#hasResponded) return;
     this.#hasResponded = true;
+    if (this.#stored === 0) {
+      this.warn(
+        "nothing-stored",
+        "No line was stored before the response started: check each result line",
+      );
+    }
     this.#response.resolve(streamedResponse("application/jsonl", {
       pull: async (controller) => {
         while (!this.#isCancelled) {

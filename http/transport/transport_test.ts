@@ -140,6 +140,25 @@ Deno.test("a proxy that pauses a bulk publish gets no response before the last l
   assertMatch(await raw.readHead(), /^HTTP\/1.1 200 [^]*1 of 2 lines were rejected/);
 });
 
+Deno.test("a presigned SQS URL without an action is rejected instead of getting the index page", async () => {
+  await using node = await HttpNode.start();
+  for (const query of ["QueueUrl=q&MessageBody=x", "X-Amz-Signature=0"]) {
+    const response = await node.ask(`GET /?${query}`);
+    assertMatch(`${response.status} ${await response.text()}`, /^40[03] [^]*<ErrorResponse/);
+  }
+});
+
+Deno.test("a bulk publish that is interrupted by a shutdown gets its receipts", async () => {
+  await using node = await HttpNode.start();
+  using raw = await RawHttp.open(node.url);
+  await raw.send(
+    `${PUBLISH}Via: proxy\r\nContent-Type: application/jsonl\r\nContent-Length: 999\r\n\r\n{"body":"a"}\n`,
+  );
+  await until("the line is stored", async () => (await node.json("GET /v1/queues/q")).ready === 1);
+  const [, response] = await Promise.all([node.closePorts(), raw.readToEnd()]);
+  assertMatch(response, /partial-failure[^]*"q\/0\/0"[^]*No later line was read/);
+});
+
 Deno.test("unread lists count against the memory limit, and time out", async () => {
   await using node = await HttpNode.start({}, { ...SMALL, timeouts: { stallMs: 2_000 } });
   for (let i = 0; i < 10; i++) {
