@@ -11,7 +11,7 @@ import type { FoundLetter } from "../../http/common/shapes.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
 import { Trouble, When } from "../parts/marks.tsx";
 import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
-import { deadLetterPlaceOf, deadLettersOf } from "../state/dead_letter_counts.ts";
+import { deadLetterPlaceOf, messagesToSearch } from "../state/dead_letter_counts.ts";
 import { LETTERS_MAX, type Search, useSearch } from "../state/dead_letter_search.ts";
 import { live } from "../state/live.ts";
 import { tell } from "../state/notices.ts";
@@ -71,7 +71,7 @@ function DeadLetterList({ queue }: QueueProps) {
   };
 
   // A list holds still while the user works with it. An empty one follows the queue.
-  const waiting = deadLettersOf(queue, live.value!.queues);
+  const waiting = messagesToSearch(queue, live.value!.queues);
   const isEmpty = letters.length === 0 && view.text === "";
   const hasMore = isComplete ? waiting > scanned : scanned === 0;
   const isOutdated = isEmpty && !isRunning && (error !== undefined || hasMore);

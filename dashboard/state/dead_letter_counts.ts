@@ -30,6 +30,22 @@ export function deadLettersOf(
   return letters === undefined ? 0 : letters.ready + letters.leased + letters.delayed;
 }
 
+/**
+ * How many messages are in the dead-letter queues of a queue, the former one included. It is an upper bound for its dead
+ * letters, also if the queue has counted none because it was created again.
+ */
+export function messagesToSearch(
+  queue: QueueNumbers,
+  queues: ReadonlyMap<string, QueueNumbers>,
+): number {
+  const places = new Set([deadLetterPlaceOf(queue)]);
+  if (queue.forDeadLetters !== true) places.add(deadLetterQueueOf(queue.name));
+  return [...places].reduce((sum, place) => {
+    const { ready = 0, leased = 0, delayed = 0 } = queues.get(place) ?? {};
+    return sum + ready + leased + delayed;
+  }, 0);
+}
+
 /** Whether a queue has dead letters. `X.dead` counts only if `X` does not already stand for it. */
 export function hasDeadLetters(
   queue: QueueNumbers,

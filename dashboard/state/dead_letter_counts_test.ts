@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { QueueNumbers } from "../../http/common/shapes.ts";
-import { deadLettersOf, hasDeadLetters } from "./dead_letter_counts.ts";
+import { deadLettersOf, hasDeadLetters, messagesToSearch } from "./dead_letter_counts.ts";
 
 function queue(more: Partial<QueueNumbers>): QueueNumbers {
   return {
@@ -38,4 +38,13 @@ Deno.test("a queue and its dead-letter queue count once", () => {
   ];
   const queues = new Map(all.map((one) => [one.name, one]));
   assertEquals(all.map((one) => hasDeadLetters(one, queues)), [true, false, true, false]);
+});
+
+Deno.test("a list counts letters that outlived their queue, and those in the former place", () => {
+  const queues = new Map([
+    ["orders.dead", queue({ name: "orders.dead", ready: 3 })],
+    ["failed", queue({ name: "failed", ready: 1, delayed: 1 })],
+  ]);
+  const origins = [queue({}), queue({ deadLetterQueue: "failed" })];
+  assertEquals(origins.map((one) => messagesToSearch(one, queues)), [3, 5]);
 });

@@ -37,7 +37,7 @@ Deno.test("a token opens the pages, stays in its tab, and offers what its user m
     assertEquals(await page.getByRole("button", { name }).count(), 0, name);
   }
   await page.getByRole("link", { name: /^Messages/ }).click();
-  await page.getByText("one coffee").waitFor();
+  await page.getByRole("cell", { name: "one coffee" }).waitFor();
   await page.getByRole("link", { name: "Settings" }).click();
   assertEquals(await page.getByRole("textbox", { name: "Lease" }).isDisabled(), true);
   await page.getByRole("link", { name: "Queues" }).click();
