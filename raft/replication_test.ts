@@ -402,6 +402,15 @@ Deno.test("A follower neither acknowledges nor follows a leader that contradicts
   assert(!JSON.stringify(raft.ready()).includes("appendResponse"));
 });
 
+Deno.test("A leader that hears another leader of its own term reports a diverged log", () => {
+  const group = new TestGroup([1, 2, 3]);
+  group.elect(1);
+  const { raft } = group.node(1);
+  raft.step({ kind: "heartbeat", from: 2, to: 1, term: raft.term, commit: 0, round: 1 });
+  assertEquals(raft.divergedIndex, raft.commitIndex);
+  assert(raft.divergedIndex > 0);
+});
+
 Deno.test("A node whose disk lost what it had acknowledged says so instead of pretending", () => {
   const node = new TestNode({ id: 1, voters: [1, 2, 3] });
   const heartbeat: Message = {

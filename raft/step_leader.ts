@@ -28,7 +28,8 @@ export function stepLeader(core: Core, message: Message): void {
     case "appendRequest":
     case "heartbeat":
     case "installSnapshot":
-      invariant(false, `one leader for each term: ${core.id} and ${message.from} in ${core.term}`);
+      // Two leaders in one term: a voter has forgotten its vote. Terms no longer tell the two logs apart.
+      core.divergedIndex = Math.max(1, core.log.commitIndex);
   }
 }
 

@@ -110,9 +110,12 @@ async function awaitActivation(
   let fewest = Infinity;
   let progressAtMs = clock.monotonic();
   while (true) {
-    const queues = (await client.queues()).filter(({ id, state }) =>
-      stagedIds.has(id) && state !== "deleting"
-    );
+    const all = await client.queues().catch((cause) => {
+      const { line, exitCode } = describeError(cause);
+      const outcome = "The restore was committed before that: check with flowmq queue ls";
+      throw new CommandError(`${line}. ${outcome}`, exitCode, { cause });
+    });
+    const queues = all.filter(({ id, state }) => stagedIds.has(id) && state !== "deleting");
     if (queues.length === 0 && stagedIds.size > 0) throw failure(abortedError(), options);
     if (queues.length < stagedIds.size) {
       throw new CommandError(

@@ -85,8 +85,8 @@ export const clusterRecover = defineCommand({
         holders.set(view.directory, view.holder);
         return parts.lookAtSurvivor(view.files, view.directory);
       });
-      const elsewhere = (survivor?.split(",") ?? []).map(parts.parseSurvivor)
-        .filter((one) => !here.some(({ node }) => node === one.node));
+      const given = (survivor?.split(",") ?? []).map(parts.parseSurvivor);
+      const elsewhere = given.filter((one) => !here.some(({ node }) => node === one.node));
       const survivors = [...here, ...elsewhere];
       const plan = parts.planRecovery(survivors, cluster);
       // A fork lists the addresses of its original until it has run.
@@ -105,6 +105,20 @@ export const clusterRecover = defineCommand({
       // All directories are checked before the first one changes.
       for (const one of here.filter((one) => isPending(one, plan))) {
         checkStopped(one.directory, holders.get(one.directory));
+      }
+      // The other survivors decide by the texts of this machine's nodes, so these must be current.
+      const assumed = here.map((one) => given.find(({ node }) => node === one.node) ?? one);
+      const assumedPlan = parts.planRecovery([...assumed, ...elsewhere], cluster);
+      const isOutdated = assumedPlan.members.uid !== plan.members.uid;
+      if (isOutdated && elsewhere.length > 0 && here.some((one) => isPending(one, plan))) {
+        throw new CommandError(
+          `${
+            namesOf(here.map(nodeOf))
+          } changed after the --survivor text was printed, so nothing was changed. ` +
+            "Stop all survivors, and start again with new texts. If one is already recovered, name it in --lost " +
+            "instead: its plan would discard newer messages here",
+          ExitCode.refused,
+        );
       }
       if (dryRun) return dryRunResult(recovery);
       for (const one of here.filter((one) => isPending(one, plan))) {
@@ -277,12 +291,13 @@ function table({ texts, plan }: Recovery): string[] {
 
 /** What to type on a machine with these survivors. */
 function commandFor(own: readonly Survivor[], { texts, plan, cluster }: Recovery): string {
-  const others = [...texts].filter(([one]) => !own.includes(one)).map(([, text]) => text);
+  // Its own texts let the command check that they are still current.
+  const survivors = texts.size === own.length ? [] : [...texts.values()];
   const members = cluster?.map(({ id, peerAddress }) => `${id}=${formatAddress(peerAddress)}`);
   return [
     "     flowmq cluster recover",
     ...own.map(({ directory }) => shellWord(directory)),
-    ...(others.length === 0 ? [] : [`--survivor ${others}`]),
+    ...(survivors.length === 0 ? [] : [`--survivor ${survivors}`]),
     ...(members === undefined ? [] : [`--cluster ${members}`]),
     `--lost ${plan.leftOut.map(idOf)}`,
   ].join(" ");
@@ -378,6 +393,12 @@ function result(recovery: Recovery): Answer {
         own.join(", ")
       }, and gets the others from other survivors.`;
   });
+  if (recovery.elsewhere.length > 0) {
+    const planId = plan.members.uid.slice(-8);
+    text.push(
+      `Plan ${planId}. Start no survivor unless all print this id: they would form two clusters.`,
+    );
+  }
   const left = steps(recovery, []);
   // A --survivor text may have been printed before that survivor was recovered.
   if (left.length > 0) {

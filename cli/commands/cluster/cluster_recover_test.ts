@@ -77,9 +77,14 @@ Deno.test("two survivors of five are recovered by what the command says", async 
   );
   const recover = (...words: string[]) =>
     flowmq(["cluster", "recover", ...words, "--cluster", members.join(",")]);
+  const textOf = async (id: number) =>
+    JSON.parse((await recover(machines.path(id), "--json")).stdout).survivors[0].text;
+  let outdated;
   {
     await using client = await cluster.connect(2);
     await publish(client, "first");
+    await machines.has(2, 6);
+    outdated = await textOf(2);
     await machines.stop(1);
     await publish(client, "second");
     await machines.has(2, 12);
@@ -106,9 +111,14 @@ Deno.test("two survivors of five are recovered by what the command says", async 
   assertEquals(running.code, ExitCode.dataDirectory);
   assertMatch(running.stderr.join(), /the node of .* is running.*: stop it first/);
   await machines.stop(2);
+  const texts = `${await textOf(1)},${outdated}`;
+  const stale = await recover(machines.path(2), "--survivor", texts, "--lost", "3,4,5");
+  assertMatch(stale.stderr.join(), /node 2 changed after the --survivor text was printed/);
+  const plans = new Set();
   for (const words of commands) {
     const { code, stdout, stderr } = await flowmq(words);
     assertEquals([code, stderr], [ExitCode.ok, []]);
+    assertEquals(plans.add(/Plan (\w{8})/.exec(stdout)![1]).size, 1);
     assertMatch(stdout, /never takes nodes 3, 4 and 5 back/);
   }
   assertMatch((await flowmq(commands[0]!)).stdout, /Node 1 had done its part before/);
