@@ -29,7 +29,7 @@ export async function redrive(application: Application, client: Client): Promise
       const queue = client.queue(random.pick(queues).name);
       if (random.chance(0.5)) await redriveInBackground(application, queue);
       else {
-        const moved = await queue.redrive({
+        const { moved } = await queue.redriveDeadLetters({
           limit: random.pick([1, 10, undefined]),
           reason: random.pick([undefined, undefined, "rejected"] as const),
         });
