@@ -14,6 +14,7 @@ import {
   PushType,
 } from "../../wire/mod.ts";
 import type { Address, ClientRuntime, TimerId } from "../../runtime/runtime.ts";
+import { sleep } from "../../runtime/waiting.ts";
 import { Cluster } from "./cluster.ts";
 import type { Connection } from "./connection.ts";
 import { FlowMQError } from "../common/errors.ts";
@@ -102,6 +103,11 @@ export class ClientCore {
   /** Whether the client has been closed. */
   get isClosed(): boolean {
     return this.cluster.closed.aborted;
+  }
+
+  /** Waits between two requests of a call. The clock's timers alone would let Node.js exit. */
+  pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+    return this.keepAlive.during(() => sleep(this.runtime.clock, ms, signal));
   }
 
   /** Gives a consumer of a partition its number. A client uses no number twice. */

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { sleep } from "../../runtime/waiting.ts";
 import { ErrorCode, type QueueInfo } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { hasCode } from "../common/errors.ts";
@@ -101,14 +100,14 @@ export async function spreadQueues(
 
 /** Waits until all partitions of a queue are where they are to be. */
 async function arrived(
-  { queues, runtime: { clock }, keepAlive }: ClientCore,
+  core: ClientCore,
   { name, partitions }: QueueInfo,
   options: WaitOptions,
 ): Promise<MovedPartition[]> {
-  let queue = await queues.refresh(name, options);
+  let queue = await core.queues.refresh(name, options);
   while (isMoving(queue)) {
-    await keepAlive.during(() => sleep(clock, LOOK_MS, options.signal));
-    queue = await queues.refresh(name, options);
+    await core.pause(LOOK_MS, options.signal);
+    queue = await core.queues.refresh(name, options);
   }
   return queue.partitions.flatMap(({ id, number: partition, shard: to }) => {
     const from = partitions.find((one) => one.id === id)?.shard ?? to;

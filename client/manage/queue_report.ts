@@ -12,7 +12,6 @@ import type {
   QueueSettings,
   ReplyTo,
 } from "../../wire/mod.ts";
-import { sleep } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { RequestTimeoutError } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
@@ -124,7 +123,7 @@ export async function queueReport(
     if (core.nowMs >= untilMs) {
       throw new RequestTimeoutError(what, timeoutMs, { maybeApplied: false });
     }
-    await sleep(core.runtime.clock, MOVE_PAUSE_MS, options.signal);
+    await core.pause(MOVE_PAUSE_MS, options.signal);
   }
 }
 

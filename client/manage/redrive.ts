@@ -6,7 +6,6 @@
 
 import type { RedriveDetails, RedriveInfo, RedriveState } from "../../queue/format/redrive.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
-import { sleep } from "../../runtime/waiting.ts";
 import {
   belongsTo,
   DEATH_REASONS,
@@ -113,7 +112,7 @@ async function redrivePartition(
     let progress = -1;
     let progressAtMs = core.nowMs;
     for (let pauseMs = 2;; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
-      await sleep(core.runtime.clock, pauseMs, wait.signal);
+      await core.pause(pauseMs, wait.signal);
       const poll = { kind: "listRedrives", ...name } as const;
       ({ redrives: [info], details } = await core.shards.ask(what, poll, wait, shard));
       if (info?.state !== "running" || details === undefined) break;

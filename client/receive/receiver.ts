@@ -12,7 +12,6 @@
  */
 
 import { COMMAND_BOUNDS, ErrorCode, type PartitionInfo, type QueueInfo } from "../../wire/mod.ts";
-import { sleep } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { hasCode } from "../common/errors.ts";
@@ -78,7 +77,7 @@ export class Receiver {
 
   /** See `Queue.receive()`. */
   async receive(options: ReceiveOptions): Promise<LeasedMessage[]> {
-    const { queues, runtime: { clock }, settings } = this.#core;
+    const { queues, settings } = this.#core;
     checkOptionNames("receive", options, receiveOptionNames, ["max", "waitMs", "leaseMs"]);
     const { receiveCountMax, looseLeaseMsMax } = COMMAND_BOUNDS;
     const max = numberTo("max", options.max ?? 1, 1, receiveCountMax);
@@ -128,7 +127,7 @@ export class Receiver {
         if (isLate || !hasCode(error, ErrorCode.partitionNotFound)) throw error;
         // The queue was deleted, or a partition is in another shard by now.
         queues.forget(this.#queue);
-        await sleep(clock, MOVING_MS, signal ?? this.#core.cluster.closed);
+        await this.#core.pause(MOVING_MS, signal ?? this.#core.cluster.closed);
       }
     }
   }

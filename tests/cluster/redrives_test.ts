@@ -8,6 +8,7 @@ import {
   type RedriveReport,
   type StartRedriveOptions,
 } from "../../mod.ts";
+import { denoClientRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
 import { DeadLetterHeader, withDeathNote } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
@@ -425,4 +426,17 @@ Deno.test("both HTTP routes select by reason, id and limit", async () => {
   await node.json("POST /v1/queues/mail/redrives", { body });
   const { deathReason, limit, moved, left } = await ended(client, "mail");
   assertEquals([deathReason, limit, moved, left], ["rejected", 3, 1, 1]);
+});
+
+Deno.test("a pending redrive keeps the process alive between its polls", async () => {
+  await using cluster = await TestCluster.start(1);
+  const states: boolean[] = [];
+  const runtime = { ...denoClientRuntime(), keepAlive: (isOn: boolean) => void states.push(isOn) };
+  await using client = await connect(cluster.server(1), { runtime });
+  await client.createQueue("mail", { maxMessages: 1 });
+  await bury(client, "mail", 3);
+  states.length = 0;
+  // It waits a second for the full queue.
+  assertEquals((await client.queue("mail").redriveDeadLetters()).moved, 1);
+  assertEquals(states.includes(false), false);
 });
