@@ -12,7 +12,12 @@ import { positive, type WaitOptions } from "../common/options.ts";
 import { decodeText, valueOf } from "../consume/received_message.ts";
 import { type DeadLetterPlace, deadLetterPlace, inEachPlace } from "./dead_letter_place.ts";
 import { asPublished, type IncomingMessage } from "./incoming.ts";
-import { findMessage, messagePlace, removeMessage } from "./message_by_id.ts";
+import {
+  findMessage,
+  messagePlace,
+  type MessagePrecondition,
+  removeMessage,
+} from "./message_by_id.ts";
 import { peekBackward, type PeekedMessage, type PeekOptions, peekQueue } from "./peek.ts";
 import { purgeQueue } from "./purge_queue.ts";
 import type { LeftDeadLetter } from "./redrive_tally.ts";
@@ -112,14 +117,14 @@ export async function scanDeadLetters(
   core: ClientCore,
   queue: string,
   cursor: ScanCursor | undefined,
-  visit: (message: PeekedMessage, isOwn: boolean) => boolean,
+  visit: (message: PeekedMessage, isOwn: boolean, queueId: number) => boolean,
   wait: WaitOptions,
   hold?: (bytes: number) => void,
 ): Promise<ScanCursor> {
   const lanes = (await inEachPlace(await placeOfDead(core, queue, wait), async (place) => {
-    const { partitions } = await ifThere(core.queues.refresh(place.queue, wait), {
-      partitions: [],
-    });
+    const info = await ifThere(core.queues.refresh(place.queue, wait), undefined);
+    if (info === undefined) return [];
+    const { id: queueId, partitions } = info;
     const options = { ...wait, pageSize: Math.ceil(SCAN_PAGE / partitions.length) };
     return await Promise.all(partitions.map(async (partition) => {
       const first = { queue: place.queue, partition: partition.number, offset: 0 };
@@ -127,7 +132,7 @@ export async function scanDeadLetters(
         ? (await findMessage(core, first, wait)).nextOffset
         : cursor.get(partition.id) ?? 0;
       const messages = peekBackward(core, place.queue, partition, end, options, hold);
-      return { place, id: partition.id, messages, head: (await messages.next()).value };
+      return { place, queueId, id: partition.id, messages, head: (await messages.next()).value };
     }));
   })).flat();
   for (let isWanted = true; isWanted;) {
@@ -137,7 +142,7 @@ export async function scanDeadLetters(
       if (!newest?.head || lane.head.publishedAtMs >= newest.head.publishedAtMs) newest = lane;
     }
     if (!newest?.head) break;
-    isWanted = visit(newest.head, newest.place.has(newest.head));
+    isWanted = visit(newest.head, newest.place.has(newest.head), newest.queueId);
     newest.head = (await newest.messages.next()).value;
   }
   return new Map(lanes.flatMap(({ id, head }) => head ? [[id, head.offset + 1]] : []));
@@ -153,6 +158,7 @@ export async function deleteDeadLetters(
   queue: string,
   ids: readonly string[],
   wait: WaitOptions,
+  precondition?: MessagePrecondition,
 ): Promise<{ deleted: number; left: LeftDeadLetter[] }> {
   const letters = [...new Set(ids)].map((id) => ({ id, at: messagePlace(id) }));
   const current = await placeOfDead(core, queue, wait);
@@ -166,7 +172,9 @@ export async function deleteDeadLetters(
         const { message } = await findMessage(core, at, wait);
         isOwn = message !== undefined && place.has(message);
       }
-      if (isOwn && await removeMessage(core, at, wait) !== "gone") return void deleted++;
+      if (isOwn && await removeMessage(core, at, wait, precondition) !== "gone") {
+        return void deleted++;
+      }
       const problem = `queue ${JSON.stringify(queue)} has no such dead letter`;
       throw new FlowMQError(`Cannot delete ${id}: ${problem}`, { code: ErrorCode.messageNotFound });
     } catch (error) {

@@ -13,7 +13,7 @@ import {
   type RequestToAsk,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import { hasCode } from "../common/errors.ts";
+import { FlowMQError, hasCode } from "../common/errors.ts";
 import { formatMessageId, type MessagePlace, parseMessageId } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { partitionOf } from "../cluster/partitions.ts";
@@ -76,6 +76,11 @@ export type Removal = "removed" | "gone" | "unknown";
  */
 export type Promotion = "promoted" | "ready" | "leased" | "gone" | "unknown";
 
+/** A queue that is deleted and recreated reuses its message ids. `queueId` restricts a request to one of the two. */
+export interface MessagePrecondition {
+  readonly queueId?: number | undefined;
+}
+
 /** Reads the id of a message; throws a `TypeError` if it is none. */
 export function messagePlace(id: string): MessagePlace {
   const place = parseMessageId(id);
@@ -122,9 +127,10 @@ export async function removeMessage(
   core: ClientCore,
   place: MessagePlace,
   options: WaitOptions,
+  precondition?: MessagePrecondition,
 ): Promise<Removal> {
   try {
-    await ask(core, place, "remove", "removeMessage", options);
+    await ask(core, place, "remove", "removeMessage", options, precondition);
     return "removed";
   } catch (error) {
     if (!hasCode(error, ErrorCode.messageGone)) throw error;
@@ -143,9 +149,10 @@ export async function promoteMessage(
   core: ClientCore,
   place: MessagePlace,
   options: WaitOptions,
+  precondition?: MessagePrecondition,
 ): Promise<Promotion> {
   try {
-    await ask(core, place, "promote", "promoteMessage", options);
+    await ask(core, place, "promote", "promoteMessage", options, precondition);
     return "promoted";
   } catch (error) {
     for (const [code, state] of NOT_DELAYED) {
@@ -162,8 +169,17 @@ async function ask<K extends "findMessage" | "messageHistory" | "removeMessage" 
   verb: string,
   kind: K,
   options: WaitOptions,
+  { queueId }: MessagePrecondition = {},
 ): Promise<ReplyTo<K>> {
   const queue = await core.queues.refresh(place.queue, options);
+  // Partition ids are never reused, so the request below cannot reach a later queue either.
+  if (queueId !== undefined && queueId !== queue.id) {
+    throw new FlowMQError(
+      `Cannot ${verb} ${formatMessageId(place)}: the queue was deleted and recreated ` +
+        `(its id is ${queue.id}, not ${queueId}). List its messages again`,
+      { code: ErrorCode.messageNotFound },
+    );
+  }
   const { id: partitionId, shard } = partitionOf(queue, place.partition);
   const request = { kind, partitionId, offset: place.offset } as RequestToAsk<K>;
   return await core.shards.ask(`${verb} ${formatMessageId(place)}`, request, options, shard);

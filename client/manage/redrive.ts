@@ -21,6 +21,7 @@ import { positive, waitOf, waitOptionNames, type WaitOptions } from "../common/o
 import { randomId } from "../common/random_id.ts";
 import { type DeadLetterPlace, inEachPlace } from "./dead_letter_place.ts";
 import { ifThere, peekDeadLetters, placeOfDead } from "./dead_letters.ts";
+import type { MessagePrecondition } from "./message_by_id.ts";
 import { peekQueue } from "./peek.ts";
 import { queueReport } from "./queue_report.ts";
 import { redriveByConsuming } from "./redrive_fallback.ts";
@@ -65,6 +66,7 @@ export async function redriveDeadLetters(
   core: ClientCore,
   queue: string,
   options: RedriveOptions,
+  { queueId }: MessagePrecondition = {},
 ): Promise<RedriveReport> {
   checkOptionNames("redrive", options, optionNames, optionNames);
   checkSelection(options);
@@ -72,7 +74,8 @@ export async function redriveDeadLetters(
   await inEachPlace(await placeOfDead(core, queue, waitOf(options)), async (place) => {
     const dead = await ifThere(queueReport(core, place.queue, waitOf(options)), undefined);
     if (dead === undefined) return;
-    const { partitions } = await core.queues.find(place.queue, waitOf(options));
+    const { id, partitions } = await core.queues.find(place.queue, waitOf(options));
+    if (queueId !== undefined && queueId !== id) return;
     try {
       for (const { partition, ready, delayed, leased } of dead.partitions) {
         if (ready + delayed + leased === 0) continue;

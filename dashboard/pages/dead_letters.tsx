@@ -43,6 +43,11 @@ interface View {
 /** Outside the component, so that it survives a visit to a dead letter. */
 const lastView = signal<View | undefined>(undefined);
 
+/** Includes the queue's id, so that a selection does not carry over to a recreated queue. */
+function keyOf({ queueId, id }: FoundLetter): string {
+  return `${queueId}/${id}`;
+}
+
 export function DeadLetters({ queue }: QueueProps) {
   const place = deadLetterPlaceOf(queue);
   return may("consume", place)
@@ -61,10 +66,7 @@ function DeadLetterList({ queue }: QueueProps) {
   const shown = group?.letters ?? letters;
   const [selected, select] = useState<ReadonlySet<string>>(new Set());
   // Only letters in the list count, so that an action never includes hidden ones.
-  const ids = useMemo(() => shown.map(({ id }) => id).filter((id) => selected.has(id)), [
-    shown,
-    selected,
-  ]);
+  const chosen = useMemo(() => shown.filter((one) => selected.has(keyOf(one))), [shown, selected]);
   const show = (change: Partial<View>) => {
     lastView.value = { ...view, ...change };
     select(new Set());
@@ -91,7 +93,7 @@ function DeadLetterList({ queue }: QueueProps) {
   const mayDelete = may("manage", place);
   const maySelect = mayRetry || mayDelete;
   const apply = async (action: LetterAction) => {
-    search.forget(await applyToLetters(name, action, ids));
+    search.forget(await applyToLetters(name, action, chosen));
   };
   // A shared dead-letter queue also counts the letters of other queues.
   const isShared = queue.deadLetterQueue !== undefined ||
@@ -99,16 +101,16 @@ function DeadLetterList({ queue }: QueueProps) {
   const total = Math.max(waiting, letters.length);
   const all = `${isShared ? "up to " : ""}${many(total, "dead letter")}`;
   const allCount = isShared ? "" : ` ${count(total)}`;
-  const isWholeQueue = ids.length === 0 && group === undefined && view.text === "";
+  const isWholeQueue = chosen.length === 0 && group === undefined && view.text === "";
   const purge = async () => {
     const request = endpoint("POST /v1/queues/{queue}/dead-letters:purge", { queue: name });
     const { purged } = await ask(request);
     search.restart();
     tell(purged === 0 ? "No dead letters were deleted" : `Deleted ${many(purged, "dead letter")}`);
   };
-  const toggle = (id: string) => {
+  const toggle = (key: string) => {
     const next = new Set(selected);
-    if (!next.delete(id)) next.add(id);
+    if (!next.delete(key)) next.add(key);
     select(next);
   };
   return (
@@ -133,23 +135,27 @@ function DeadLetterList({ queue }: QueueProps) {
             <label class="pick">
               <input
                 type="checkbox"
-                checked={ids.length === shown.length}
-                indeterminate={ids.length > 0 && ids.length < shown.length}
-                onChange={() => select(new Set(ids.length > 0 ? [] : shown.map(({ id }) => id)))}
+                checked={chosen.length === shown.length}
+                indeterminate={chosen.length > 0 && chosen.length < shown.length}
+                onChange={() => select(new Set(chosen.length > 0 ? [] : shown.map(keyOf)))}
               />
-              {ids.length > 0 ? `${count(ids.length)} selected` : `Select ${count(shown.length)}`}
+              {chosen.length > 0
+                ? `${count(chosen.length)} selected`
+                : `Select ${count(shown.length)}`}
             </label>
-            {progress.value === undefined && ids.length > 0 && (
+            {progress.value === undefined && chosen.length > 0 && (
               <span class="choices">
                 {mayRetry && (
-                  <Action kind="main" run={() => apply("retry")}>Retry {count(ids.length)}</Action>
+                  <Action kind="main" run={() => apply("retry")}>
+                    Retry {count(chosen.length)}
+                  </Action>
                 )}
                 {mayDelete && (
                   <ConfirmDelete
-                    what={many(ids.length, "dead letter")}
+                    what={many(chosen.length, "dead letter")}
                     run={() => apply("delete")}
                   >
-                    Delete {count(ids.length)}
+                    Delete {count(chosen.length)}
                   </ConfirmDelete>
                 )}
               </span>
@@ -186,7 +192,7 @@ function DeadLetterList({ queue }: QueueProps) {
         <VirtualTable
           label="Dead letters"
           items={shown}
-          keyOf={({ id }) => id}
+          keyOf={keyOf}
           columns={columnsFor(selected, maySelect ? toggle : undefined)}
         />
       )}
@@ -337,7 +343,7 @@ function Way() {
 
 function columnsFor(
   selected: ReadonlySet<string>,
-  toggle: ((id: string) => void) | undefined,
+  toggle: ((key: string) => void) | undefined,
 ): Column<FoundLetter>[] {
   return [
     {
@@ -351,8 +357,8 @@ function columnsFor(
               <input
                 type="checkbox"
                 aria-label={`Select ${message}`}
-                checked={selected.has(id)}
-                onChange={() => toggle(id)}
+                checked={selected.has(keyOf(letter))}
+                onChange={() => toggle(keyOf(letter))}
               />
             )}
             <span>

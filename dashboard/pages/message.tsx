@@ -74,8 +74,10 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
   );
   const { state, message } = found.value ?? {};
   const death = message && state !== "acked" ? deathOf(message) : undefined;
+  // As a key, it closes an open confirmation when the id comes to mean another message.
+  const queueId = message?.queueId;
   if (message !== undefined && death !== undefined) {
-    return <DeadLetterPage queue={queue} message={message} death={death} />;
+    return <DeadLetterPage key={queueId} queue={queue} message={message} death={death} />;
   }
   const explanations = why.value?.explanations.map((one) => (
     <Why
@@ -94,6 +96,7 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
         )}
         {may("manage", queue) && (state === "ready" || state === "delayed") && (
           <Risk
+            key={queueId}
             kind="danger"
             asks={`Delete ${id}?`}
             loses={<p>The message is deleted permanently. It does not become a dead letter.</p>}
@@ -102,6 +105,7 @@ export function MessagePage({ queue, partition, offset }: MessageProps) {
             run={async () => {
               const { removal } = await ask(
                 endpoint("DELETE /v1/queues/{queue}/messages/{partition}/{offset}", place),
+                { query: { queueId } },
               );
               goTo(queueLink(queue, "messages"));
               return removal === "gone" ? `${id} was already gone` : `Deleted ${id}`;
@@ -148,14 +152,14 @@ interface RunNowProps {
 
 /** Ends the delay of a message. */
 export function RunNow({ queue, message, reload, isSmall }: RunNowProps) {
-  const { id, partition, offset } = message;
+  const { id, queueId, partition, offset } = message;
   const run = async (): Promise<void> => {
     const request = endpoint("POST /v1/queues/{queue}/messages/{partition}/{offset}:promote", {
       queue,
       partition,
       offset,
     });
-    const { promotion } = await ask(request);
+    const { promotion } = await ask(request, { query: { queueId } });
     tell(`${id} ${promotion === "promoted" ? "is ready for delivery" : NOT_PROMOTED[promotion]}`);
     await reload();
   };
@@ -262,7 +266,7 @@ function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
     : origin;
   const list = queueLink(owner, "dead-letters");
   const apply = async (action: LetterAction): Promise<void> => {
-    if ((await applyToLetters(owner, action, [id])).length > 0) goTo(list);
+    if ((await applyToLetters(owner, action, [message])).length > 0) goTo(list);
   };
   const headers = Object.fromEntries(
     Object.entries(message.headers).filter(([name]) => !name.startsWith(DEAD_PREFIX)),

@@ -33,15 +33,31 @@ const ACTIONS = {
 const BATCH = 500;
 const POLL_MS = 250;
 
+/** A recreated dead-letter queue reuses ids, so the node also checks the id of the queue. */
+interface Letter {
+  readonly id: string;
+  readonly queueId?: number | undefined;
+}
+
+/** Splits letters into requests, each for one dead-letter queue. */
+function* batchesOf(
+  letters: readonly Letter[],
+): Generator<{ ids: string[]; queueId: number | undefined }> {
+  for (const queueId of new Set(letters.map(({ queueId }) => queueId))) {
+    const ids = letters.filter((letter) => letter.queueId === queueId).map(({ id }) => id);
+    for (let i = 0; i < ids.length; i += BATCH) yield { ids: ids.slice(i, i + BATCH), queueId };
+  }
+}
+
 /**
- * Retries or deletes the letters with these ids, and shows the outcome. It continues only while this tab is open.
+ * Retries or deletes these letters, and shows the outcome. It continues only while this tab is open.
  *
  * @returns The ids for which the cluster has confirmed it.
  */
 export async function applyToLetters(
   queue: string,
   action: LetterAction,
-  ids: readonly string[],
+  letters: readonly Letter[],
 ): Promise<string[]> {
   const { template, verb } = ACTIONS[action];
   const confirmed: string[] = [];
@@ -50,15 +66,15 @@ export async function applyToLetters(
   let isStopped = false;
   const stop = () => Promise.resolve(void (isStopped = true));
   try {
-    for (let i = 0; i < ids.length && !isStopped; i += BATCH) {
-      progress.value = { queue, verb, done, total: ids.length, stop };
-      const batch = ids.slice(i, i + BATCH);
-      const result = await ask(endpoint(template, { queue }), { json: { ids: batch } });
+    for (const batch of batchesOf(letters)) {
+      if (isStopped) break;
+      progress.value = { queue, verb, done, total: letters.length, stop };
+      const result = await ask(endpoint(template, { queue }), { json: batch });
       const { left } = result;
       done += "moved" in result ? result.moved : result.deleted;
       problem ??= left[0]?.error.detail;
       const failed = new Set(left.map(({ id }) => id));
-      if (!("unlisted" in result)) confirmed.push(...batch.filter((id) => !failed.has(id)));
+      if (!("unlisted" in result)) confirmed.push(...batch.ids.filter((id) => !failed.has(id)));
     }
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
@@ -66,7 +82,12 @@ export async function applyToLetters(
   } finally {
     progress.value = undefined;
   }
-  report(verb, done, ids.length, problem ?? (isStopped ? "Stopped" : "Refresh to see the others"));
+  report(
+    verb,
+    done,
+    letters.length,
+    problem ?? (isStopped ? "Stopped" : "Refresh to see the others"),
+  );
   return confirmed;
 }
 

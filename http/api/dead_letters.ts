@@ -22,6 +22,7 @@ import {
   type ScanCursor,
   scanDeadLetters,
 } from "../../client/manage/dead_letters.ts";
+import { redriveDeadLetters } from "../../client/manage/redrive.ts";
 import { DEATH_REASONS, deathReason } from "../../wire/messages/redrive_messages.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
 import { asPublished } from "../../client/manage/incoming.ts";
@@ -58,6 +59,13 @@ const selection = {
     "Only these, by their ids in the original queue or in the dead-letter queue.",
   ),
   "reason?": annotate(deathReason, "Only those that were dead-lettered for this reason."),
+};
+
+const precondition = {
+  "queueId?": annotate(
+    uint,
+    "The queueId from a search. Letters of a dead-letter queue that was recreated since are not touched.",
+  ),
 };
 
 /**
@@ -214,7 +222,7 @@ export const deadLetterOperations = [
         coreOf(client),
         path.queue,
         start,
-        (peeked, isOwn) => {
+        (peeked, isOwn, queueId) => {
           const letter = asPublished(peeked);
           const { message, reason, deliveries, died, detail } = deathJson(letter);
           const isMatch = isOwn && (original === undefined || original === message) &&
@@ -226,6 +234,7 @@ export const deadLetterOperations = [
             const preview = bodyOf(letter.body, SEARCH_PREVIEW_BYTES);
             deadLetters.push({
               id: peeked.id,
+              queueId,
               message,
               reason,
               deliveries,
@@ -251,7 +260,7 @@ export const deadLetterOperations = [
     tag,
     summary: "Bring dead letters back to the queue that each was in",
     description: "One that cannot go back stays, and holds up no other.",
-    json: jsonBody(selection),
+    json: jsonBody({ ...selection, ...precondition }),
     isBodyOptional: true,
     answers: {
       200: jsonAnswer(
@@ -266,8 +275,13 @@ export const deadLetterOperations = [
     async answer({ request, host, client, path, body, wait, warn }) {
       await requireQueue(client, path.queue, wait);
       // No signal: the redrive continues if a proxy closes the connection.
-      const options = { ...body, timeoutMs: wait.timeoutMs };
-      const { moved, left, unlisted } = await client.queue(path.queue).redriveDeadLetters(options);
+      const { queueId, ...options } = { ...body, timeoutMs: wait.timeoutMs };
+      const { moved, left, unlisted } = await redriveDeadLetters(
+        coreOf(client),
+        path.queue,
+        options,
+        { queueId },
+      );
       if (left.length > 0) {
         warn(
           "partial-failure",
@@ -333,6 +347,7 @@ export const deadLetterOperations = [
         maxItems: httpLimits.messagesMax,
         description: "Their ids in the dead-letter queue.",
       }),
+      ...precondition,
     }),
     answers: {
       200: jsonAnswer(
@@ -342,7 +357,10 @@ export const deadLetterOperations = [
     },
     async answer({ request, host, client, path, body, wait, warn }) {
       await requireQueue(client, path.queue, wait);
-      const { deleted, left } = await deleteDeadLetters(coreOf(client), path.queue, body.ids, wait);
+      const { ids, queueId } = body;
+      const { deleted, left } = await deleteDeadLetters(coreOf(client), path.queue, ids, wait, {
+        queueId,
+      });
       if (left.length > 0) {
         warn("partial-failure", `${left.length} dead letters were not deleted: see "left"`);
       }

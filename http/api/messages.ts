@@ -5,8 +5,9 @@
  */
 
 import { coreOf } from "../../client/client.ts";
+import { messagePlace, promoteMessage, removeMessage } from "../../client/manage/message_by_id.ts";
 import { peekQueue } from "../../client/manage/peek.ts";
-import { formatMessageId } from "../../client/mod.ts";
+import { type Client, formatMessageId, type WaitOptions } from "../../client/mod.ts";
 import { httpLimits } from "../common/limits.ts";
 import { RequestError } from "../common/problem.ts";
 import { happeningJson, messageJson } from "../common/json_forms.ts";
@@ -42,6 +43,18 @@ function idOf(
   );
 }
 
+const precondition = {
+  queueId: wholeNumber(
+    "The queueId of the message. If the queue was deleted and recreated since, the request fails with 404.",
+    { minimum: 0 },
+  ),
+};
+
+/** Call it before reading messages: if the queue is recreated in between, actions on them then fail safely. */
+async function queueIdOf(client: Client, queue: string, wait: WaitOptions): Promise<number> {
+  return (await coreOf(client).queues.refresh(queue, wait)).id;
+}
+
 const path = "/v1/queues/{queue}/messages/{partition}/{offset}";
 
 export const messageOperations = [
@@ -67,11 +80,16 @@ export const messageOperations = [
       const pageSize = Math.min(max, 100);
       const which = { state, key, partition, offset, from, to, pageSize };
       const hold = (bytes: number) => request.hold?.(bytes);
-      const messages = peekQueue(coreOf(client), client.queue(path.queue).name, {
-        ...which,
-        ...wait,
-      }, hold);
-      return await jsonList("messages", messages, max, (one) => messageJson(one, preview), hold);
+      const { name } = client.queue(path.queue);
+      const queueId = await queueIdOf(client, name, wait);
+      const messages = peekQueue(coreOf(client), name, { ...which, ...wait }, hold);
+      return await jsonList(
+        "messages",
+        messages,
+        max,
+        (one) => ({ ...messageJson(one, preview), queueId }),
+        hold,
+      );
     },
   }),
   operation({
@@ -87,11 +105,10 @@ export const messageOperations = [
       ),
     },
     async answer({ client, path, wait }) {
-      const { id, state, nowMs, nextOffset, message, departure } = await client.message(
-        idOf(path),
-        wait,
-      );
-      const shown = message && messageJson(message);
+      const id = idOf(path);
+      const queueId = await queueIdOf(client, messagePlace(id).queue, wait);
+      const { state, nowMs, nextOffset, message, departure } = await client.message(id, wait);
+      const shown = message && { ...messageJson(message), queueId };
       return json({
         id,
         state,
@@ -108,14 +125,16 @@ export const messageOperations = [
     path,
     tag,
     summary: "Remove a message that waits",
+    query: precondition,
     answers: {
       200: jsonAnswer(
         "Whether it was removed, or gone before; unknown if an answer was lost",
         { removal: word("removed", "gone", "unknown") },
       ),
     },
-    async answer({ client, path, wait }) {
-      return json({ removal: await client.removeMessage(idOf(path), wait) });
+    async answer({ client, path, query: { queueId }, wait }) {
+      const place = messagePlace(idOf(path));
+      return json({ removal: await removeMessage(coreOf(client), place, wait, { queueId }) });
     },
   }),
   operation({
@@ -124,14 +143,16 @@ export const messageOperations = [
     path: `${path}:promote`,
     tag,
     summary: "Run a delayed message now, or skip its retry backoff",
+    query: precondition,
     answers: {
       200: jsonAnswer(
         "promoted, or the state of a message that was not delayed; unknown if a response was lost",
         { promotion: word("promoted", "ready", "leased", "gone", "unknown") },
       ),
     },
-    async answer({ client, path, wait }) {
-      return json({ promotion: await client.promoteMessage(idOf(path), wait) });
+    async answer({ client, path, query: { queueId }, wait }) {
+      const place = messagePlace(idOf(path));
+      return json({ promotion: await promoteMessage(coreOf(client), place, wait, { queueId }) });
     },
   }),
   operation({

@@ -137,9 +137,15 @@ export const leased = named("Leased", {
   ...delivery,
 });
 
+const queueId = annotate(
+  uint,
+  "The id of the queue that holds it. Pass it to an action on this message: a recreated queue reuses message ids.",
+);
+
 export type Message = TypeOf<typeof message>;
 export const message = named("Message", {
   id: text,
+  "queueId?": queueId,
   state: seenState,
   ...delivery,
   term: uint,
@@ -200,6 +206,7 @@ export const deadLetter = named("DeadLetter", {
 export type FoundLetter = TypeOf<typeof foundLetter>;
 export const foundLetter = readerOf({
   ...pick(deadLetter, "id", "message", "reason", "deliveries", "died", "detail"),
+  queueId,
   ...body,
 });
 

@@ -124,3 +124,26 @@ Deno.test("the list of dead letters groups, searches, and acts on a selection, o
   });
   assertEquals(browser.problems, []);
 });
+
+Deno.test("a selection does not apply to a recreated dead-letter queue", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { cluster, url } = await startWithPages({ nodes: 1 });
+  stack.use(cluster);
+  const client = stack.use(await connect(cluster.servers));
+  await client.createQueue("jobs");
+  const dead = client.queue("jobs.dead");
+  await dead.publish("junk");
+  const browser = stack.use(await TestBrowser.open());
+  const page = await browser.page(`${url(1)}#/queues/jobs/dead-letters`);
+  const click = (name: string) => page.getByRole("button", { name }).last().click();
+  await page.getByRole("checkbox", { name: "Select 1", exact: true }).check();
+  await client.deleteQueue("jobs.dead");
+  await dead.publish("important");
+  await click("Delete 1");
+  await click("Delete 1 dead letter");
+  await page.getByText(/Deleted 0 of 1 .* recreated/).waitFor();
+  await click("Refresh");
+  await page.getByRole("cell", { name: "important", exact: true }).waitFor();
+  assertEquals(await page.getByRole("checkbox", { checked: true }).count(), 0);
+  assertEquals((await dead.info()).ready, 1);
+});

@@ -142,3 +142,44 @@ Deno.test("a redrive of a few dead letters by id does not scan the others", asyn
   const commands = await logIndex() - before;
   assert(commands < 20, `${commands} commands: a scan takes 40`);
 });
+
+Deno.test("actions with a queueId leave the messages of a recreated queue alone", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("jobs");
+  const dead = client.queue("jobs.dead");
+  const fill = async () => {
+    await dead.publishBatch([{ body: "a" }, { body: "b" }, { body: "c" }, { body: "d" }]);
+    const { deadLetters } = await node.json("GET /v1/queues/jobs/dead-letters:search");
+    const { messages } = await node.json("GET /v1/queues/jobs.dead/messages");
+    const { message } = await node.json("GET /v1/queues/jobs.dead/messages/0/0");
+    const shown = [deadLetters, messages, message].flat() as { queueId: number }[];
+    const queueIds = [...new Set(shown.map(({ queueId }) => queueId))];
+    assertEquals(queueIds.length, 1);
+    return queueIds[0];
+  };
+  const act = async (queueId: number | undefined) => {
+    const letters = "POST /v1/queues/jobs/dead-letters";
+    const messages = "/v1/queues/jobs.dead/messages/0";
+    const { deleted } = await node.json(`${letters}:delete`, {
+      body: { ids: ["jobs.dead/0/0"], queueId },
+    });
+    const { moved } = await node.json(`${letters}:redrive`, {
+      body: { ids: ["jobs.dead/0/1"], to: "jobs", queueId },
+    });
+    const removed = await node.json(`DELETE ${messages}/2?queueId=${queueId}`);
+    const promoted = await node.json(`POST ${messages}/3:promote?queueId=${queueId}`);
+    return [
+      deleted,
+      moved,
+      removed["removal"] ?? removed["status"],
+      promoted["promotion"] ?? promoted["status"],
+    ];
+  };
+  const old = await fill();
+  await client.deleteQueue("jobs.dead");
+  const current = await fill();
+  assertEquals(await act(old), [0, 0, 404, 404]);
+  assertEquals((await dead.info()).ready, 4);
+  assertEquals(await act(current), [1, 1, "removed", "ready"]);
+});
