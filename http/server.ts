@@ -55,7 +55,7 @@ export interface HttpServer {
 type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
 
 /** How long requests may take to end when the node stops, in milliseconds. */
-const CLOSE_MS = 1_000;
+const CLOSE_MS = 2_000;
 
 /** How often the time limits are checked, in milliseconds. */
 const CHECK_MS = 500;
@@ -140,8 +140,8 @@ class Server implements HttpServer, Transport {
     }
     const ended = Promise.all([
       closed,
-      // Half the time is left to send the results of requests that this ends.
-      this.#clients.close(CLOSE_MS / 2),
+      // Most of the time is left to send the results of requests that this ends.
+      this.#clients.close(CLOSE_MS / 4),
       ...this.#connections.values(),
     ]);
     await inTime(ended, this.clock, CLOSE_MS, undefined);

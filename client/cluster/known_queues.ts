@@ -63,7 +63,7 @@ export class KnownQueues {
 
   /** Asks the cluster for a queue; throws a `QueueNotFoundError` if there is none. */
   async refresh(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
-    const queue = await this.ask("find", { kind: "findQueue", name }, options);
+    const queue = await this.ask("look up", { kind: "findQueue", name }, options);
     if (queue.state === "deleting") throw new QueueNotFoundError(name);
     // While a queue is being created, a second createQueue is answered when it is ready.
     if (queue.state === "creating") return await this.#need(name, options);

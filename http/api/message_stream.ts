@@ -67,6 +67,7 @@ class MessageStream {
   #requestError: Problem | undefined;
   #maybeApplied = false;
   #isUploaded = false;
+  #hasUnreadLines = false;
   #isFinished = false;
   #isCancelled = false;
   #wakePublisher: (() => void) | undefined;
@@ -112,6 +113,7 @@ class MessageStream {
       await this.#publishAll();
     } catch (error) {
       this.#lineCount++;
+      this.#hasUnreadLines = true;
       const line = this.#add(0);
       this.#reject(line, error);
       line.error = { ...line.error!, detail: `${line.error!.detail}. No later line was read` };
@@ -241,7 +243,8 @@ class MessageStream {
   #warnOfRejections(): void {
     if (this.#firstRejected === undefined) return;
     const { number, error } = this.#firstRejected;
-    const counts = `${this.#rejected} of ${this.#rejected + this.#stored} lines were rejected`;
+    const counts = `${this.#rejected} of ${this.#rejected + this.#stored} lines were rejected` +
+      (this.#hasUnreadLines ? ", and the rest was not read" : "");
     this.warn("partial-failure", `${counts}. Line ${number}: ${error!.detail}`);
   }
 
