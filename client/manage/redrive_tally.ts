@@ -80,7 +80,7 @@ export class RedriveTally {
     const { moved, unlisted } = this;
     // The search for ids ends at the limit, so the rest may exist.
     const missing = Array.from(this.remaining === 0 ? [] : this.#wanted ?? [], (id) => {
-      const problem = "no such dead letter waits: it is gone, or a consumer has it";
+      const problem = "there is no such dead letter, or a consumer has leased it";
       return { id, error: cannot(id, problem, ErrorCode.messageNotFound) };
     });
     return { moved, left: [...this.left, ...missing], ...(unlisted > 0 ? { unlisted } : {}) };

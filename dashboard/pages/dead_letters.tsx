@@ -102,7 +102,9 @@ function DeadLetterList({ queue }: QueueProps) {
   const all = `${isShared ? "up to " : ""}${many(total, "dead letter")}`;
   const allCount = isShared ? "" : ` ${count(total)}`;
   const isWholeQueue = chosen.length === 0 && group === undefined && view.text === "";
-  const purge = async () => {
+  const deleteAll = async () => {
+    // By id where possible, which spares the letters that have arrived since.
+    if (isComplete) return search.forget(await applyToLetters(name, "delete", letters));
     const request = endpoint("POST /v1/queues/{queue}/dead-letters:purge", { queue: name });
     const { purged } = await ask(request);
     search.restart();
@@ -182,7 +184,12 @@ function DeadLetterList({ queue }: QueueProps) {
                   </Risk>
                 )}
                 {mayDelete && (
-                  <ConfirmDelete what={all} run={purge}>Delete all{allCount}</ConfirmDelete>
+                  <ConfirmDelete
+                    what={`${isComplete ? many(letters.length, "dead letter") : all} of ${name}`}
+                    run={deleteAll}
+                  >
+                    Delete all{isComplete ? ` ${count(letters.length)}` : allCount}
+                  </ConfirmDelete>
                 )}
               </span>
             )}
@@ -266,8 +273,10 @@ function Coverage({ search, waiting, isFiltered }: CoverageProps) {
       <span role="status">
         {scanned === 0 && isRunning
           ? "Searching …"
-          : isFiltered || letters.length < scanned
+          : isFiltered
           ? `${many(letters.length, "match", "matches")} in ${part}.`
+          : letters.length < scanned
+          ? `Showing this queue's ${count(letters.length)} among ${part} in a shared queue.`
           : `Showing ${part}.`}
         {isComplete && waiting > scanned && isBehind &&
           ` ${count(waiting - scanned)} more have arrived.`}

@@ -12,6 +12,7 @@ import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
 import { useAnswer } from "../state/answers.ts";
 import { messageLink, route } from "../state/route.ts";
 import { may } from "../state/session.ts";
+import { escapeControls } from "../words/bodies.ts";
 import { ago, count, until } from "../words/numbers.ts";
 import { MessagePage, RunNow } from "./message.tsx";
 import type { QueueProps } from "./queue.tsx";
@@ -107,7 +108,7 @@ function MessageList({ queue }: QueueProps) {
 /** The beginning of a body in a line. */
 export function previewOf({ body, bodyBase64 }: Pick<Message, "body" | "bodyBase64">) {
   if (body === undefined) return <em>bytes {bodyBase64}</em>;
-  return body === "" ? <em>empty</em> : body.replaceAll(/\s+/g, " ");
+  return body === "" ? <em>empty</em> : escapeControls(body).replaceAll(/\s+/g, " ");
 }
 
 function columnsFor(

@@ -123,7 +123,7 @@ function Flow() {
     </span>
   );
   return (
-    <Card title="Messages a second" side={side}>
+    <Card title="Messages per second" side={side}>
       <dl class="figures">
         <Figure name="Published" kind="in">{inText}</Figure>
         <Figure name="Acked" kind="out">{outText}</Figure>
@@ -133,7 +133,7 @@ function Flow() {
         <Figure name="Dead letters">{brief(deadLettersWaiting(queues))}</Figure>
       </dl>
       <Chart
-        label={`Messages a second over ${span}: ${inText} published and ${outText} acked now`}
+        label={`Messages per second over ${span}: ${inText} published and ${outText} acked now`}
         times={times}
         spanMs={SPANS[span]}
         format={rate}

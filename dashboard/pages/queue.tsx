@@ -58,7 +58,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
       <div class="nothing">
         <h1>There is no queue {name}</h1>
         <p>
-          Or it is one that you may not see. <a href="#/">All queues</a>
+          If it exists, you lack the permission to view it. <a href="#/">All queues</a>
         </p>
       </div>
     );

@@ -170,11 +170,11 @@ function columnsFor(numbers: Numbers): Column<string>[] {
       cell: (name) => <Condition queue={queues.get(name)!} />,
     },
     number("In", ({ rates }) => rate(rates.published), {
-      title: "Messages published a second",
+      title: "Messages published per second",
       isWide: true,
     }),
     number("Out", ({ rates }) => rate(rates.acked), {
-      title: "Messages acked a second",
+      title: "Messages acked per second",
       isWide: true,
     }),
     number("Ready", ({ ready }) => brief(ready), { title: "Messages that wait for a consumer" }),

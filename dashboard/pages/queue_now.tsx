@@ -61,7 +61,7 @@ function Reasons({ queue }: QueueProps) {
   if (!isWaiting) return null;
   const explanations = value?.explanations ?? [];
   return (
-    <Card title="Why it waits">
+    <Card title="Why messages are waiting">
       <Trouble error={error} />
       {explanations.slice(0, REASONS_MAX).map((one) => (
         <Why key={one.id ?? one.sentence} explanation={one} queue={name} />
@@ -120,14 +120,14 @@ function LastHour({ queue }: QueueProps) {
           }))}
         />
       </Card>
-      <Card title="Messages a second">
+      <Card title="Messages per second">
         <dl class="figures">
           <Figure name="Published" kind="in">{rate(rates.published)}</Figure>
           <Figure name="Acked" kind="out">{rate(rates.acked)}</Figure>
-          <Figure name="Acked in all">{brief(queue.acked)}</Figure>
+          <Figure name="Total acked">{brief(queue.acked)}</Figure>
         </dl>
         <Chart
-          label={`Messages a second in ${name} over the last hour: ${
+          label={`Messages per second in ${name} over the last hour: ${
             rate(rates.published)
           } published and ${rate(rates.acked)} acked now`}
           times={flow.times}

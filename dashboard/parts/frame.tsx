@@ -57,7 +57,7 @@ export function Frame({ children }: { children: ComponentChildren }) {
           title="Light, dark, or as the system has it"
         >
           <span aria-hidden="true">{THEME_MARKS[theme.value]}</span>
-          <span class="unseen">Colours: {theme.value}</span>
+          <span class="unseen">Theme: {theme.value}</span>
         </button>
         {user !== null && (
           <button type="button" class="plain" onClick={logOut} title="Forgets the token">
@@ -87,7 +87,7 @@ function Pulse() {
   const isLive = trouble.value === undefined && live.value !== undefined;
   return (
     <span class={`pulse ${isLive ? "good" : "warn"}`} role="status">
-      {isLive ? "live" : trouble.value === undefined ? "connecting" : "trying again"}
+      {isLive ? "live" : trouble.value === undefined ? "connecting" : "reconnecting"}
     </span>
   );
 }

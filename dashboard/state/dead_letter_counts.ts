@@ -20,14 +20,16 @@ export function deadLetterPlaceOf(queue: QueueNumbers): string {
   return queue.forDeadLetters === true ? queue.name : deadLetterQueueOf(queue.name, queue);
 }
 
-/** How many dead letters of a queue wait now. Queues that share a place for them share the number. */
+/** How many dead letters of a queue wait now. In a shared dead-letter queue, this is an estimate. */
 export function deadLettersOf(
   queue: QueueNumbers,
   queues: ReadonlyMap<string, QueueNumbers>,
 ): number {
   if (queue.dead === 0 && queue.forDeadLetters !== true) return 0;
   const letters = queues.get(deadLetterPlaceOf(queue));
-  return letters === undefined ? 0 : letters.ready + letters.leased + letters.delayed;
+  const all = letters === undefined ? 0 : letters.ready + letters.leased + letters.delayed;
+  const isShared = queue.forDeadLetters !== true && letters?.forDeadLetters === true;
+  return isShared ? Math.min(all, queue.dead) : all;
 }
 
 /**

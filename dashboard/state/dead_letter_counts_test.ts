@@ -48,3 +48,9 @@ Deno.test("a list counts letters that outlived their queue, and those in the for
   const origins = [queue({}), queue({ deadLetterQueue: "failed" })];
   assertEquals(origins.map((one) => messagesToSearch(one, queues)), [3, 5]);
 });
+
+Deno.test("a queue counts no more letters in a shared queue than it has dead-lettered", () => {
+  const shared = queue({ name: "shared", forDeadLetters: true, ready: 600 });
+  const own = queue({ dead: 300, deadLetterQueue: "shared" });
+  assertEquals(deadLettersOf(own, new Map([["shared", shared]])), 300);
+});

@@ -14,6 +14,14 @@ export function bytesOf({ body, bodyBase64 = "" }: Body): Uint8Array<ArrayBuffer
   return Uint8Array.from(atob(bodyBase64), (character) => character.charCodeAt(0));
 }
 
+/** Escapes control characters, which show as boxes, and bidirectional controls, which reorder the text. */
+export function escapeControls(text: string): string {
+  return text.replaceAll(
+    /(?!\s)[\p{Cc}\p{Bidi_Control}]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
 /** In which forms a body can be shown, the best one first. */
 export function formsOf({ body }: Body): readonly Form[] {
   if (body === undefined) return ["hex"];

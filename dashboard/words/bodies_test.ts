@@ -1,5 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import { bytesOf, indented } from "./bodies.ts";
+import { bytesOf, escapeControls, indented } from "./bodies.ts";
+
+Deno.test("control characters are escaped, but not white space or emoji", () => {
+  assertEquals(escapeControls("\x1b[31m\u202ea\tü👩‍💻"), "\\u001b[31m\\u202ea\tü👩‍💻");
+});
 
 Deno.test("a binary body is decoded without Uint8Array.fromBase64()", () => {
   const original = Object.getOwnPropertyDescriptor(Uint8Array, "fromBase64")!;

@@ -4,6 +4,8 @@
  * @module
  */
 
+import { escapeControls } from "./bodies.ts";
+
 /** What grouping needs of a dead letter. */
 interface Failure {
   readonly reason?: string | undefined;
@@ -29,7 +31,7 @@ export function reasonTitle(reason: string | undefined): string {
 /** The error in one line. */
 export function errorTitle({ reason, detail = "" }: Failure): string {
   const line = detail.trimStart().split("\n", 1)[0]!.slice(0, 300);
-  return DETAIL_TITLES.get(line) ?? (line || reasonTitle(reason));
+  return DETAIL_TITLES.get(line) ?? (escapeControls(line) || reasonTitle(reason));
 }
 
 /** A status or exit code, which identifies an error; or an email address, UUID, hash or number, which does not. */

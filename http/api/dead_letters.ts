@@ -130,7 +130,14 @@ const decoder = new TextDecoder();
 function contains(letter: IncomingMessage, wanted: string): boolean {
   const { detail, stack, reason, message } = deathJson(letter);
   const has = (part: string | undefined) => part?.toLowerCase().includes(wanted) === true;
-  return [detail, stack, reason, message, letter.key].some(has) || has(decoder.decode(letter.body));
+  if ([detail, stack, reason, message, letter.key].some(has)) return true;
+  const body = decoder.decode(letter.body);
+  return has(body) || body.includes("\\u") && has(unescapeUnicode(body));
+}
+
+/** Python's `json.dumps()` and PHP's `json_encode()` escape all non-ASCII characters by default. */
+function unescapeUnicode(json: string): string {
+  return json.replaceAll(/\\u([\da-fA-F]{4})/g, (_, hex) => String.fromCharCode(parseInt(hex, 16)));
 }
 
 function formatCursor(cursor: ScanCursor): string | undefined {

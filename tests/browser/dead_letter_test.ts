@@ -125,7 +125,7 @@ Deno.test("the list of dead letters groups, searches, and acts on a selection, o
   assertEquals(browser.problems, []);
 });
 
-Deno.test("a selection does not apply to a recreated dead-letter queue", async () => {
+Deno.test("Delete spares the letters of a recreated queue, and those that arrive later", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1 });
   stack.use(cluster);
@@ -146,4 +146,10 @@ Deno.test("a selection does not apply to a recreated dead-letter queue", async (
   await page.getByRole("cell", { name: "important", exact: true }).waitFor();
   assertEquals(await page.getByRole("checkbox", { checked: true }).count(), 0);
   assertEquals((await dead.info()).ready, 1);
+
+  await click("Delete all 1");
+  await dead.publish("later");
+  await click("Delete 1 dead letter of jobs");
+  await page.getByText("Deleted 1 dead letter").waitFor();
+  assertEquals((await client.queue("jobs").deadLetters()).map((one) => one.text()), ["later"]);
 });

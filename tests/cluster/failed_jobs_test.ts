@@ -183,3 +183,13 @@ Deno.test("actions with a queueId leave the messages of a recreated queue alone"
   assertEquals((await dead.info()).ready, 4);
   assertEquals(await act(current), [1, 1, "removed", "ready"]);
 });
+
+Deno.test("a search finds text that JSON has escaped", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.queue("jobs.dead").publish('{"n":"M\\u00fcller"}');
+  const { deadLetters } = await node.json(
+    "GET /v1/queues/jobs/dead-letters:search?text=m%C3%BCller",
+  );
+  assertEquals((deadLetters as unknown[]).length, 1);
+});
