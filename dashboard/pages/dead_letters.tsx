@@ -16,7 +16,7 @@ import { LETTERS_MAX, type Search, useSearch } from "../state/dead_letter_search
 import { live } from "../state/live.ts";
 import { tell } from "../state/notices.ts";
 import { applyToLetters, type LetterAction, progress, retryAll } from "../state/redrive.ts";
-import { messageLink } from "../state/route.ts";
+import { link, messageLink, queueLink, replaceRoute, route } from "../state/route.ts";
 import { may } from "../state/session.ts";
 import { type ErrorGroup, errorTitle, groupByError, reasonTitle } from "../words/errors.ts";
 import { count, many } from "../words/numbers.ts";
@@ -58,7 +58,19 @@ export function DeadLetters({ queue }: QueueProps) {
 function DeadLetterList({ queue }: QueueProps) {
   const { name } = queue;
   const place = deadLetterPlaceOf(queue);
-  const view = lastView.value?.queue === name ? lastView.value : { queue: name, text: "" };
+  const last = lastView.value?.queue === name ? lastView.value : { queue: name, text: "" };
+  // The search is part of the address, so that it can be shared.
+  const [, , , linked = last.text] = route.value;
+  const view: View = linked === last.text ? last : { queue: name, text: linked };
+  const remember = (next: View) => {
+    lastView.value = next;
+    replaceRoute(
+      next.text === ""
+        ? queueLink(name, "dead-letters")
+        : link("queues", name, "dead-letters", next.text),
+    );
+  };
+  useEffect(() => remember(view), [view.text]);
   const search = useSearch(name, { text: view.text });
   const { letters, scanned, isComplete, isRunning, error } = search.state.value;
   const groups = useMemo(() => groupByError(letters), [letters]);
@@ -68,7 +80,7 @@ function DeadLetterList({ queue }: QueueProps) {
   // Only letters in the list count, so that an action never includes hidden ones.
   const chosen = useMemo(() => shown.filter((one) => selected.has(keyOf(one))), [shown, selected]);
   const show = (change: Partial<View>) => {
-    lastView.value = { ...view, ...change };
+    remember({ ...view, ...change });
     select(new Set());
   };
 
@@ -227,6 +239,7 @@ function ConfirmDelete(
 
 function SearchBox({ value, onSearch }: { value: string; onSearch: (text: string) => void }) {
   const [typed, setTyped] = useState(value);
+  useEffect(() => setTyped((typed) => typed.trim() === value ? typed : value), [value]);
   useEffect(() => {
     if (typed.trim() === value) return;
     const timer = setTimeout(() => onSearch(typed.trim()), TYPING_MS);

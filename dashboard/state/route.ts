@@ -48,3 +48,10 @@ export function messageLink(id: string): string {
 export function goTo(address: string): void {
   location.hash = address;
 }
+
+/** Changes the address without adding an entry to the browser's history. */
+export function replaceRoute(address: string): void {
+  if (address === location.hash) return;
+  history.replaceState(null, "", address);
+  route.value = read();
+}

@@ -87,6 +87,8 @@ Deno.test("the list of dead letters groups, searches, and acts on a selection, o
   await t.step("a proxy's login page or timeout is no success", async () => {
     await page.getByRole("searchbox").fill("<1>");
     await page.getByText("1 match in all 1,800 dead letters.").waitFor();
+    await page.reload();
+    await page.getByText("1 match in all 1,800 dead letters.").waitFor();
     await select("Select jobs/0/1");
     const responses = [
       [{ status: 302, headers: { location: "/" } }, /Retried 0 of 1 .* requires a login/],
