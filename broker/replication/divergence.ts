@@ -25,8 +25,7 @@ export class DivergedNodeError extends Error {
     super(
       `The data directory ${path} has committed entries of shard ${shard} that the cluster has lost, probably because ` +
         "the disk of another node was restored from an old snapshot. It may hold the only copy of confirmed messages: " +
-        'move it aside, and start this node with an empty one. To save the messages, see "A disk restored from a ' +
-        'snapshot" in docs/OPERATING.md',
+        'keep it, and follow "A disk restored from a snapshot" in docs/OPERATING.md',
     );
   }
 }

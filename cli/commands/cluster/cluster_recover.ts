@@ -404,7 +404,11 @@ function result(recovery: Recovery): Answer {
   if (left.length > 0) {
     text.push("Unless you have already recovered the other survivors:", "", ...left);
   }
-  text.push(`Now start ${left.length > 0 ? "all of them" : namesOf(here.map(nodeOf))} as always.`);
+  text.push(
+    left.length > 0
+      ? "When all are recovered, start them as always."
+      : `Now start ${namesOf(here.map(nodeOf))} as always.`,
+  );
   if (leftOut.length > 0) {
     text.push(
       `The cluster never takes ${

@@ -84,7 +84,15 @@ export const importQueue = clusterCommand({
       const messages = await publishing.run();
       if (terminal.interrupted.aborted) return ExitCode.interrupted;
       const { known } = publishing;
-      return { json: { queue: name, messages, known }, text: publishing.summary() };
+      const skipNote = flags.producer === undefined || known === 0
+        ? undefined
+        : "lines that an earlier run stored were skipped by position, without comparing them. If the input " +
+          "has changed since, as a new export does, messages are missing: import it under another --producer";
+      return {
+        json: { queue: name, messages, known },
+        text: publishing.summary(),
+        textNotes: [skipNote],
+      };
     });
   },
 });
