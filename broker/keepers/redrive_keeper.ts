@@ -134,6 +134,7 @@ export class RedriveKeeper extends Keeper<Redrive> {
       return step.skip(letter, { cause: "tooLarge", queue, bytes, maxBytes: messageBytesMax });
     }
     if (target.messages <= 0 || target.bytes <= 0) {
+      if (!awaited) return false;
       const nowMs = this.host.clock.monotonic();
       const sinceMs = fullSince.get(queue) ?? nowMs;
       fullSince.set(queue, sinceMs);
@@ -221,15 +222,17 @@ export class RedriveKeeper extends Keeper<Redrive> {
     await Promise.all(Array.from(names, async (name) => {
       const info = typeof name === "string" ? await this.host.client.findQueue(name) : undefined;
       if (info === undefined) return;
-      targets.set(info.name, { info, ...(awaited ? await this.#capacityOf(info) : UNLIMITED) });
+      // A queue that rejects makes the outbox wait. One that drops its oldest messages would lose them to the redrive.
+      const isChecked = awaited || info.settings.overflow === "dropOldest";
+      targets.set(info.name, { info, ...(isChecked ? await this.#capacityOf(info) : UNLIMITED) });
     }));
     return targets;
   }
 
   async #capacityOf(info: QueueInfo): Promise<{ messages: number; bytes: number }> {
     const { name: queue, settings, partitions, growingFrom } = info;
-    const { maxMessages, maxBytes, overflow } = settings;
-    if (overflow !== "reject" || maxMessages === 0 && maxBytes === 0) return UNLIMITED;
+    const { maxMessages, maxBytes } = settings;
+    if (maxMessages === 0 && maxBytes === 0) return UNLIMITED;
     // Counted first, so that a letter that arrives in between is counted twice instead of not at all.
     const inTransit = partitions.reduce((sum, { number: partition }) => {
       return sum + (this.shard.machine.outbox.lane({ queue, partition })?.transfers.size ?? 0);

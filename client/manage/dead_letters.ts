@@ -202,6 +202,13 @@ export async function purgeDeadLetters(
   queue: string,
   options: WaitOptions,
 ): Promise<number> {
+  // Other unknown options only cause a warning, but ignoring these would delete too much.
+  const selection = ["id", "ids", "reason", "limit"].find((name) => name in options);
+  if (selection !== undefined) {
+    throw new TypeError(
+      `Cannot purge dead letters by ${selection}: a purge deletes all. Use removeMessage() for single ones`,
+    );
+  }
   const place = await placeOfDead(core, queue, options);
   const counts = await inEachPlace(place, (one) => purgePlace(core, one, options));
   return counts.reduce((sum, count) => sum + count, 0);

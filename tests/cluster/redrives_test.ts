@@ -440,3 +440,23 @@ Deno.test("a pending redrive keeps the process alive between its polls", async (
   assertEquals((await client.queue("mail").redriveDeadLetters()).moved, 1);
   assertEquals(states.includes(false), false);
 });
+
+Deno.test("a redrive makes a full queue drop nothing, and a purge takes no selection", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("mail", { maxMessages: 3, overflow: "dropOldest" });
+  const mail = client.queue("mail");
+  await mail.publish("live");
+  await bury(client, "mail", 5);
+  const { queueFull } = ErrorCode;
+  assertEquals(outcomeOf(await mail.redriveDeadLetters()), [2, [queueFull, queueFull, queueFull]]);
+  await assertRejects(() => mail.purgeDeadLetters({ ids: [] } as object), TypeError, "deletes all");
+  await mail.startRedrive();
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  const received = [];
+  for await (const message of mail.consume({ prefetch: 1 })) {
+    await message.ack();
+    if (received.push(message.text()) === 6) break;
+  }
+  assertEquals(received[0], "live");
+});

@@ -170,12 +170,12 @@ interface Backlog {
 
 /** How much a redrive can add to a queue before it is full. An estimate, because others publish to it, too. */
 export function freeCapacity(
-  { maxMessages, maxBytes, overflow }: QueueSettings,
+  { maxMessages, maxBytes }: QueueSettings,
   partitions: readonly Backlog[],
   growingFrom: number | undefined,
 ): { messages: number; bytes: number } {
   const free = (max: number, used: (partition: Backlog) => number): number => {
-    if (max === 0 || overflow !== "reject") return Infinity;
+    if (max === 0) return Infinity;
     const share = Math.max(1, Math.floor(max / (growingFrom ?? partitions.length)));
     return partitions.reduce((sum, one) => sum + Math.max(0, share - used(one)), 0);
   };

@@ -54,7 +54,7 @@ const msgPromote = clusterCommand({
     "The message becomes ready as if its delay had ended. Rate limits, key order and a pause still apply. " +
     "A message that is not delayed is reported and left unchanged. With --json, promotion is promoted, " +
     "ready, leased, gone, or unknown if a response was lost.",
-    "With order by key, a message cannot overtake an earlier delayed message of its key: the exit code is 5, " +
+    "With order by key, a message cannot overtake an earlier delayed message of its key and partition: the exit code is 5, " +
     "and the error names that message. Several ids are processed in order, and the exit code is that of " +
     "the first error.",
   ],
