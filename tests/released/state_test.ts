@@ -77,11 +77,12 @@ function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
   });
 }
 
-/** Omits the settings that the released version does not have. */
+/** Omits the settings that the released version does not have, and the wording of errors, which is not state. */
 function textOf(outcome: unknown): string {
   return JSON.stringify(
     outcome,
-    (name, value) => laterNames.has(name) ? undefined : value,
+    (name, value) =>
+      laterNames.has(name) || name === "message" && typeof value === "string" ? undefined : value,
   );
 }
 
