@@ -19,7 +19,7 @@ import {
   removeMessage,
 } from "./message_by_id.ts";
 import { peekBackward, type PeekedMessage, type PeekOptions, peekQueue } from "./peek.ts";
-import { purgeQueue } from "./purge_queue.ts";
+import { checkNoSelection, purgeQueue } from "./purge_queue.ts";
 import type { LeftDeadLetter } from "./redrive_tally.ts";
 
 /** A message in a dead-letter queue. `death` is `undefined` if it was published to that queue. */
@@ -202,13 +202,7 @@ export async function purgeDeadLetters(
   queue: string,
   options: WaitOptions,
 ): Promise<number> {
-  // Other unknown options only cause a warning, but ignoring these would delete too much.
-  const selection = ["id", "ids", "reason", "limit"].find((name) => name in options);
-  if (selection !== undefined) {
-    throw new TypeError(
-      `Cannot purge dead letters by ${selection}: a purge deletes all. Use removeMessage() for single ones`,
-    );
-  }
+  checkNoSelection(options);
   const place = await placeOfDead(core, queue, options);
   const counts = await inEachPlace(place, (one) => purgePlace(core, one, options));
   return counts.reduce((sum, count) => sum + count, 0);

@@ -20,6 +20,7 @@ export async function purgeQueue(
   name: string,
   { leased = false, ...options }: PurgeOptions,
 ): Promise<number> {
+  checkNoSelection(options);
   const { queues, shards } = core;
   const what = `purge queue ${JSON.stringify(name)}`;
   const purged = await askShards(
@@ -32,4 +33,14 @@ export async function purgeQueue(
       })),
   );
   return purged.flat().reduce((sum, { count }) => sum + count, 0);
+}
+
+/** Other unknown options only cause a warning, but ignoring a selection, or an array of ids, would delete too much. */
+export function checkNoSelection(options: object): void {
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  if (given.some(([name]) => /^(?:ids?|reason|limit|0)$/.test(name))) {
+    throw new TypeError(
+      "Cannot purge a selection: a purge deletes all messages. Use removeMessage() for single ones",
+    );
+  }
 }

@@ -441,7 +441,7 @@ Deno.test("a pending redrive keeps the process alive between its polls", async (
   assertEquals(states.includes(false), false);
 });
 
-Deno.test("a redrive makes a full queue drop nothing, and a purge takes no selection", async () => {
+Deno.test("a redrive stops at the limit of a dropOldest queue, and a purge takes no selection", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("mail", { maxMessages: 3, overflow: "dropOldest" });
@@ -451,6 +451,7 @@ Deno.test("a redrive makes a full queue drop nothing, and a purge takes no selec
   const { queueFull } = ErrorCode;
   assertEquals(outcomeOf(await mail.redriveDeadLetters()), [2, [queueFull, queueFull, queueFull]]);
   await assertRejects(() => mail.purgeDeadLetters({ ids: [] } as object), TypeError, "deletes all");
+  await assertRejects(() => mail.purge(["mail/0/0"] as object), TypeError, "deletes all");
   await mail.startRedrive();
   await new Promise((resolve) => setTimeout(resolve, 300));
   const received = [];

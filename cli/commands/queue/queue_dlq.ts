@@ -24,7 +24,8 @@ import { isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
 import { deadLetterJson, deathJson } from "../../../http/common/json_forms.ts";
 import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
-import { DEATH_REASONS } from "../../../wire/mod.ts";
+import { hasCode } from "../../../client/common/errors.ts";
+import { DEATH_REASONS, ErrorCode } from "../../../wire/mod.ts";
 import { type Ask, clusterCommand } from "../../messages/cluster_command.ts";
 import type { Answer } from "../../terminal/answer.ts";
 import { describeError } from "../../terminal/describe_error.ts";
@@ -153,9 +154,15 @@ const queueDlqRedrive = clusterCommand({
       const selection = { limit, reason, ids: ids.length === 0 ? undefined : ids };
       return onlyGiven({ ...selection, to, ratePerSecond: rate });
     };
-    if (background) return await startRedrive(name!, optionsIn, ask);
+    const askWithWarning: Ask = (work) =>
+      ask(async (client) => {
+        const note = await dropNote(client, to ?? name!);
+        if (note !== undefined) stderr.line(note);
+        return await work(client);
+      });
+    if (background) return await startRedrive(name!, optionsIn, askWithWarning);
     if (rate !== undefined) throw new UsageError("--rate needs --background");
-    const { moved, left, unlisted } = await ask(async (client) => {
+    const { moved, left, unlisted } = await askWithWarning(async (client) => {
       const place = await deadLetterPlaceBy(client, name!);
       const report = await client.queue(name!).redriveDeadLetters({ ...optionsIn(place), signal });
       if (report.moved === 0) await checkOrigin(client, name!, place);
@@ -200,6 +207,17 @@ const queueDlqPurge = clusterCommand({
     };
   },
 });
+
+/** Warns of a target that makes room by dropping messages. The redrive itself reports a target that is missing. */
+async function dropNote(client: Client, target: string): Promise<string | undefined> {
+  const info = await client.queue(target).info().catch((error) => {
+    if (!hasCode(error, ErrorCode.queueNotFound, ErrorCode.permissionDenied)) throw error;
+  });
+  const { overflow, maxMessages = 0, maxBytes = 0 } = info?.settings ?? {};
+  if (overflow !== "dropOldest" || maxMessages + maxBytes === 0) return undefined;
+  return `warning: queue ${target} drops its oldest messages when it is full, so this redrive can lose messages. ` +
+    "To prevent that, run flowmq queue edit with --overflow reject first";
+}
 
 /** A redrive as `--json` has it. */
 export function redriveJson(queue: string, redrive: RedriveInfo): object {
