@@ -84,7 +84,10 @@ Deno.test("flowmq log inspect shows segments, snapshot, term and vote", async ()
 
     const { stdout } = await flowmq(["log", "inspect", `${directory}/`]);
     assertMatch(stdout, /: node 1 of cluster [0-9a-f]+: 1 shard, \d+ files, /);
-    assertMatch(stdout, /^shard 0: term 1, vote for node 1; began with node 1 voting$/m);
+    assertMatch(
+      stdout,
+      /^shard 0: term 1, vote for node 1, committed to \d+ at least; began with node 1 voting$/m,
+    );
     assertMatch(stdout, /^ {2}messages: 51 ready, 0 leased$/m);
     assertMatch(
       stdout,

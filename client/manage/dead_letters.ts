@@ -20,6 +20,7 @@ import {
 } from "./message_by_id.ts";
 import { peekBackward, type PeekedMessage, type PeekOptions, peekQueue } from "./peek.ts";
 import { checkNoSelection, purgeQueue } from "./purge_queue.ts";
+import { queueReport } from "./queue_report.ts";
 import type { LeftDeadLetter } from "./redrive_tally.ts";
 
 /** A message in a dead-letter queue. `death` is `undefined` if it was published to that queue. */
@@ -204,7 +205,12 @@ export async function purgeDeadLetters(
 ): Promise<number> {
   checkNoSelection(options);
   const place = await placeOfDead(core, queue, options);
-  const counts = await inEachPlace(place, (one) => purgePlace(core, one, options));
+  // The current place goes first, because new letters arrive there.
+  const count = await purgePlace(core, place, options);
+  const counts = await inEachPlace(
+    place,
+    async (one) => one === place ? count : await purgePlace(core, one, options),
+  );
   return counts.reduce((sum, count) => sum + count, 0);
 }
 
@@ -214,11 +220,18 @@ async function purgePlace(
   options: WaitOptions,
 ): Promise<number> {
   if (place.only === undefined) return await ifThere(purgeQueue(core, place.queue, options), 0);
+  // This takes a while, and must spare the letters that arrive meanwhile.
+  const report = await ifThere(queueReport(core, place.queue, options), undefined);
+  const ends = new Map(
+    report?.partitions.map(({ partition, published }) => [partition, published]),
+  );
   let purged = 0;
   let removals: Promise<void>[] = [];
   for await (const message of peekPlace(core, place, options)) {
     // A purge leaves what consumers hold.
-    if (message.state === "leased") continue;
+    if (message.state === "leased" || message.offset >= (ends.get(message.partition) ?? 0)) {
+      continue;
+    }
     removals.push(
       removeMessage(core, message, options).then(
         (removal) => void (purged += removal === "gone" ? 0 : 1),

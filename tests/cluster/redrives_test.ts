@@ -461,3 +461,15 @@ Deno.test("a redrive stops at the limit of a dropOldest queue, and a purge takes
   }
   assertEquals(received[0], "live");
 });
+
+Deno.test("a purge of a shared dead-letter queue spares letters that arrive while it runs", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("mail", { deadLetterQueue: "failed" });
+  await bury(client, "mail", 2_000, "failed");
+  const purging = client.queue("mail").purgeDeadLetters();
+  const count = async () => (await client.queue("failed").info()).ready;
+  await until("the purge has started", async () => await count() < 2_000);
+  await bury(client, "mail", 3, "failed");
+  assertEquals([await purging, await count()], [2_000, 3]);
+});
