@@ -128,7 +128,8 @@ export const verify = clusterCommand({
     "The exit code is 0 if all replicas of all shards are the same, and 1 if one differs or did not " +
     "answer. Nodes of different versions may differ without any fault. A replica that differs has " +
     "met a bug or bad memory: stop its node, move its data directory aside, and start it again, and it gets " +
-    "its state from the others.",
+    "its state from the others. Keep that directory: if a disk was restored from a snapshot, it may hold the " +
+    "only copy of confirmed messages.",
   ],
   positionals: [],
   examples: {
