@@ -746,9 +746,10 @@ Deno.test("flowmq queue add tells in the words of its flags how an existing queu
 
 Deno.test("flowmq queue dlq redrive warns of a target that drops its oldest messages", async () => {
   await withNode(async (call) => {
-    await call("queue add ring --max-bytes 10000 --overflow dropOldest");
-    for (const mode of ["", " --background"]) {
-      assertMatch((await call(`queue dlq redrive ring${mode}`)).stderr[0]!, /can lose messages/);
+    await call("queue add ring --max-bytes 10000 --overflow dropOldest --dead-letter-queue failed");
+    await call("queue add failed");
+    for (const words of ["ring", "ring --background", "failed"]) {
+      assertMatch((await call(`queue dlq redrive ${words}`)).stderr[0]!, /can lose messages/);
     }
   });
 });

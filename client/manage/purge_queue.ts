@@ -38,7 +38,7 @@ export async function purgeQueue(
 /** Other unknown options only cause a warning, but ignoring a selection, or an array of ids, would delete too much. */
 export function checkNoSelection(options: object): void {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
-  if (given.some(([name]) => /^(?:ids?|reason|limit|0)$/.test(name))) {
+  if (given.some(([name]) => /^(?:ids?|key|reason|limit|0)$/.test(name))) {
     throw new TypeError(
       "Cannot purge a selection: a purge deletes all messages. Use removeMessage() for single ones",
     );

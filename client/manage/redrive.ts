@@ -369,7 +369,14 @@ function merged(a: RedriveInfo, b: RedriveInfo): RedriveInfo {
   };
 }
 
-function checkSelection({ limit = Infinity, ids = [], reason }: RedriveOptions): void {
+function checkSelection(options: RedriveOptions): void {
+  const { limit = Infinity, ids = [], reason } = options;
+  // An array in place of the options would select nothing, and so move everything.
+  if (Array.isArray(options) || ids === null || typeof ids === "string") {
+    throw new TypeError(
+      'Cannot redrive by these ids: pass them as { ids: ["QUEUE/PARTITION/OFFSET"] }',
+    );
+  }
   if (limit !== Infinity) positive("limit", limit);
   if (reason !== undefined && !DEATH_REASONS.includes(reason)) {
     throw new TypeError(

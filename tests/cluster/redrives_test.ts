@@ -452,6 +452,7 @@ Deno.test("a redrive stops at the limit of a dropOldest queue, and a purge takes
   assertEquals(outcomeOf(await mail.redriveDeadLetters()), [2, [queueFull, queueFull, queueFull]]);
   await assertRejects(() => mail.purgeDeadLetters({ ids: [] } as object), TypeError, "deletes all");
   await assertRejects(() => mail.purge(["mail/0/0"] as object), TypeError, "deletes all");
+  await assertRejects(() => mail.redrive(["mail/0/0"] as object), TypeError, "{ ids:");
   await mail.startRedrive();
   await new Promise((resolve) => setTimeout(resolve, 300));
   const received = [];

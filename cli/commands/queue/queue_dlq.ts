@@ -20,7 +20,7 @@ import {
   deadLetterPlaceBy,
 } from "../../../client/manage/dead_letter_place.ts";
 import { redriveFailure } from "../../../client/manage/redrive_tally.ts";
-import { isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
+import { deadLetterQueueOf, isDeadLetterQueue } from "../../../queue/format/queue_name.ts";
 import { deadLetterJson, deathJson } from "../../../http/common/json_forms.ts";
 import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { COMMAND_BOUNDS } from "../../../queue/format/limits.ts";
@@ -156,7 +156,7 @@ const queueDlqRedrive = clusterCommand({
     };
     const askWithWarning: Ask = (work) =>
       ask(async (client) => {
-        const note = await dropNote(client, to ?? name!);
+        const note = await dropNote(client, name!, to);
         if (note !== undefined) stderr.line(note);
         return await work(client);
       });
@@ -208,15 +208,26 @@ const queueDlqPurge = clusterCommand({
   },
 });
 
-/** Warns of a target that makes room by dropping messages. The redrive itself reports a target that is missing. */
-async function dropNote(client: Client, target: string): Promise<string | undefined> {
-  const info = await client.queue(target).info().catch((error) => {
+/** Warns of targets that make room by dropping messages. The redrive itself reports a target that is missing. */
+async function dropNote(
+  client: Client,
+  name: string,
+  to: string | undefined,
+): Promise<string | undefined> {
+  const info = await client.queue(to ?? name).info().catch((error) => {
     if (!hasCode(error, ErrorCode.queueNotFound, ErrorCode.permissionDenied)) throw error;
   });
-  const { overflow, maxMessages = 0, maxBytes = 0 } = info?.settings ?? {};
-  if (overflow !== "dropOldest" || maxMessages + maxBytes === 0) return undefined;
-  return `warning: queue ${target} drops its oldest messages when it is full, so this redrive can lose messages. ` +
-    "To prevent that, run flowmq queue edit with --overflow reject first";
+  if (info === undefined) return undefined;
+  // A redrive of a dead-letter queue returns each message to its own queue.
+  const targets = to === undefined && isDeadLetterQueue(name, info.settings)
+    ? (await client.queues()).filter((one) => deadLetterQueueOf(one.name, one.settings) === name)
+    : [info];
+  const dropping = targets.find(({ settings: { overflow, maxMessages, maxBytes } }) =>
+    overflow === "dropOldest" && maxMessages + maxBytes > 0
+  );
+  return dropping &&
+    `warning: queue ${dropping.name} drops its oldest messages when it is full, so this redrive can lose ` +
+      "messages. To prevent that, raise its limits until the redriven messages are consumed";
 }
 
 /** A redrive as `--json` has it. */
