@@ -27,8 +27,8 @@ const fields: readonly (keyof Delivery)[] = [
 /** Printed fields that describe the old message or its delivery, and are not content. */
 const metadata: ReadonlySet<string> = new Set([
   ...["id", "queue", "partition", "offset", "term", "index", "state", "deliveryCount"],
-  ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block"],
-  ...["message", "reason", "deliveries", "died", "published", "detail"],
+  ...["lease", "leaseId", "leaseEndsAt", "dueAt", "block", "queueId"],
+  ...["message", "reason", "deliveries", "died", "published", "detail", "stack"],
 ]);
 const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] = [
   "delayMs",
