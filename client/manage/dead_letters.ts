@@ -5,7 +5,7 @@
  */
 
 import type { ClientCore } from "../cluster/core.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { deathNoteOf, ErrorCode } from "../../wire/mod.ts";
 import { FlowMQError, hasCode, QueueNotFoundError } from "../common/errors.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { positive, type WaitOptions } from "../common/options.ts";
@@ -197,19 +197,24 @@ export async function deleteDeadLetters(
   return { deleted, left };
 }
 
-/** Removes the dead letters of a queue, and gives their number. */
+/**
+ * Deletes the dead letters of a queue, and returns their number.
+ *
+ * @param untilMs Spares those that were dead-lettered later, which makes a repeated request harmless.
+ */
 export async function purgeDeadLetters(
   core: ClientCore,
   queue: string,
   options: WaitOptions,
+  untilMs: number = Infinity,
 ): Promise<number> {
   checkNoSelection(options);
   const place = await placeOfDead(core, queue, options);
   // The current place goes first, because new letters arrive there.
-  const count = await purgePlace(core, place, options);
+  const count = await purgePlace(core, place, options, untilMs);
   const counts = await inEachPlace(
     place,
-    async (one) => one === place ? count : await purgePlace(core, one, options),
+    async (one) => one === place ? count : await purgePlace(core, one, options, untilMs),
   );
   return counts.reduce((sum, count) => sum + count, 0);
 }
@@ -218,8 +223,11 @@ async function purgePlace(
   core: ClientCore,
   place: DeadLetterPlace,
   options: WaitOptions,
+  untilMs: number,
 ): Promise<number> {
-  if (place.only === undefined) return await ifThere(purgeQueue(core, place.queue, options), 0);
+  if (place.only === undefined && untilMs === Infinity) {
+    return await ifThere(purgeQueue(core, place.queue, options), 0);
+  }
   // This takes a while, and must spare the letters that arrive meanwhile.
   const report = await ifThere(queueReport(core, place.queue, options), undefined);
   const ends = new Map(
@@ -232,6 +240,7 @@ async function purgePlace(
     if (message.state === "leased" || message.offset >= (ends.get(message.partition) ?? 0)) {
       continue;
     }
+    if ((deathNoteOf(message.headers)?.atMs ?? message.publishedAtMs) > untilMs) continue;
     removals.push(
       removeMessage(core, message, options).then(
         (removal) => void (purged += removal === "gone" ? 0 : 1),

@@ -118,7 +118,9 @@ function DeadLetterList({ queue }: QueueProps) {
     // By id where possible, which spares the letters that have arrived since.
     if (isComplete) return search.forget(await applyToLetters(name, "delete", letters));
     const request = endpoint("POST /v1/queues/{queue}/dead-letters:purge", { queue: name });
-    const { purged } = await ask(request);
+    // This purge is slow in a shared queue, and a browser resends it if the connection breaks.
+    const until = letters.reduce((latest, { died = "" }) => died > latest ? died : latest, "");
+    const { purged } = await ask(request, isShared && until !== "" ? { query: { until } } : {});
     search.restart();
     tell(purged === 0 ? "No dead letters were deleted" : `Deleted ${many(purged, "dead letter")}`);
   };

@@ -19,6 +19,7 @@ import {
   deleteDeadLetters,
   peekDeadLetters,
   placeOfDead,
+  purgeDeadLetters,
   type ScanCursor,
   scanDeadLetters,
 } from "../../client/manage/dead_letters.ts";
@@ -33,7 +34,7 @@ import { bodyOf, deadLetterJson, deathJson } from "../common/json_forms.ts";
 import { jsonList } from "./json_list.ts";
 import { max, preview } from "./messages.ts";
 import { json, jsonAnswer, jsonBody, operation } from "./operation.ts";
-import { choice, text as textParameter } from "./parameters.ts";
+import { choice, text as textParameter, time } from "./parameters.ts";
 import {
   annotate,
   positive,
@@ -381,10 +382,17 @@ export const deadLetterOperations = [
     tag,
     summary: "Remove the dead letters of a queue",
     rejectsBody: true,
+    query: {
+      until: time(
+        "Only those that were dead-lettered at or before this time. They are deleted one by one.",
+      ),
+    },
     answers: { 200: jsonAnswer("How many", { purged: uint }) },
-    async answer({ client, path, wait }) {
+    async answer({ client, path, query, wait }) {
       await requireQueue(client, path.queue, wait);
-      return json({ purged: await client.queue(path.queue).purgeDeadLetters(wait) });
+      return json({
+        purged: await purgeDeadLetters(coreOf(client), path.queue, wait, query.until),
+      });
     },
   }),
 ];

@@ -193,3 +193,16 @@ Deno.test("a search finds text that JSON has escaped", async () => {
   );
   assertEquals((deadLetters as unknown[]).length, 1);
 });
+
+Deno.test("a purge with a cutoff spares later dead letters, also when it is repeated", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("mail", { deadLetterQueue: "failed" });
+  await reject(client, "mail", ["old"]);
+  const { deadLetters } = await node.json("GET /v1/queues/mail/dead-letters:search");
+  const [{ died }] = deadLetters as [{ died: string }];
+  const purge = () => node.json(`POST /v1/queues/mail/dead-letters:purge?until=${died}`);
+  assertEquals(await purge(), { purged: 1 });
+  await reject(client, "mail", ["new"]);
+  assertEquals(await purge(), { purged: 0 });
+});
