@@ -158,7 +158,7 @@ Deno.test("who may use a queue, and not manage it, can ensure that it is as it i
   assertEquals((await app.ensureQueue("jobs.new")).name, "jobs.new");
   const lacks = "that takes the permission manage=";
   await assertRejects(() => app.ensureQueue("jobs", { leaseMs: 6_000 }), FlowMQError, lacks);
-  await assertRejects(() => app.ensureQueue("jobs.old", { leaseMs: 5 }), FlowMQError, "A lease");
+  await assertRejects(() => app.ensureQueue("jobs.old", { leaseMs: 5 }), FlowMQError, "leaseMs");
   await assertRejects(() => app.ensureQueue("jobs.old", { leaseMs: 500 }), FlowMQError, lacks);
   await assertRejects(() => app.editQueue("jobs.old", {}), QueueNotFoundError);
   assertEquals((await admin.queues()).map(({ name }) => name), ["jobs", "jobs.new"]);
