@@ -9,6 +9,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { ask, endpoint } from "../api/ask.ts";
 import type { FoundLetter } from "../../http/common/shapes.ts";
 import { Action, Risk } from "../parts/buttons.tsx";
+import { DropWarning } from "../parts/drop_warning.tsx";
 import { Trouble, When } from "../parts/marks.tsx";
 import { type Column, VirtualTable } from "../parts/virtual_table.tsx";
 import { deadLetterPlaceOf, messagesToSearch } from "../state/dead_letter_counts.ts";
@@ -26,6 +27,9 @@ import type { QueueProps } from "./queue.tsx";
 /** How many groups are shown at first, and at most. */
 const GROUPS_FIRST = 5;
 const GROUPS_MAX = 100;
+
+/** How many original queues of a shared list have their overflow policy checked. Each takes a request. */
+const ORIGINS_MAX = 20;
 
 /** The pause in typing after which a search starts, in milliseconds. */
 const TYPING_MS = 300;
@@ -74,6 +78,10 @@ function DeadLetterList({ queue }: QueueProps) {
   const search = useSearch(name, { text: view.text });
   const { letters, scanned, isComplete, isRunning, error } = search.state.value;
   const groups = useMemo(() => groupByError(letters), [letters]);
+  const origins = useMemo(() => {
+    const names = letters.flatMap(({ message }) => message?.replace(/\/\d+\/\d+$/, "") ?? []);
+    return [...new Set(names)].slice(0, ORIGINS_MAX);
+  }, [letters]);
   const group = groups.find(({ key }) => key === view.group);
   const shown = group?.letters ?? letters;
   const [selected, select] = useState<ReadonlySet<string>>(new Set());
@@ -118,9 +126,9 @@ function DeadLetterList({ queue }: QueueProps) {
     // By id where possible, which spares the letters that have arrived since.
     if (isComplete) return search.forget(await applyToLetters(name, "delete", letters));
     const request = endpoint("POST /v1/queues/{queue}/dead-letters:purge", { queue: name });
-    // This purge is slow in a shared queue, and a browser resends it if the connection breaks.
+    // With a cutoff, because a browser resends the request if the connection breaks.
     const until = letters.reduce((latest, { died = "" }) => died > latest ? died : latest, "");
-    const { purged } = await ask(request, isShared && until !== "" ? { query: { until } } : {});
+    const { purged } = await ask(request, until === "" ? {} : { query: { until } });
     search.restart();
     tell(purged === 0 ? "No dead letters were deleted" : `Deleted ${many(purged, "dead letter")}`);
   };
@@ -137,6 +145,7 @@ function DeadLetterList({ queue }: QueueProps) {
       </div>
       <Coverage search={search} waiting={waiting} isFiltered={view.text !== ""} />
       <Trouble error={error} />
+      {mayRetry && origins.map((origin) => <DropWarning key={origin} queue={origin} />)}
       {groups.length > 0 && (
         <Groups
           groups={groups}

@@ -11,6 +11,7 @@ import { ask, endpoint } from "../api/ask.ts";
 import type { Happening, Message, MessageHistory } from "../../http/common/shapes.ts";
 import { BodyView } from "../parts/body_view.tsx";
 import { Action, Risk } from "../parts/buttons.tsx";
+import { DropWarning } from "../parts/drop_warning.tsx";
 import { Card, type Mood, StateBadge, Trouble } from "../parts/marks.tsx";
 import { Why } from "../parts/why.tsx";
 import { type Answer, useAnswer } from "../state/answers.ts";
@@ -298,6 +299,7 @@ function DeadLetterPage({ queue, message, death }: DeadLetterProps) {
         )}
         <a href={list}>All dead letters</a>
       </header>
+      {may("publish", origin) && <DropWarning queue={origin} />}
       <Card title="Error">
         <p>
           <strong>{reasonTitle(death.reason)}</strong> in{" "}

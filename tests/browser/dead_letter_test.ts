@@ -12,7 +12,7 @@ Deno.test("a dead letter's page leads with the error, and retries or deletes it"
   const { cluster, url } = await startWithPages({ nodes: 1 });
   stack.use(cluster);
   const client = stack.use(await connect(cluster.servers));
-  await client.createQueue("jobs", { historyMs: 60_000 });
+  await client.createQueue("jobs", { historyMs: 60_000, maxMessages: 9, overflow: "dropOldest" });
   const jobs = client.queue("jobs");
   await jobs.publishBatch([{ body: { to: "ada" } }, { body: { to: "bob" } }]);
   const error = "SMTP timeout\nafter 3 tries";
@@ -29,9 +29,11 @@ Deno.test("a dead letter's page leads with the error, and retries or deletes it"
   const titles = await page.locator("article .card h2").allInnerTexts();
   assertEquals(titles, ["Error", "Attempts: 1", "Payload", "Details"]);
   assertEquals(await page.locator(".error-detail").innerText(), error);
+  await page.getByText("a retry can lose messages").waitFor();
   assertEquals(await seriousFindings(page), []);
   await page.getByRole("button", { name: "Retry" }).click();
   await page.getByText("Retried 1 dead letter").waitFor();
+  await page.getByLabel("Dead letters").getByText("a retry can lose messages").waitFor();
   await until("it is back", async () => (await jobs.info()).ready === 1);
 
   await page.getByRole("link", { name: "jobs/0/1" }).click();

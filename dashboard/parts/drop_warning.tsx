@@ -1,0 +1,24 @@
+/**
+ * The warning beside Retry for a queue that makes room by dropping messages.
+ *
+ * @module
+ */
+
+import type { JSX } from "preact";
+import { endpoint } from "../api/ask.ts";
+import { useAnswer } from "../state/answers.ts";
+import { live } from "../state/live.ts";
+
+export function DropWarning({ queue }: { readonly queue: string }): JSX.Element | null {
+  const exists = live.value?.queues.has(queue) === true;
+  const { value } = useAnswer(exists ? endpoint("GET /v1/queues/{queue}", { queue }) : undefined);
+  const { overflow, maxMessages = 0, maxBytes = 0 } = value?.settings ?? {};
+  if (overflow !== "dropOldest" || maxMessages + maxBytes === 0) return null;
+  return (
+    <p class="trouble">
+      Queue {queue}{" "}
+      drops its oldest messages when it is full, so a retry can lose messages. To prevent that,
+      raise its limits until the retried messages are consumed.
+    </p>
+  );
+}
