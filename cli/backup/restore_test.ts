@@ -275,3 +275,17 @@ Deno.test("replacing a queue warns of fan-out copies that are still on their way
       assertMatch(stderr.join(), /queue "sink" also gets [23] pending messages/);
     })
   ));
+
+Deno.test("a restore warns of tokens that an existing user has and the backup lacks", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      await using open = await connect(server);
+      const { token } = await open.users.add("boss", ["admin"]);
+      const asBoss = (words: string) => call(`${words} --token ${token}`);
+      await asBoss(`backup ${directory}/b`);
+      const restore = async () => (await asBoss(`restore ${directory}/b`)).stderr.join();
+      assertEquals((await restore()).includes("keeps tokens"), false);
+      await asBoss("token add boss");
+      assertMatch(await restore(), /user "boss" keeps tokens that the backup lacks: \w{12}\./);
+    })
+  ));

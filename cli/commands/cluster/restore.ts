@@ -14,6 +14,7 @@ import { ErrorCode } from "../../../wire/mod.ts";
 import { type BackupFile, openBackup } from "../../backup/backup_file.ts";
 import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
+import { tokenId } from "../../../http/common/json_forms.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
@@ -85,7 +86,8 @@ export const restore = clusterCommand({
     };
     const restorer = await readPlan(file, choice);
     if ((usersOnly || flags.users) && restorer.users.length === 0) {
-      const problem = `${file.name} has no users: only a backup without --queue includes them`;
+      const problem =
+        `${file.name} has no users: it was taken with --queue, or its cluster had none`;
       if (usersOnly) throw new CommandError(problem);
       terminal.stderr.line(`warning: ${problem}`);
     }
@@ -111,7 +113,8 @@ export const restore = clusterCommand({
       if (deletesFirst) await prepareDeletion(file, terminal);
       const replacedNames = replaced.map(({ name }) => name);
       const pending = await pendingCopies(client, all, replacedNames);
-      const existing = new Set((await client.users.list()).map(({ name }) => name));
+      const currentUsers = await client.users.list();
+      const existing = new Set(currentUsers.map(({ name }) => name));
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
       const users = isEmpty || flags.users || usersOnly ? missing : [];
@@ -133,9 +136,13 @@ export const restore = clusterCommand({
       const keptUsers = wantsUsers ? restorer.users.length - missing.length : 0;
       const skipped = missing.length - users.length;
       const userNames = users.map(({ name }) => JSON.stringify(name));
-      return { users: users.length, userNames, skipped, keptUsers, replacedNames, pending };
+      const warnings = [
+        ...pending,
+        ...isEmpty || wantsUsers ? extraTokens(currentUsers, restorer.users) : [],
+      ];
+      return { users: users.length, userNames, skipped, keptUsers, replacedNames, warnings };
     });
-    const { users, userNames, skipped, keptUsers, replacedNames, pending } = result;
+    const { users, userNames, skipped, keptUsers, replacedNames, warnings } = result;
     const { messages, plan } = restorer;
     const names = plan.queues.map(({ name }) => name).sort();
     const ms = Math.round(performance.now() - beganMs);
@@ -161,7 +168,7 @@ export const restore = clusterCommand({
         : `restored ${what}: ${formatMs(ms)}`,
       notes: [
         ...plan.warnings,
-        ...pending,
+        ...warnings,
         keptUsers === 0
           ? undefined
           : `left ${formatMany(keptUsers, "existing user")} unchanged, with their current tokens`,
@@ -185,6 +192,25 @@ export const restore = clusterCommand({
     };
   },
 });
+
+/** Warnings for tokens that the backup lacks. A rebuilt cluster starts with its first admin token, even if that was revoked. */
+function extraTokens(
+  current: readonly Pick<Users[number], "name" | "tokens">[],
+  saved: Users,
+): string[] {
+  const savedByName = new Map(saved.map((user) => [user.name, user]));
+  return current.flatMap(({ name, tokens }) => {
+    const known = savedByName.get(name)?.tokens.map(tokenId);
+    const extra = known === undefined
+      ? []
+      : tokens.map(tokenId).filter((id) => !known.includes(id));
+    if (extra.length === 0) return [];
+    return `user ${JSON.stringify(name)} keeps tokens that the backup lacks: ${
+      extra.join(", ")
+    }. They may have ` +
+      "been revoked before the backup: check with flowmq token ls, and remove them with flowmq token rm";
+  });
+}
 
 /** Warnings for replaced queues with fan-out copies on their way: these still arrive. */
 async function pendingCopies(
