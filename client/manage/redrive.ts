@@ -43,6 +43,8 @@ export interface RedriveOptions extends WaitOptions {
 export interface StartRedriveOptions extends RedriveOptions {
   /** A rate limit in messages per second: a whole number. @default {none} */
   readonly ratePerSecond?: number | undefined;
+  /** Makes the call idempotent: while a redrive with this id is listed, it is returned and no other starts. @default {random} */
+  readonly redriveId?: string | undefined;
 }
 
 const optionNames: OptionNames<RedriveOptions> = [
@@ -52,7 +54,11 @@ const optionNames: OptionNames<RedriveOptions> = [
   "reason",
   ...waitOptionNames,
 ];
-const startOptionNames: OptionNames<StartRedriveOptions> = [...optionNames, "ratePerSecond"];
+const startOptionNames: OptionNames<StartRedriveOptions> = [
+  ...optionNames,
+  "ratePerSecond",
+  "redriveId",
+];
 
 /** The longest pause between two polls of a running redrive, and the timeout for cancelling one, in milliseconds. */
 const POLL_MS_MAX = 200;
@@ -222,7 +228,7 @@ export async function startRedrive(
   const isSelective = ids !== undefined || reason !== undefined || limit !== Infinity;
   const kind = isSelective ? "startSelectiveRedrive" : "startRedrive";
   // Makes retries idempotent.
-  const id = randomId(core.runtime.random);
+  const id = options.redriveId ?? randomId(core.runtime.random);
   const what = `redrive the dead letters in queue ${JSON.stringify(place.queue)}`;
   const { partitions } = await core.queues.refresh(place.queue, wait);
   const shares = partitions.length === 1

@@ -51,6 +51,12 @@ export async function work<Value>(
       `Cannot work with a handler that is no function: current value is ${typeof handler}`,
     );
   }
+  // Calling one runs nothing, so every job would be acked unprocessed.
+  if (/GeneratorFunction/.test(Object.prototype.toString.call(handler))) {
+    throw new TypeError(
+      "Cannot work with a generator function as the handler: use an async function",
+    );
+  }
   const checked = checkWorkOptions(options as WorkOptions);
   if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
   const validated = schema === undefined ? handler : validating(core, schema, handler);

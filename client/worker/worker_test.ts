@@ -293,6 +293,7 @@ Deno.test("options of a worker that cannot be are refused", async () => {
   await cannot({ onFailure: "log" }, "onFailure that is no function");
   // deno-lint-ignore no-explicit-any
   await assertRejects(() => queue.work(undefined as any), TypeError, "handler that is no function");
+  await assertRejects(() => queue.work(async function* () {}), TypeError, "generator function");
   await client.close();
 });
 

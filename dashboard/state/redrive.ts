@@ -100,7 +100,11 @@ export async function retryAll(queue: string, total: number): Promise<void> {
   const { verb } = ACTIONS.retry;
   let current: Redrive | undefined;
   try {
-    current = await ask(endpoint("POST /v1/queues/{queue}/redrives", { queue }), { json: {} });
+    // A browser resends the request if the connection breaks. `randomUUID()` would need HTTPS.
+    const redriveId = crypto.getRandomValues(new BigUint64Array(1))[0]!.toString(36);
+    current = await ask(endpoint("POST /v1/queues/{queue}/redrives", { queue }), {
+      json: { redriveId },
+    });
   } catch (error) {
     if (!(error instanceof Refusal && error.code === "unknownRequest")) throw error;
     // The cluster's upgrade does not allow background redrives yet.

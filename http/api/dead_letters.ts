@@ -309,6 +309,10 @@ export const deadLetterOperations = [
     json: jsonBody({
       ...selection,
       "ratePerSecond?": annotate(positive, "The most to move per second. Default: no limit."),
+      "redriveId?": annotate(
+        text,
+        "Makes the request idempotent: an existing redrive with this id is returned.",
+      ),
     }),
     isBodyOptional: true,
     answers: { 201: jsonAnswer("It has begun", shapes.redrive) },

@@ -206,3 +206,14 @@ Deno.test("a purge with a cutoff spares later dead letters, also when it is repe
   await reject(client, "mail", ["new"]);
   assertEquals(await purge(), { purged: 0 });
 });
+
+Deno.test("a repeated request with a redriveId starts no second redrive", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await reject(client, "mail", ["a"]);
+  const start = () => node.json("POST /v1/queues/mail/redrives", { body: { redriveId: "once" } });
+  assertEquals((await start()).id, "once");
+  await until("it is back", async () => (await client.queue("mail").info()).ready === 1);
+  const { state, moved } = await start();
+  assertEquals([state, moved, (await client.queue("mail").redrives()).length], ["done", 1, 1]);
+});
