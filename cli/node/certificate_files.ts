@@ -130,8 +130,12 @@ export class CertificateFiles<T extends ServerTls> {
 
   async #take(texts: string, next: Identity): Promise<void> {
     const { cert: file } = this.#source;
-    const fault = await faultOf(next, this.#source);
-    if (fault !== undefined && await faultOf(this.#identity, this.#source) === undefined) {
+    // A single node does not know how it is dialed, but its current certificate does.
+    const source = this.#source.hosts.length > 0
+      ? this.#source
+      : { ...this.#source, hosts: await firstHostOf(this.#identity.cert) };
+    const fault = await faultOf(next, source);
+    if (fault !== undefined && await faultOf(this.#identity, source) === undefined) {
       throw new UsageError(`others would refuse the new one in ${file}: ${fault}`);
     }
     this.#used = texts;
@@ -182,6 +186,14 @@ async function identityOf({ certs, key, cas }: Texts, source: Source): Promise<I
       `cannot use the certificate ${source.cert} with ${source.key}: ${messageOf(error)}`,
     );
   }
+}
+
+/** The first host that a certificate names, if any. A wildcard is replaced by a name that it matches. */
+async function firstHostOf(cert: string): Promise<string[]> {
+  const { X509Certificate } = await import("node:crypto");
+  const names = new X509Certificate(cert).subjectAltName ?? "";
+  const host = /(?:DNS|IP Address):([^,]+)/.exec(names)?.[1];
+  return host === undefined ? [] : [host.replace("*", "any")];
 }
 
 /** Says why others would refuse a certificate at this moment; `undefined` if they would not. */

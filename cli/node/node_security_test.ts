@@ -44,13 +44,15 @@ Deno.test("a node takes what is in its folder, and a renewed certificate at once
   assertEquals(security.tls, security.peerTls);
   const first = security.tls!.current;
 
-  const stranger = await createCertificate(await createAuthority(), []);
+  const authority = await createAuthority();
+  const stranger = await createCertificate(authority, ["a.example"]);
   writeSecret(`${secure}/node.key`, stranger.key);
   node.reload();
   await until("the node has read the files", () => node.told.length === 1);
   assertEquals(security.tls!.current, first);
   assertEquals(/old certificate.*does not belong to the/.test(node.told[0]!), true, node.told[0]);
   writeSecret(`${secure}/node.pem`, stranger.cert);
+  writeSecret(`${secure}/ca.pem`, authority.cert);
   node.reload();
   await until("the node has the new certificate", () => security.tls!.current !== first);
   assertEquals(security.tls!.current.cert, stranger.cert);
@@ -121,6 +123,7 @@ async function setUpFirstOfTwo() {
     secure,
     authority,
     start: () => node.start({ cluster, node: 1, listen: { hostname: "0.0.0.0", port: 2 } }),
+    startAlone: () => node.start({ node: 1, listen: { hostname: "0.0.0.0", port: 2 } }),
     write({ cert, key }: Certificate) {
       writeSecret(`${secure}/node.key`, key);
       writeSecret(`${secure}/node.pem`, cert);
@@ -166,6 +169,22 @@ Deno.test("a node that runs gives up a good certificate only for a good one", as
   node.reload();
   await until("the node has the new certificate", () => security.tls!.current !== first);
   assertEquals(security.tls!.current.cert, good.cert + node.authority.cert);
+});
+
+Deno.test("a single node keeps its certificate instead of one for another host or CA", async () => {
+  using node = await setUpFirstOfTwo();
+  using security = await node.startAlone();
+  const first = security.tls!.current;
+  for (const [reason, certificate] of Object.entries(node.bad)) {
+    node.told.length = 0;
+    node.write(certificate);
+    node.reload();
+    await until("the node has read the files", () => node.told.length === 1);
+    assertEquals([node.told[0]!.includes(reason), security.tls!.current], [true, first]);
+  }
+  node.write(node.good);
+  node.reload();
+  await until("the node has the new certificate", () => security.tls!.current !== first);
 });
 
 Deno.test("a node starts with a certificate that others refuse, says so, and takes any better one", async () => {
