@@ -13,10 +13,12 @@ import {
   refusalOf,
   wrongNames,
 } from "../../runtime/platforms/deno_certificate_check.ts";
+import { certificatesIn } from "../../runtime/pem.ts";
 import { Renewable } from "../../runtime/renewable.ts";
 import type { ServerTls } from "../../runtime/runtime.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { UsageError } from "../terminal/failures.ts";
+import { hostsOf } from "./certificates.ts";
 import { readCertificates, readKey } from "./pem_files.ts";
 
 const dayMs = 86_400_000;
@@ -190,9 +192,8 @@ async function identityOf({ certs, key, cas }: Texts, source: Source): Promise<I
 
 /** The first host that a certificate names, if any. A wildcard is replaced by a name that it matches. */
 async function firstHostOf(cert: string): Promise<string[]> {
-  const { X509Certificate } = await import("node:crypto");
-  const names = new X509Certificate(cert).subjectAltName ?? "";
-  const host = /(?:DNS|IP Address):([^,]+)/.exec(names)?.[1];
+  // Not by `node:crypto`, which has no alternative names in older versions of Deno.
+  const [host] = await hostsOf(certificatesIn(cert)[0]!);
   return host === undefined ? [] : [host.replace("*", "any")];
 }
 

@@ -29,6 +29,29 @@ Deno.test("flowmq dev --secure prints command lines for a first message that wor
   }
 });
 
+Deno.test("the executable of a single node keeps its certificate instead of one from another CA", async () => {
+  const directory = await Deno.makeTempDir({ prefix: "flowmq-secure-test-" });
+  try {
+    const shell = await Shell.open(directory, program, []);
+    for (const out of ["own", "other"]) {
+      await shell.output(`flowmq secure init --nodes 127.0.0.1 --out ${out}`);
+    }
+    await shell.output("mkdir -m 700 data && cp -a own/127.0.0.1 data/secure");
+    await using node = shell.start(
+      "exec flowmq serve --data data --listen 127.0.0.1:0 --peer 127.0.0.1:0",
+    );
+    await node.printed(/ready/);
+    await shell.output("cp other/127.0.0.1/node.* data/secure/");
+    node.signal("SIGHUP");
+    await until("it has read the files", () => /(old|new) certificate/.test(node.stderr));
+    assertMatch(node.stderr, /old certificate.*from a CA that is not known/);
+    node.signal("SIGTERM");
+    await node.result();
+  } finally {
+    await Deno.remove(directory, { recursive: true });
+  }
+});
+
 const name = "three machines, from flowmq secure init to a message of a user who may only publish";
 const reason = await OwnNetworks.reasonWhyNot();
 if (reason !== undefined) console.log(`skipped: "${name}": ${reason}`);
