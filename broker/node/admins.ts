@@ -1,9 +1,9 @@
 /**
- * Keeps a cluster from being without an admin, as tokens end and get lost.
+ * Prevents an admin lockout when tokens expire or are lost.
  *
- * Each node warns before the last token ends that belongs to an admin. And it has a way back for those who own its
- * machine: they leave the hash of a new token there (`flowmq secure admin`), and the node gives that token to somebody
- * who is admin. It does so as an admin would, by a change of users in the log of shard 0.
+ * Each node warns before the last admin token expires. For recovery, an operator with access to the
+ * node's machine leaves the hash of a new token there (`flowmq secure admin`). The node adds that
+ * token to an admin user, with an ordinary user change in the log of shard 0.
  *
  * @module
  */
@@ -22,10 +22,9 @@ import { logAudit } from "../common/audit_entry.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Logins } from "../connections/logins.ts";
 
-/** What this takes of the node. */
 export interface AdminsHost extends Pick<NodeConfig, "adminTokenHash" | "adminRequest"> {
   readonly nodeId: NodeId;
-  /** The shard that has the users, once it is open. */
+  /** The shard that stores the users, once it is open. */
   userShard(): { readonly machine: Pick<ShardMachine, "access"> } | undefined;
   readonly logins: Pick<Logins, "isCurrent">;
   readonly client: Pick<InternalClient, "setUser">;
@@ -36,25 +35,24 @@ export interface AdminsHost extends Pick<NodeConfig, "adminTokenHash" | "adminRe
 
 type Users = ShardMachine["access"];
 
-/** How often there may be something to do, in milliseconds. */
+/** How often {@linkcode Admins.check} should run. */
 export const ADMIN_CHECK_MS = 2_000;
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
-/** So long before the last token of an admin ends, there is a warning a day. */
+/** A daily warning starts this long before the last admin token expires. */
 const WARN_MS = 14 * DAY_MS;
 
 const WAY_BACK = "flowmq secure admin makes a new token, on the machine of a node";
 
-/** See the module comment. */
 export class Admins {
   readonly #host: AdminsHost;
   readonly #throttle: LogThrottle;
   #hasToldOfOwnToken = false;
   #isServing = false;
-  /** The revision of the users by which `#endMs` was found. */
+  /** The revision of the user list from which `#endMs` was computed. */
   #revision = 0;
-  /** When the last token of an admin ends. */
+  /** When the last admin token expires. */
   #endMs = Infinity;
   #warnedAtMs = -Infinity;
 
@@ -63,7 +61,7 @@ export class Admins {
     this.#throttle = new LogThrottle(host.clock);
   }
 
-  /** Called again and again. */
+  /** Call periodically. */
   check(): void {
     const { userShard, logins, log } = this.#host;
     const users = userShard()?.machine.access;
@@ -78,7 +76,10 @@ export class Admins {
     }).finally(() => this.#isServing = false);
   }
 
-  /** Says so once if the token of this node opens nothing: whoever has started it with a new one expects that it does. */
+  /**
+   * Logs once if the configured admin token is invalid, because an operator who passes a new one
+   * expects it to work.
+   */
   #tellOfOwnToken(users: Users): void {
     const { adminTokenHash, calendar, log } = this.#host;
     if (this.#hasToldOfOwnToken || adminTokenHash === undefined) return;
@@ -117,7 +118,7 @@ export class Admins {
     if (request === undefined) return;
     const { tokenHash } = request;
     if (users.isOpen) {
-      // The first admin is still to be made.
+      // The first admin has not been created yet.
       if (adminTokenHash !== undefined) return;
       log.warn("There is no use for a new token of an admin: without users, everybody may do all");
     } else if (users.login(tokenHash, calendar.now()) === undefined) {
@@ -148,7 +149,9 @@ export class Admins {
     );
   }
 
-  /** A user has so many tokens at most. If there is no room, the one has to go that has ended, or is the oldest. */
+  /**
+   * If the user is at the token limit, picks a token to remove: an expired one, or else the oldest.
+   */
   #roomFor({ tokens }: UserRecord): { readonly removeToken?: string } {
     if (tokens.length < COMMAND_BOUNDS.tokensMax) return {};
     const nowMs = this.#host.calendar.now();

@@ -95,7 +95,10 @@ export class ClusterSplit {
     this.#throttle = new LogThrottle(host.clock);
   }
 
-  /** The part of the node's standing that lets a peer with an outdated log stay in a working cluster. */
+  /**
+   * The part of the announced node state that lets a peer with an outdated log stay in a working
+   * cluster.
+   */
   get told(): Pick<PeerStanding, "activeAtMs"> {
     this.#noteActivity();
     return this.#activeAtMs === 0 ? {} : { activeAtMs: Math.floor(this.#activeAtMs) };
@@ -185,7 +188,7 @@ export class ClusterSplit {
     this.check();
   }
 
-  /** A peer of this node's cluster has sent its standing. */
+  /** A peer of this node's cluster has sent its node state. */
   heard(peer: NodeId, { activeAtMs = 0 }: Pick<PeerStanding, "activeAtMs">): void {
     this.#peersActiveAtMs.set(peer, activeAtMs);
     this.check();

@@ -1,8 +1,10 @@
 /**
- * How a node with an empty directory joins a cluster that is there. It asks any member for its number, and writes down all
- * that it is told. From then on it starts like a node whose disk was replaced, and never founds a cluster.
+ * Joins a node with an empty directory to an existing cluster. The node requests its ID from any
+ * member and persists the response. From then on it starts like a node whose disk was replaced, and
+ * never bootstraps a cluster.
  *
- * The cluster knows it by the incarnation of its directory. So it may ask again, whenever it was stopped.
+ * The cluster identifies the node by the incarnation of its directory, so the request can be
+ * retried after a crash at any point.
  *
  * @module
  */
@@ -31,35 +33,35 @@ import { silentLogger } from "../common/logger.ts";
 import { peerToken } from "../common/peer_login.ts";
 import { lockPatience } from "./lock_patience.ts";
 
-/** How long a member may take to answer, in milliseconds. */
+/** The timeout of a request to a member. */
 const ANSWER_MS_MAX = 5_000;
 
 /**
- * How long a node takes no for an answer, in milliseconds. If its disk was replaced, the cluster may not have noticed yet that
- * the node was away.
+ * How long a rejected join is retried. After a disk replacement, the cluster may not have noticed
+ * yet that the node was down.
  */
 const REFUSED_MS_MAX = 5_000;
 
-/** The pause before all members are asked again, in milliseconds. */
+/** The delay before all members are tried again. */
 const PAUSE_MS = 500;
 
 /** What a node needs to join. */
 export interface JoinOptions
   extends Pick<NodeConfig, "dataDirectory" | "tls" | "peerTls" | "peerSecret" | "log"> {
-  /** Where clients reach some members. */
+  /** The client addresses of some members. */
   readonly members: readonly Address[];
-  /** Where the other nodes are to reach this one. */
+  /** The address at which peers will reach this node. */
   readonly peerAddress: Address;
   /** A join token's login or an admin token, where the cluster has users. The peer login is the fallback. */
   readonly login?: string | undefined;
 }
 
-/** The cluster does not let the node in, and will not if it asks again. */
+/** The cluster has rejected the join permanently. */
 export class JoinRefusedError extends Error {
   override readonly name = "JoinRefusedError";
 }
 
-/** Errors of a cluster that is just starting, upgrading, or electing a leader. */
+/** Transient errors of a cluster that is starting, upgrading, or electing a leader. */
 const passing: ReadonlySet<number> = new Set([
   ErrorCode.notLeader,
   ErrorCode.noLeader,
@@ -68,7 +70,7 @@ const passing: ReadonlySet<number> = new Set([
   ErrorCode.shuttingDown,
 ]);
 
-/** Errors that another login may not get. */
+/** Errors that other credentials might avoid. */
 const aboutLogin: ReadonlySet<number> = new Set([
   ErrorCode.loginRequired,
   ErrorCode.loginFailed,
@@ -81,9 +83,9 @@ const NO_LOGIN =
   "flowmq secure join-token, and pass it with --join-token-file";
 
 /**
- * Gets a number for the node of a directory, unless it has one.
+ * Obtains a node ID for the data directory, unless it has one.
  *
- * @throws {JoinRefusedError} If the cluster does not take it.
+ * @throws {JoinRefusedError} If the cluster rejects the node.
  * @throws The signal's reason when it is aborted.
  */
 export async function joinCluster(
@@ -116,9 +118,9 @@ export async function joinCluster(
 }
 
 /**
- * Asks which nodes there are, where a node was told to look.
+ * Fetches the member list from the `lookAt` addresses.
  *
- * @throws {Error} If nobody tells.
+ * @throws {Error} If the request fails at every address.
  */
 export async function findMembers(
   { lookAt = [], peerSecret, ...options }: Pick<
@@ -142,7 +144,7 @@ export async function findMembers(
   return undefined;
 }
 
-/** Asks one member after the other until one of them answers. */
+/** Tries the members in turn until one accepts the request. */
 async function askAll(
   { members, login, peerSecret, log = silentLogger, ...options }: JoinOptions,
   runtime: NodeRuntime,
@@ -186,7 +188,7 @@ async function askAll(
   }
 }
 
-/** Asks one member, as a client. It passes the question on to the node that knows. */
+/** Sends a request to one member over the client protocol. The member relays it if necessary. */
 async function ask(
   address: Address,
   { login, tls, peerTls }: Pick<JoinOptions, "login" | "tls" | "peerTls">,

@@ -1,8 +1,8 @@
 /**
  * Waits for a data directory that another process has locked.
  *
- * A process that was killed keeps its locks until the system has freed its memory and its files, which can take
- * seconds. A node that is started again at once must not fail for that.
+ * A killed process keeps its locks until the OS has released its memory and files, which can take
+ * seconds. An immediate restart must not fail because of that.
  *
  * @module
  */
@@ -10,12 +10,12 @@
 import type { Clock } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
 
-/** If a process keeps the directory for so long, it is alive and uses it; in milliseconds. */
+/** A process that holds the lock for this long is assumed to be alive. */
 const PATIENCE_MS = 5_000;
 
 const PAUSE_MS = 20;
 
-/** Makes the option `whenLocked` of `DataDirectory.open()`. */
+/** Creates the `whenLocked` option of `DataDirectory.open()`. */
 export function lockPatience(clock: Clock, signal?: AbortSignal): () => Promise<boolean> {
   const endMs = clock.monotonic() + PATIENCE_MS;
   return async () => {

@@ -1,8 +1,9 @@
 /**
- * A node of the cluster: opens its data directory, runs its shards, and joins them to peers and clients.
+ * A cluster node: opens its data directory, runs its shards, and connects them to peers and
+ * clients.
  *
- * The shards run by themselves (`shard.ts`). The node hands them the requests of clients (`request_handler.ts`) and
- * the frames of peers. `shard_host.ts` has all that they ask of the node.
+ * Shards run independently (`shard.ts`). The node routes client requests (`request_handler.ts`) and
+ * peer frames to them. `shard_host.ts` defines what they need from the node.
  *
  * @module
  */
@@ -57,88 +58,91 @@ import { NodeThread, type ThreadMeasures } from "../threads/node_thread.ts";
 import { type DistantShard, ShardThreads } from "../threads/shard_threads.ts";
 import { betweenThreads } from "../threads/thread_connection.ts";
 
-/** How long a stopping node waits for others to take over what it leads, in milliseconds. */
+/** How long a stopping node waits for leadership transfers. */
 const HAND_OVER_MS_MAX = 500;
 
-/** How often it tells the others what its clock says, in milliseconds. */
+/** How often the node sends its clock reading to its peers. */
 const CLOCK_NEWS_MS = 10_000;
 
-/** How often it looks whether the list of nodes is right, in milliseconds. */
+/** How often the node checks that the member list is correct. */
 const LIST_CHECK_MS = 1_000;
 
-/** How often a node that rests gives memory back that only a busy one needs, in milliseconds. */
+/** How often an idle node releases memory that it only needs under load. */
 const GIVE_BACK_MS = 10_000;
 
-/** How often a node that holds an upgrade off looks whether that is over, in milliseconds. */
+/** How often a node that defers an upgrade checks whether it has been finalized. */
 const LEVEL_CHECK_MS = 250;
 
 /** A node that has been started. */
 export interface RunningNode {
   readonly nodeId: NodeId;
-  /** Of this program. */
+  /** The FlowMQ version. */
   readonly version: string;
   readonly clusterId: string;
-  /** How many shards the cluster has, as far as the node knows. */
+  /** The cluster's shard count, as known to this node. */
   readonly shardCount: number;
-  /** Where clients connect, with the real port. */
+  /** The client address, with the bound port. */
   readonly clientAddress: Address;
-  /** Where peers connect, with the real port. */
+  /** The peer address, with the bound port. */
   readonly peerAddress: Address;
-  /** Whether clients can do everything without a login, as far as the node knows. */
+  /** Whether authentication is off, as known to this node. */
   readonly isOpen: boolean;
   /** Authenticates the clients of every port. */
   readonly logins: ClientLogins & Pick<Logins, "findKey" | "refuseSignature">;
   /**
-   * Resolves with the reason when the node has to stop by itself: its disk failed, or it found itself
-   * in a state that must not be. Nothing is confirmed after that; the process should exit.
+   * Resolves with the reason after a fatal error: a disk failure or a violated invariant. Nothing
+   * is acknowledged after that; the process should exit.
    */
   readonly failed: Promise<Error>;
-  /** Where clients reach the other nodes, as far as these have told. */
+  /** The client address that a node has announced. */
   clientAddressOf(node: NodeId): string | undefined;
-  /** How this node is, as `flowmq cluster status` shows it. */
+  /** The status that `flowmq cluster status` shows. */
   status(): NodeStatus;
-  /** Measures the shards of all threads. While the node starts or ends, the answer may lack some, or never come. */
+  /**
+   * Measures the shards of all threads. During startup or shutdown, the result may be incomplete or
+   * never arrive.
+   */
   measure(request: MeasureRequest): Promise<readonly ThreadMeasures[]>;
   /**
    * Opens a port for another protocol, with the TLS settings of the client port and within the node's connection limits.
    *
-   * @throws {ListenError} If the address cannot be had.
+   * @throws {ListenError} If the address cannot be bound.
    */
   listen(name: string, address: Address, protocol: Protocol, options?: PortOptions): OpenPort;
   /** The connections of the ports of the first thread. */
   measurePorts(): readonly PortMeasures[];
   /**
-   * Serves a client that speaks the client protocol over this stream, and resolves when it has ended.
+   * Serves the client protocol over a stream. Resolves when the connection ends.
    *
    * @param via The connection that carries the stream; none for a client within this process.
    */
   serveClient(stream: AcceptedStream, via?: PortConnection): Promise<unknown>;
-  /** Notes where this node takes HTTP, so that all nodes can tell. */
+  /** Records this node's HTTP port and announces it to its peers. */
   tellHttpPort(port: number): void;
-  /** Resolves when clients get answers without delay: see `readiness.ts`. */
+  /** Resolves when requests can be served without delay: see `readiness.ts`. */
   whenServing(): Promise<void>;
-  /** Hands over what it leads, ends all connections, and closes the data directory. */
+  /** Transfers leadership, closes all connections, and closes the data directory. */
   stop(): Promise<void>;
 }
 
 /**
  * Starts a node.
  *
- * The first start of a cluster waits until all of its nodes are there (`formation.ts`).
+ * The first start of a cluster waits for all initial members (`formation.ts`).
  *
- * @param config Who it is, and where.
- * @param runtime The world it runs in: Deno's unless told otherwise.
- * @param signal Gives up, while a new cluster waits for its nodes.
- * @param begun Told once clients can ask the node how it is; the shards are opened behind that.
- * @throws {TypeError} If the configuration contradicts itself.
+ * @param config The node's identity, addresses and settings.
+ * @param runtime The I/O and clock implementation. Defaults to Deno's.
+ * @param signal Aborts the wait for the initial members of a new cluster.
+ * @param begun Called once clients can request the node's status, before the shards are opened.
+ * @throws {TypeError} If the configuration is inconsistent.
  * @throws {RangeError} If a setting is out of its range.
  * @throws {DataDirectoryLockedError} If another process uses the data directory.
  * @throws {DataDirectoryMismatchError} If the directory belongs to another cluster or node.
- * @throws {CorruptRecordError} If the log is damaged, and there is no other node to repair it from.
+ * @throws {CorruptRecordError} If the log is corrupt, and there is no other node to repair it from.
  * @throws {DuplicateNodeError} If the directory is a copy of a running node's.
  * @throws {SecondClusterError} If the directory was bootstrapped at the address of another cluster's member.
  * @throws {DivergedNodeError} If the directory has committed entries that the cluster has lost.
- * @throws {ListenError} If an address cannot be had.
+ * @throws {ListenError} If an address cannot be bound.
  */
 export async function startNode(
   config: NodeConfig,
@@ -192,8 +196,8 @@ async function openDirectory(
 }
 
 /**
- * The replica of a shard on this node is damaged, or its disk was rolled back. It has been given up: the next start gets
- * a new replica from the other nodes.
+ * This node's replica of a shard was corrupt or rolled back, and has been discarded. The next start
+ * rebuilds it from the other nodes.
  */
 export class ReplicaLostError extends Error {
   override readonly name = "ReplicaLostError";
@@ -214,7 +218,7 @@ class Node implements RunningNode {
   #isStopping = false;
   #isReleased = false;
   #stopped: Promise<void> | undefined;
-  /** The shards are open, and run. */
+  /** Set once the shards are open and running. */
   #isReady = false;
   #httpPort: number | undefined;
 
@@ -229,12 +233,11 @@ class Node implements RunningNode {
 
   readonly #level: OwnLevel;
 
-  /** This thread, and the others. */
   readonly #thread: NodeThread;
   readonly #threads: ShardThreads | undefined;
   readonly #threadRelays: Relays | undefined;
 
-  // The other nodes.
+  // Peers and membership.
   readonly #members: Members;
   readonly #membership: OwnMembership;
   readonly #split: ClusterSplit;
@@ -243,9 +246,9 @@ class Node implements RunningNode {
   readonly #joinCheck: JoinCheck;
   readonly #peers: PeerNetwork;
   readonly #nodeRelays: Relays;
-  /** Finds out how a new cluster begins. */
+  /** Decides how a new cluster is bootstrapped. */
   readonly #formation: Formation;
-  /** A number that is different after each start of this node, and what its replicas knew when they began. */
+  /** An ID that changes with each start of this node, and the terms of its replicas at startup. */
   #start: Pick<NodeStanding, "life" | "replicas"> = { life: 0, replicas: [] };
 
   constructor(
@@ -271,7 +274,7 @@ class Node implements RunningNode {
     const guard = new BootstrapGuard(config, directory, clock);
     const members = new Members(nodeId, cluster, directory.meta.members);
     this.#members = members;
-    // Clients that were told another cluster would avoid this one.
+    // Clients that were given a different cluster ID would avoid this node.
     const identity = new ClusterIdentity(
       config,
       members,
@@ -452,7 +455,7 @@ class Node implements RunningNode {
       look: () => this.#joinCheck.findOwn(),
       end,
     });
-    // The node whose address this one has taken may have got this one's.
+    // The node whose address this one has taken may have swapped addresses with it.
     const former = formerEntry(config, directory.meta)?.peerAddress;
     const displaced = members.nodes.find(({ peerAddress }) => {
       return formatAddress(peerAddress) === formatAddress(ownAddress);
@@ -461,7 +464,7 @@ class Node implements RunningNode {
     peers.start(peerListener, members, (id) => places.of(id));
   }
 
-  /** Opens the shards, once it is known how, and lets them run. */
+  /** Waits for bootstrap, then opens and starts the shards. */
   async start(
     signal?: AbortSignal,
     begun?: (node: RunningNode) => Promise<void>,
@@ -472,7 +475,7 @@ class Node implements RunningNode {
     if (damage !== undefined) {
       this.#log.error("All that this node had is given up", { reason: damage.message });
     }
-    // From now on clients may ask what the node waits for.
+    // From here on, clients can query what the node is waiting for.
     clients.open(this.#clientListener);
     await begun?.(this);
     rounds.every(ADMIN_CHECK_MS, () => this.#admins.check());
@@ -480,7 +483,8 @@ class Node implements RunningNode {
       logins.warnIfOpen();
       if (this.#isReady) this.#threads?.serve(this.shardCount);
     });
-    // A blank disk may be that of a node that was removed: others say so, and nothing ever begins.
+    // A blank disk may belong to a removed node. Peers report that, and the wait must then be
+    // aborted.
     const over = new AbortController();
     void this.failed.then((error) => over.abort(error));
     const ended = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
@@ -536,7 +540,7 @@ class Node implements RunningNode {
     return this.#thread.logins;
   }
 
-  /** `--shards` changes nothing once a cluster has begun: says what does. */
+  /** Warns that `--shards` has no effect on an existing cluster. */
   #tellOfShards(): void {
     const { shards: wanted = 0 } = this.#config;
     const count = Math.max(this.shardCount, this.#ownShards.count);
@@ -547,7 +551,7 @@ class Node implements RunningNode {
     );
   }
 
-  /** All shards, in whichever thread. */
+  /** The shards of all threads. */
   get #shards(): (Shard | DistantShard)[] {
     return [...this.#thread.runner.list(), ...this.#threads?.list() ?? []];
   }
@@ -575,7 +579,7 @@ class Node implements RunningNode {
     for (const shard of this.#threads?.list() ?? []) yield shard.status().featureLevel ?? 0;
   }
 
-  /** Tells that this node does not hold the upgrade off any more, once it is finished. */
+  /** Once the upgrade is finalized, announces that this node no longer defers it. */
   #checkLevel(): void {
     if (!this.#level.check()) return;
     this.#thread.standing.announce();
@@ -642,7 +646,7 @@ class Node implements RunningNode {
     await this.release();
   }
 
-  /** Gives leadership away, so that the others need no election to go on. */
+  /** Transfers leadership, so that the other nodes continue without an election. */
   async #handOver(): Promise<void> {
     if (this.#hasFailed || this.#members.others.length === 0) return;
     this.#thread.runner.handOver();
@@ -654,7 +658,7 @@ class Node implements RunningNode {
     }
   }
 
-  /** Ends everything. Once this is done, a node can start again with the same addresses and directory. */
+  /** Releases all resources. Afterwards, a node can start with the same addresses and directory. */
   async release(): Promise<void> {
     this.#isStopping = true;
     this.#isReleased = true;
@@ -664,7 +668,7 @@ class Node implements RunningNode {
     this.#directory.close();
   }
 
-  /** Ends the node by itself. If the data of a shard are damaged and other nodes have them, gives them up. */
+  /** Stops the node after a fatal error. Discards a corrupt replica if other nodes have copies. */
   #fail(error: Error, shard?: ReplicaName): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
@@ -697,7 +701,7 @@ class Node implements RunningNode {
     if (!this.#peers.hears(peer) && this.#places.hint(peer, address)) this.#peers.hurry(peer);
   }
 
-  /** The others have replaced a replica of this node, and the disk does not know: it was rolled back. */
+  /** Peers know a newer replica of this node than its disk does, so the disk was rolled back. */
   #replaced(shard: ReplicaName, later: ReplicaId): void {
     if (this.#hasFailed) return;
     this.#directory.setNewestReplica(later).then(
@@ -706,13 +710,13 @@ class Node implements RunningNode {
     );
   }
 
-  /** The nodes without which this one cannot begin; `undefined` when it serves. */
+  /** The nodes that this one needs in order to start; `undefined` once it serves. */
   get #waitsFor(): readonly NodeId[] | undefined {
     if (this.#isReady) return undefined;
     return this.#directory.meta.standing === "blank" ? this.#formation.missing : [];
   }
 
-  /** What this node tells the others, in all of its threads. */
+  /** The node state that all threads announce to peers. */
   get #standing(): NodeStanding {
     return {
       ...this.#formation.standing,
@@ -726,7 +730,7 @@ class Node implements RunningNode {
     };
   }
 
-  /** Something has become of the connections with another node. */
+  /** Handles a change in the connections to a peer. */
   #notice(event: PeerEvent, node: NodeId): void {
     const { known, runner, standing } = this.#thread;
     if (event === "connected") standing.tell(node);
@@ -741,18 +745,17 @@ class Node implements RunningNode {
     this.#threads?.notice(event, node);
   }
 
-  /** Takes a frame of another node. */
   #receive(from: NodeId, frame: Frame): void {
     if (this.#isReleased) return;
     if (frame.type === PeerFrameType.standing) return this.#heard(from, frame);
-    // A node that sends anything else has not noticed yet that this one has restarted.
+    // A peer that sends any other frame has not yet noticed that this node restarted.
     if (!this.#isReady) return;
     if (this.#nodeRelays.receive(from, frame)) return;
     if (this.#threads?.receive(from, frame)) return;
     this.#thread.runner.receive(from, frame);
   }
 
-  /** Another node has told its standing. */
+  /** Handles a peer's node state. */
   #heard(from: NodeId, { payload }: Frame): void {
     const standing = decodePeerStanding(payload);
     const tooOld = this.#level.whyTooOld(from, standing);

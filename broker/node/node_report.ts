@@ -1,5 +1,5 @@
 /**
- * What a node tells about itself, and about the cluster as it sees it.
+ * Builds a node's status, and its view of the cluster metadata.
  *
  * @module
  */
@@ -22,33 +22,30 @@ import { statusOf, UNOPENED } from "../shard/shard_status.ts";
 import type { NodeThread } from "../threads/node_thread.ts";
 import { DistantShard, type ShardThreads } from "../threads/shard_threads.ts";
 
-/** The node that tells. */
 export interface ReportContext {
   readonly config: NodeConfig;
   readonly runtime: NodeRuntime;
   readonly cluster: Pick<ClusterIdentity, "clusterId">;
-  /** All nodes. */
   readonly members: Members;
-  /** The first thread, and the others. */
+  /** Thread 0 and the other threads. */
   readonly thread: NodeThread;
   readonly threads: ShardThreads | undefined;
-  /** How many shards work. */
+  /** The number of active shards. */
   shardCount(): number;
   readonly peers: PeerNetwork;
-  /** Where the node listens for clients, and for other nodes. */
+  /** The listen addresses for clients and for peers. */
   readonly listen: Address;
   readonly peerListen: Address;
-  /** The nodes without which this one cannot begin; `undefined` when it serves. */
+  /** The nodes that this one needs in order to start; `undefined` once it serves. */
   waitsFor(): readonly NodeId[] | undefined;
-  /** The feature level that the node tells others. */
+  /** The feature level that the node announces. */
   level(): number;
-  /** Where the node takes HTTP, if it does. */
+  /** The HTTP port, if HTTP is enabled. */
   httpPort(): number | undefined;
   /** The nodes that run as a separate cluster since a recovery. */
   split(): Pick<NodeStatus, "split">;
 }
 
-/** See the module comment. */
 export class NodeReport {
   readonly #context: ReportContext;
   readonly #startedAtMs: number;
@@ -58,7 +55,6 @@ export class NodeReport {
     this.#startedAtMs = context.runtime.clock.monotonic();
   }
 
-  /** The map of the cluster. */
   metadata(link: ClientLink): ClusterMetadata {
     const { config: { nodeId }, cluster, members, peers, shardCount, thread } = this.#context;
     const shards = Array.from({ length: shardCount() }, (_, id) => this.#shardAt(id));
@@ -85,7 +81,6 @@ export class NodeReport {
     };
   }
 
-  /** How this node is. */
   status(link: Pick<ClientLink, "localAddress">): NodeStatus {
     const { config, runtime, members, thread, threads, peerListen, shardCount } = this.#context;
     const { disk, logins, known: { calendar } } = thread;
@@ -117,7 +112,7 @@ export class NodeReport {
     };
   }
 
-  /** Where a client is told to find this node. */
+  /** The address of this node that is advertised to a client. */
   #addressFor({ localAddress }: Pick<ClientLink, "localAddress">): string {
     const { config, listen, peers } = this.#context;
     // A node always knows its own address.
@@ -125,13 +120,12 @@ export class NodeReport {
     return tellsWayIn(config, listen) ? localAddress ?? address : address;
   }
 
-  /** Where the threads of a node take clients, if it has several. */
+  /** The client ports of a node's threads, if it has several. */
   #clientPorts(node: NodeId): readonly number[] | undefined {
     const { config: { nodeId }, thread, threads } = this.#context;
     return node === nodeId ? threads?.ports.clientPorts : thread.known.clientPorts(node);
   }
 
-  /** What this node has to do with another one. */
   #peerStatus(nodeId: NodeId): PeerStatus {
     const { peers } = this.#context;
     const isConnected = this.#isInTouch(nodeId);
@@ -144,13 +138,15 @@ export class NodeReport {
     };
   }
 
-  /** Whether this node and another one can send to each other. */
+  /** Whether this node and a peer are connected in both directions. */
   #isInTouch(node: NodeId): boolean {
     const { peers, config: { nodeId } } = this.#context;
     return node === nodeId || peers.connected(node) && peers.hears(node);
   }
 
-  /** Whether this node takes part in a shard, as far as it knows: the leader has the last word. */
+  /**
+   * Whether this node participates in a shard, by its own view. The leader's view is authoritative.
+   */
   #takesPart({ id, role }: ShardStatus): boolean {
     const shard = this.#shardAt(id);
     return shard !== undefined && isServed(shard) && role !== "learner" &&

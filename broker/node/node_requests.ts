@@ -1,6 +1,6 @@
 /**
- * What a node does with the requests that no shard of its first thread serves: it answers those about the node itself,
- * and gives the others to the thread or the node that leads their shard.
+ * Handles the requests that no shard on thread 0 serves. Requests about the node are answered here;
+ * the rest are relayed to the thread or node that leads their shard.
  *
  * @module
  */
@@ -24,13 +24,11 @@ import type { Shard } from "../shard/shard.ts";
 import { DistantShard } from "../threads/shard_threads.ts";
 import { NodeReport, type ReportContext } from "./node_report.ts";
 
-/** What it takes to answer requests, and to pass them on. */
 export interface NodeRequestsHost extends ReportContext {
   readonly toNodes: OutgoingRelay;
   readonly toThreads: OutgoingRelay | undefined;
 }
 
-/** See the module comment. */
 export class NodeRequests {
   readonly report: NodeReport;
   readonly #host: NodeRequestsHost;
@@ -41,9 +39,9 @@ export class NodeRequests {
   }
 
   /**
-   * Answers, relays or refuses a request that no shard of the first thread serves.
+   * Answers, relays or rejects a request that no shard on thread 0 serves.
    *
-   * @param here The shard that it is about, if the first thread runs that.
+   * @param here The request's shard, if thread 0 runs it.
    */
   passOn(link: ClientLink, frame: Frame, here: Shard | undefined): void {
     const shard = here ?? this.#host.threads?.get(frame.shard);
@@ -68,20 +66,23 @@ export class NodeRequests {
         if (shard instanceof DistantShard) return this.#toThread(link, frame, shard);
         return answerForReplica(link, frame, shard, request);
       default:
-        // Each thread answers pings, and connections the hello. Any other request for a node needs a case here.
+        // Threads handle pings, and connections handle the hello. Any other node-level request
+        // needs a case here.
         request satisfies ShardRequest | RequestOf<"ping" | "hello">;
         return this.#relay(link, frame, shard);
     }
   }
 
-  /** Refuses a request that this node answers itself, if the client may not ask. Returns whether it did. */
+  /**
+   * Rejects a node-level request if the client lacks permission. Returns whether it was rejected.
+   */
   #denies(link: ClientLink, frame: Frame, request: ClientRequest): boolean {
     const denial = this.#host.thread.runner.get(0)?.permits.denial(link, request);
     if (denial !== undefined) refuse(link, frame, denial.name, denial.message);
     return denial !== undefined;
   }
 
-  /** Gives a request to the thread or the node that leads its shard, or refuses it. */
+  /** Relays a request to the thread or node that leads its shard, or rejects it. */
   #relay(link: ClientLink, frame: Frame, shard: Shard | DistantShard | undefined): void {
     if (shard === undefined || !isOpenTo(link, frame.shard, this.#host.shardCount())) {
       return this.#refuseNoShard(link, frame);
@@ -94,7 +95,6 @@ export class NodeRequests {
     if (!isRelayed) refuseNotLeader(link, frame, leader);
   }
 
-  /** Gives a request to the thread that runs its shard. */
   #toThread(link: ClientLink, frame: Frame, { thread }: DistantShard): void {
     if (this.#host.toThreads!.forward(link, thread, frame)) return;
     refuse(link, frame, "overloaded", `Too much waits for thread ${thread} of this node`);
@@ -107,7 +107,7 @@ export class NodeRequests {
     else refuseStarting(link, frame, nodeId, missing);
   }
 
-  /** Answers for this node, or passes the question on to another one. */
+  /** Responds with this node's status, or relays the request to the node that it names. */
   #answerNodeStatus(link: ClientLink, frame: Frame, about: NodeId | undefined): void {
     const { config: { nodeId }, members, toNodes } = this.#host;
     if (about === undefined || about === nodeId) {

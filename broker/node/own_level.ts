@@ -1,5 +1,6 @@
 /**
- * The feature level that this node tells others, and whether they are too old for what its logs have.
+ * Tracks the feature level that this node announces, and detects peers that are too old for its
+ * logs.
  *
  * @module
  */
@@ -8,7 +9,6 @@ import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import { type ToldLevel, toldLevel, understoodBy } from "../cluster/feature_levels.ts";
 
-/** See the module comment. */
 export class OwnLevel {
   readonly #holds: boolean;
   readonly #levels: () => Iterable<number>;
@@ -16,9 +16,9 @@ export class OwnLevel {
   #told: ToldLevel;
 
   /**
-   * @param holds Whether this node holds an upgrade off.
-   * @param levels Those of its shards, as far as it has applied their logs.
-   * @param heldLevel The level that it holds, if not that of the previous release.
+   * @param holds Whether this node defers finalization of an upgrade.
+   * @param levels The applied feature levels of its shards.
+   * @param heldLevel The level to stay at, if not that of the previous release.
    */
   constructor(holds: boolean, levels: () => Iterable<number>, heldLevel?: number) {
     this.#holds = holds;
@@ -27,19 +27,22 @@ export class OwnLevel {
     this.#told = toldLevel(holds, [], heldLevel);
   }
 
-  /** What others are told. */
+  /** The announced level. */
   get told(): ToldLevel {
     return this.#told;
   }
 
-  /** Looks whether a log has by now what this node holds off. Returns whether there is something else to tell. */
+  /**
+   * Checks whether a shard has reached the deferred level. Returns whether the announced level
+   * changed.
+   */
   check(): boolean {
     if (this.#told.level === FEATURE_LEVEL) return false;
     this.#told = toldLevel(this.#holds, this.#levels(), this.#heldLevel);
     return this.#told.level === FEATURE_LEVEL;
   }
 
-  /** Why another node cannot take part; `undefined` if it understands what the logs of this one have. */
+  /** The reason to reject a peer; `undefined` if it supports the level of this node's logs. */
   whyTooOld(node: NodeId, told: ToldLevel): string | undefined {
     const level = Math.max(0, ...this.#levels());
     if (understoodBy(told) >= level) return undefined;

@@ -1,9 +1,10 @@
 /**
- * This node as one of the list of nodes: it keeps the newest list in its directory, sees to it that the list says where
- * others reach it, and ends when it was removed.
+ * Maintains this node's membership: persists the newest member list, keeps its own address in the
+ * list current, and stops the node when it is removed.
  *
- * A node that starts at a new address has told those that it has connected with (`peer_places.ts`); the list tells all
- * others. If all nodes have moved while none was running, the list is of no use: then the node asks where `--join` says.
+ * A node that starts at a new address announces it to the peers that it connects to
+ * (`peer_places.ts`); the rest learn it from the list. If all nodes moved while none was running,
+ * the list is useless, and the node queries the `--join` addresses.
  *
  * @module
  */
@@ -21,19 +22,18 @@ import type { Members } from "../cluster/members.ts";
 import type { ClusterMember, NodeConfig } from "../common/config.ts";
 import type { Logger } from "../common/logger.ts";
 
-/** How long a node reaches none of the others before it asks elsewhere, in milliseconds. */
+/** How long a node may reach no peer before it queries the `--join` addresses. */
 const ALONE_MS_MAX = 5_000;
 
-/** Where others reach a node, with the port that it got if it was told none. */
+/** The node's advertised peer address, with the bound port if none was configured. */
 export function ownPeerAddress({ nodeId, cluster }: NodeConfig, bound: Address): Address {
   const { hostname, port } = cluster.find(({ id }) => id === nodeId)!.peerAddress;
   return { hostname, port: port || bound.port };
 }
 
-/** The node, as far as this goes. */
 interface MembershipHost {
   readonly nodeId: NodeId;
-  /** Where others reach this node. */
+  /** The advertised peer address. */
   readonly address: Address;
   readonly members: Members;
   readonly directory: DataDirectory;
@@ -41,22 +41,20 @@ interface MembershipHost {
   readonly client: Pick<ClusterClient, "submit">;
   readonly clock: Clock;
   readonly log: Logger;
-  /** Whether a node can be reached. */
   isConnected(node: NodeId): boolean;
-  /** Asks for the list of nodes where `--join` says, if it does. */
+  /** Fetches the member list from the `--join` addresses, if there are any. */
   look(): Promise<MemberList | undefined>;
-  /** The node is to end: as it was removed, or as the disk fails. */
+  /** Stops the node after its removal or a disk failure. */
   end(reason: Error): void;
 }
 
-/** See the module comment. */
 export class OwnMembership {
   readonly #host: MembershipHost;
   #aloneSinceMs: number | undefined;
-  /** The list is being written to the directory. */
+  /** The pending write of the list to the directory. */
   #noting: Promise<void> | undefined;
   #isClosed = false;
-  /** The list is being changed, or asked for. */
+  /** Set while the list is being changed or fetched. */
   #isBusy = false;
 
   constructor(host: MembershipHost) {
@@ -64,7 +62,7 @@ export class OwnMembership {
     host.members.watch(() => this.#changed());
   }
 
-  /** The shards run from now on. `named` are the nodes that this one was started with. */
+  /** Call when the shards start. `named` are the nodes in `--cluster`. */
   begin(named: readonly Pick<ClusterMember, "id">[]): void {
     const { log, members } = this.#host;
     const strangers = named.filter(({ id }) =>
@@ -81,13 +79,13 @@ export class OwnMembership {
     if (!this.#isClosed) this.#leave();
   }
 
-  /** Writes nothing more to the directory, once this is done. */
+  /** Stops writing to the directory, and waits for the pending write. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#noting;
   }
 
-  /** Looks whether the list is right; called again and again. */
+  /** Checks that the member list is correct. Call periodically. */
   check(): void {
     if (this.#isBusy) return;
     const work = this.#isLost
@@ -107,7 +105,9 @@ export class OwnMembership {
     else this.#noting ??= this.#note();
   }
 
-  /** Notes the newest list. While many shards follow a change, most of the lists in between are left out. */
+  /**
+   * Persists the newest list. Intermediate lists are skipped when changes come in quick succession.
+   */
   async #note(): Promise<void> {
     const { members, directory, identity, end } = this.#host;
     try {
@@ -120,7 +120,9 @@ export class OwnMembership {
     this.#noting = undefined;
   }
 
-  /** The cluster has let this node go: it ends, and does not start again from its directory. */
+  /**
+   * Marks the directory as removed, so that the node cannot restart from it, and stops the node.
+   */
   #leave(): void {
     const { nodeId, directory, end } = this.#host;
     directory.setStanding("removed").then(
@@ -129,13 +131,13 @@ export class OwnMembership {
     );
   }
 
-  /** Whether the list has another address of this node, and the right one would be of use to the others. */
+  /** Whether the listed address of this node is outdated, and peers could reach the new one. */
   get #hasMoved(): boolean {
     const { nodeId, address, members } = this.#host;
     if (members.list === undefined) return false;
     const listed = members.nodes.find(({ id }) => id === nodeId)?.peerAddress;
     if (listed === undefined || formatAddress(listed) === formatAddress(address)) return false;
-    // Whoever is alone has nobody to tell, but may have company one day.
+    // A single node updates its address too, because peers may join later.
     const others = members.nodes.filter(({ id }) => id !== nodeId);
     return isReachableFrom(address, address) &&
       others.every((node) => isReachableFrom(address, node.peerAddress));
@@ -152,7 +154,7 @@ export class OwnMembership {
     }
   }
 
-  /** Whether this node has reached none of the others for a while. */
+  /** Whether this node has reached no peer for `ALONE_MS_MAX`. */
   get #isLost(): boolean {
     const { members: { others }, clock, isConnected } = this.#host;
     if (others.length === 0 || others.some(isConnected)) {

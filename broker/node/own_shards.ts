@@ -1,8 +1,8 @@
 /**
- * The replicas that a node has of all shards, in all of its threads, and how many shards there are.
+ * Opens and counts a node's replicas across all of its threads.
  *
- * A node notes how many it has before they run. What was made and not noted has promised nothing, and what is noted and
- * missing was lost. So after a crash it is always clear which is which.
+ * The node persists its replica count before the replicas run. After a crash, a replica beyond that
+ * count has made no promises, and a missing one within it was lost.
  *
  * @module
  */
@@ -14,19 +14,16 @@ import type { KnownMembers } from "../cluster/members.ts";
 import type { ShardRunner } from "../shard/shard_runner.ts";
 import type { ShardThreads } from "../threads/shard_threads.ts";
 
-/** The node, as far as its shards are opened. */
 export interface ShardOwner {
   readonly directory: DataDirectory;
   readonly identity: ClusterIdentity;
   readonly members: KnownMembers;
-  /** The shards of this thread, and the other threads. */
   readonly runner: () => ShardRunner;
   readonly threads: ShardThreads | undefined;
-  /** The node cannot go on. */
+  /** Reports a fatal error. */
   fail(error: Error): void;
 }
 
-/** See the module comment. */
 export class OwnShards {
   readonly #owner: ShardOwner;
   #count = 0;
@@ -37,7 +34,7 @@ export class OwnShards {
     this.#owner = owner;
   }
 
-  /** How many shards the cluster began with; 0 while the node does not know. */
+  /** The cluster's initial shard count; 0 while unknown. */
   get firstCount(): number {
     const { identity } = this.#owner;
     return identity.isSure ? identity.firstShards : 0;
@@ -48,21 +45,21 @@ export class OwnShards {
     return this.#count;
   }
 
-  /** How many shards work, as far as shard 0 is known here. */
+  /** The number of active shards, according to the local replica of shard 0. */
   get workingCount(): number {
     const { identity, runner } = this.#owner;
     const count = runner().get(0)?.machine.shardNumbers?.count ?? 0;
     return Math.max(count, identity.firstShards);
   }
 
-  /** Of the data directory: another one after every wipe. */
+  /** Identifies the data directory. Changes with every wipe. */
   get incarnation(): string {
     return this.#owner.directory.meta.incarnation;
   }
 
   /**
-   * Opens what this node has, and does not let it run yet. A node that joins the cluster begins with shard 0. Returns
-   * what each replica knew, shard by shard.
+   * Opens the replicas without starting them. A joining node opens only shard 0. Returns each
+   * replica's initial term, by shard.
    */
   async open(isFounder: boolean): Promise<ReplicaTerm[]> {
     const { directory, identity } = this.#owner;
@@ -72,7 +69,9 @@ export class OwnShards {
     return Array.from({ length: count }, (_, id) => firstTerms.get(id)!);
   }
 
-  /** Makes replicas until there are so many, and lets them run. If there are fewer afterwards, the node is at its end. */
+  /**
+   * Creates and starts replicas up to `count`. If there are fewer afterwards, the node is stopping.
+   */
   async add(count: number, isFounder: boolean): Promise<void> {
     if (this.#isClosed) return;
     this.#adding = this.#add(count, isFounder).catch((error) => this.#owner.fail(error));
@@ -81,18 +80,22 @@ export class OwnShards {
 
   async #add(count: number, isFounder: boolean): Promise<void> {
     const { directory, members, runner, threads } = this.#owner;
-    // A founder may go on with what it made before a crash. Others begin anew, unless nobody else has the shard.
+    // An initial member may reuse what it created before a crash. Other nodes start over, unless
+    // they have the only copy.
     for (let id = this.#count; id < count && !isFounder && members.hasCopies; id++) {
       await directory.giveUp(id);
     }
     await this.#open(count, isFounder);
-    // Otherwise they are about to be closed.
+    // Do not start replicas that are about to be closed.
     if (this.#isClosed) return;
     runner().run();
     threads?.run();
   }
 
-  /** Opens the shards that are missing, and notes that this node has them. Returns by shard what each replica knew. */
+  /**
+   * Opens the missing shards and persists the new count. Returns each replica's initial term, by
+   * shard.
+   */
   async #open(count: number, isFounder: boolean): Promise<Map<number, ReplicaTerm>> {
     const { directory, identity, runner, threads } = this.#owner;
     const ids = Array.from({ length: count }, (_, id) => id).slice(this.#count);
@@ -111,7 +114,7 @@ export class OwnShards {
         firstShards,
       }),
     ];
-    // If one fails, the other must not go on making files while the node ends.
+    // If one fails, the other must not keep creating files during shutdown.
     await Promise.allSettled(opening);
     const opened = await Promise.all(opening);
     const { standing, shards } = directory.meta;
@@ -120,7 +123,7 @@ export class OwnShards {
     return new Map(opened.flatMap((terms) => [...terms ?? []]));
   }
 
-  /** No more shards are added. Resolves when nothing is being opened any more. */
+  /** Stops adding shards, and waits for those that are being opened. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#adding;
