@@ -1,9 +1,11 @@
 /**
- * The commands in the log of a shard: for each its number, who may have it written, since when, and its fields.
+ * The commands in a shard's log, each with its code, allowed senders, feature level and fields.
  *
- * They are declared only here. The types (`commands.ts`), the bytes (`wire/commands/command_codec.ts`), what a node
- * takes from others, and the table in `docs/PROTOCOL.md` follow. A new command is a row with a new number, a case in
- * `machine.ts`, and whoever proposes it. If older versions do not know it, it needs a level (`feature_level.ts`).
+ * This table is the only declaration. The types (`commands.ts`), the encoding
+ * (`wire/commands/command_codec.ts`), the commands that a node accepts, and the table in
+ * `docs/PROTOCOL.md` derive from it. To add a command, add a row with a new code, a case in
+ * `machine.ts`, and the code that proposes it. A command unknown to older versions needs a feature
+ * level (`feature_level.ts`).
  *
  * @module
  */
@@ -18,12 +20,14 @@ import type { DeathReason } from "./transfer.ts";
 import type { QueueSettings } from "./settings.ts";
 import { FEATURES } from "./feature_level.ts";
 
-/** Who may have a command written: clients, by a request; other nodes, as it is; the leader of the shard, by itself. */
+/**
+ * The origin of a command: a client request, another node (forwarded as is), or the shard's leader.
+ */
 export type Sender = "client" | "node" | "leader";
 
-/** What a field can be. `wire/commands/command_codec.ts` has a reader for each. */
+/** The field types. `wire/commands/command_codec.ts` has a reader for each. */
 export interface FieldTypes {
-  /** A whole number of 0 or more. */
+  /** A non-negative integer. */
   readonly uint: number;
   readonly uints: readonly number[];
   readonly integer: number;
@@ -46,29 +50,28 @@ export interface FieldTypes {
   readonly deathReason: DeathReason;
 }
 
-/** All there is to know of a command, but what it does. */
 export interface CommandDeclaration {
-  /** Its first byte. Part of the disk format: a number is never used again. */
+  /** The first byte of the command. Part of the disk format: codes are never reused. */
   readonly code: number;
   readonly from: readonly Sender[];
-  /** The feature level from which on it may be in the log. @default {0} */
+  /** The lowest feature level at which it may appear in the log. @default {0} */
   readonly level?: number;
   /**
-   * The type of each field, with a `?` behind it where the field may be absent. Commands without are packed: they have
-   * an interface in `commands.ts`, and a codec of their own.
+   * The type of each field, with a `?` suffix if it is optional. Commands without `fields` are
+   * packed: they have an interface in `commands.ts` and their own codec.
    */
   readonly fields?: { readonly [name: string]: keyof FieldTypes | `${keyof FieldTypes}?` };
 }
 
 export const COMMANDS = {
-  // Messages of clients.
+  // Client messages.
 
   publish: { code: 1, from: ["client"] },
   settle: { code: 2, from: ["client"] },
   settleAndPublish: { code: 20, from: ["client"] },
   /**
-   * Lease ready messages of a partition to no session: whoever knows the delivery settles it, by a `settle` of session
-   * 0.
+   * Lease ready messages without a session. Any caller that has the delivery can settle it with a
+   * `settle` of session 0.
    */
   receive: {
     code: 62,
@@ -77,15 +80,19 @@ export const COMMANDS = {
     fields: {
       partitionId: "uint",
       countMax: "uint",
-      /** How long; 0 for as long as the queue says. */
+      /** 0 uses the queue's setting. */
       leaseMs: "uint",
-      /** Whether the leases belong to everybody who receives the messages in this way. */
+      /** Whether the leases are shared by all callers that receive with this flag. */
       shared: "boolean?",
-      /** Whether several messages of a key may come together, in their order, where the queue is in order by key. */
+      /**
+       * With key order: whether several messages of one key may be delivered together, in order.
+       */
       keyRuns: "boolean?",
     },
   },
-  /** Remove a message that is ready or delayed. A repeat is refused, as the message is gone. */
+  /**
+   * Remove a ready or delayed message. A retry is rejected, because the message no longer exists.
+   */
   removeMessage: { code: 24, from: ["client"], fields: { partitionId: "uint", offset: "uint" } },
   /** Make a delayed message ready now. Rejected if the message is not delayed. */
   promoteMessage: {
@@ -94,26 +101,26 @@ export const COMMANDS = {
     level: FEATURES.promotions,
     fields: { partitionId: "uint", offset: "uint" },
   },
-  /** Remove all messages of a partition that nobody holds. */
+  /** Remove all unleased messages of a partition. */
   purgePartition: {
     code: 18,
     from: ["client"],
     fields: {
       partitionId: "uint",
-      /** Whether those go, too, that somebody holds. Not before feature level 2. */
+      /** Also remove leased messages. Requires feature level 2. */
       leased: "boolean?",
     },
   },
   /**
-   * Put acked messages back into a partition, as far as its history has them: those that were acked
-   * at `sinceMs` or later, by an entry up to `untilIndex`. A repeat finds none.
+   * Requeue the messages in a partition's history that were acked at or after `sinceMs`, by an
+   * entry up to `untilIndex`. A retry finds none.
    */
   replay: {
     code: 45,
     from: ["client"],
     fields: {
       partitionId: "uint",
-      /** By the time of the log. */
+      /** In log time. */
       sinceMs: "uint",
       untilIndex: "uint",
     },
@@ -122,9 +129,12 @@ export const COMMANDS = {
   // Messages between queues.
 
   transfer: { code: 21, from: ["node"] },
-  /** Messages of this shard's outbox have arrived. Idempotent. */
+  /** Transfers from this shard's outbox were stored by their targets. Idempotent. */
   transferDone: { code: 22, from: ["node"], fields: { ids: "uints" } },
-  /** A partition has rejected transfers of this shard's outbox, as their keys have moved to another one. Idempotent. */
+  /**
+   * A partition rejected transfers from this shard's outbox because their keys moved to another
+   * partition. Idempotent.
+   */
   rerouteTransfers: {
     code: 120,
     from: ["node"],
@@ -139,22 +149,25 @@ export const COMMANDS = {
       takenId: "uint",
     },
   },
-  /** A dead letter of this shard's outbox has arrived that was a request: it goes on to who has asked. Idempotent. */
+  /**
+   * A request from this shard's outbox reached its dead-letter queue: forward it to the requester.
+   * Idempotent.
+   */
   answerRequest: {
     code: 67,
     from: ["node"],
     level: FEATURES.replies,
     fields: {
-      /** Of the transfer. */
+      /** The transfer id. */
       id: "uint",
-      /** The queue for the answers to who has asked. */
+      /** The requester's reply queue. */
       queue: "text",
     },
   },
 
-  // Redrives that go on by themselves.
+  // Redrives run by the cluster.
 
-  /** Begin to bring back the dead letters that are in a partition now. A repeat begins no second redrive. */
+  /** Start a redrive of the dead letters currently in a partition. Idempotent. */
   startRedrive: {
     code: 84,
     from: ["client"],
@@ -163,12 +176,12 @@ export const COMMANDS = {
       partitionId: "uint",
       /** Chosen by the client. */
       id: "text",
-      /** Where all go; without it, each goes back to the queue that it died in. */
+      /** The target queue. By default, each message returns to its source queue. */
       to: "text?",
-      /** Only those that died in this queue. */
+      /** Select only dead letters from this source queue. */
       diedIn: "text?",
       ratePerSecond: "uint?",
-      /** Who begins it; absent in an open cluster. */
+      /** The user who starts it; absent without authentication. */
       user: "text?",
       // The fields below need the feature `selectiveRedrives`. See `Redrive`.
       deathReason: "deathReason?",
@@ -177,40 +190,40 @@ export const COMMANDS = {
       awaited: "boolean?",
     },
   },
-  /** Have no more letters go back. Idempotent. */
+  /** Stop a redrive. Idempotent. */
   cancelRedrive: {
     code: 85,
     from: ["client"],
     level: FEATURES.redrives,
     fields: { partitionId: "uint", id: "text" },
   },
-  /** Send the next letters of a redrive on their way. */
+  /** Put the next dead letters of a redrive in the outbox. */
   moveDeadLetters: {
     code: 86,
     from: ["leader"],
     level: FEATURES.redrives,
     fields: {
       partitionId: "uint",
-      /** The redrive. */
+      /** The redrive id. */
       id: "text",
-      /** How far it has come: if that is not so any more, nothing happens. */
+      /** The redrive's expected position. The command has no effect if the position differs. */
       fromOffset: "uint",
-      /** All letters below have had their turn then. */
+      /** The position afterward: all lower offsets are processed. */
       nextOffset: "uint",
-      /** How many of them stay. */
+      /** The number of processed dead letters that are skipped. */
       left: "uint",
       letters: "letters",
       // The fields below need the feature `selectiveRedrives`.
       /** The priority that is being scanned. Like `fromOffset`, it identifies a late command. */
       priority: "uint?",
-      /** The letters counted in `left`, for an awaited redrive. */
+      /** The dead letters counted in `left`, for an awaited redrive. */
       skipped: "skipped?",
       /** The ids of the redrive that were found, and the offset of each. */
       ids: "texts?",
       idOffsets: "uints?",
     },
   },
-  /** The queue that all letters were to go to is gone. */
+  /** The redrive's target queue was deleted. */
   failRedrive: {
     code: 87,
     from: ["leader"],
@@ -224,31 +237,35 @@ export const COMMANDS = {
     code: 3,
     from: ["client", "node"],
     fields: {
-      /** How long the session outlives its connection, before others get its messages. */
+      /** How long the session outlives its connection before its messages are redelivered. */
       timeoutMs: "uint",
-      /** For people: `queue info` shows it. */
+      /** Display name, shown by `queue info`. */
       clientName: "text",
       /**
-       * The name under which it publishes. It goes on where the last session of that name ended. If
-       * that session is still alive, this ends it.
+       * The producer name. The session resumes where the last session with that name ended, and
+       * closes that session if it is still open.
        */
       producer: "text?",
-      /** Who opens it; absent in an open cluster. */
+      /** The user who opens it; absent without authentication. */
       user: "text?",
       /**
-       * The session is one of another shard, and has this id here (`foreign_ids.ts`): it uses a partition that has
-       * moved. Its client attaches it next. If it is known here already, nothing happens.
+       * Set for a session of another shard that uses a moved partition: its id in this shard
+       * (`foreign_ids.ts`). The client attaches it next. No effect if the session already exists
+       * here.
        */
       sessionId: "uint?",
-      /** Whether it was just opened in the other shard. Only then it takes the name of a producer away from another session. */
+      /**
+       * Whether the session was just opened in the other shard. Only then does it take over a
+       * producer name from another session.
+       */
       isNew: "boolean?",
     },
   },
-  /** The session has a connection again. */
+  /** The session reconnected. */
   attachSession: { code: 4, from: ["client"], fields: { sessionId: "uint" } },
   /**
-   * The session lost a connection: its time-out starts, unless it has been attached again since.
-   * Without that condition, late news of an old connection would cut off the new one.
+   * The session lost a connection. Its timeout starts unless it has since been reattached. Without
+   * that condition, a late report about an old connection would detach the new one.
    */
   detachSession: {
     code: 5,
@@ -259,9 +276,9 @@ export const COMMANDS = {
       attachIndex: "uint",
     },
   },
-  /** The client ends its session. The messages that it holds are ready again at once. */
+  /** Close a session and release its leased messages immediately. */
   closeSession: { code: 6, from: ["client", "leader"], fields: { sessionId: "uint" } },
-  /** Start a consumer of a partition, or change it. Idempotent. */
+  /** Create or update a consumer of a partition. Idempotent. */
   attachConsumer: {
     code: 7,
     from: ["client"],
@@ -270,15 +287,15 @@ export const COMMANDS = {
       /** Chosen by the client, unique within its session. */
       consumerId: "uint",
       partitionId: "uint",
-      /** How many messages it may hold at once, 1 or more. */
+      /** The maximum number of leased messages, at least 1. */
       prefetch: "uint",
-      /** Whether the client is to be told, once, when nothing is ready: by a `drained` effect. */
+      /** Notify the client once, with a `drained` effect, when no message is ready. */
       drain: "boolean",
-      /** How long it holds a message; 0 for as long as the queue says. */
+      /** The lease duration; 0 uses the queue's setting. */
       leaseMs: "uint?",
     },
   },
-  /** The client ends a consumer. The messages that it holds are ready again at once. */
+  /** Remove a consumer and release its leased messages immediately. */
   detachConsumer: {
     code: 8,
     from: ["client"],
@@ -287,9 +304,12 @@ export const COMMANDS = {
 
   // The shard itself.
 
-  /** The first command of a new leader. Every session gets its full time-out again, to find that leader. */
+  /**
+   * The first command of a new leader. Restarts every session's timeout, so that clients have time
+   * to find the leader.
+   */
   beginTerm: { code: 9, from: ["leader"], fields: {} },
-  /** Does nothing itself. Its timestamp lets time pass on a quiet shard. */
+  /** A no-op whose timestamp advances log time on an idle shard. */
   tick: {
     code: 10,
     from: ["client", "leader"],
@@ -298,11 +318,11 @@ export const COMMANDS = {
       mark: "uint?",
     },
   },
-  /** All nodes understand this feature level: the shard follows its rules from here on. */
+  /** All nodes support this feature level: the shard follows its rules from this entry on. */
   raiseLevel: { code: 46, from: ["node", "leader"], fields: { level: "level" } },
   /**
-   * Clocks were set: from here on, the calendar is this far ahead of the time of the log, or behind
-   * it where the number is negative. The time of the log goes on evenly.
+   * The wall clock was adjusted: from this entry on, it is `aheadMs` ahead of log time (behind, if
+   * negative). Log time does not jump.
    */
   setCalendar: {
     code: 47,
@@ -311,9 +331,9 @@ export const COMMANDS = {
     fields: { aheadMs: "integer" },
   },
 
-  // Partitions. The keeper of the catalog proposes these.
+  // Partitions. The catalog keeper proposes these.
 
-  /** A partition comes to live in this shard. Idempotent. */
+  /** Create a partition in this shard. Idempotent. */
   createPartition: {
     code: 11,
     from: ["node"],
@@ -332,7 +352,7 @@ export const COMMANDS = {
       feedPartitions: "uints?",
     },
   },
-  /** The queue of a partition has changed. Idempotent; an older revision than the last one is ignored. */
+  /** Apply a change of a partition's queue. Idempotent; older revisions are ignored. */
   updatePartition: {
     code: 17,
     from: ["node"],
@@ -350,8 +370,8 @@ export const COMMANDS = {
     },
   },
   /**
-   * Texts that are unique for a time, as an old partition of a growing queue remembers them: they belong to this new one
-   * from now on. Idempotent.
+   * Hand over deduplication window entries from an old partition of a growing queue to this new
+   * one. Idempotent.
    */
   inheritTexts: {
     code: 66,
@@ -361,7 +381,7 @@ export const COMMANDS = {
       partitionId: "uint",
       /** The number of the old partition. */
       from: "uint",
-      /** When they were sent, by the time of its log. */
+      /** When the entries were sent, in the old partition's log time. */
       atMs: "uint",
       /** Whether these are the last ones. */
       isLast: "boolean",
@@ -371,28 +391,31 @@ export const COMMANDS = {
   /** Delete a partition with everything in it. Idempotent. */
   deletePartition: { code: 12, from: ["node"], fields: { partitionId: "uint" } },
 
-  // Partitions that move. The keeper of moves proposes these; `flowmq restore` has partitions arrive in the same way.
+  // Partition moves. The move keeper proposes these; `flowmq restore` imports partitions the same
+  // way.
 
-  /**
-   * A partition that is to move stands still from now on, so that its state can be copied to its new shard.
-   * Idempotent.
-   */
+  /** Freeze a moving partition, so that its state can be copied to the new shard. Idempotent. */
   closePartition: {
     code: 51,
     from: ["node"],
     level: FEATURES.queueMoves,
     fields: { partitionId: "uint" },
   },
-  /** A partition that was closed here, or was to move here, lives in another shard. Idempotent. */
+  /**
+   * A partition that was closed here, or was to move here, now belongs to another shard.
+   * Idempotent.
+   */
   leavePartition: {
     code: 52,
     from: ["node"],
     level: FEATURES.queueMoves,
     fields: {
       partitionId: "uint",
-      /** The revision of its queue's info that it knew when it was closed, or by which it stays. */
+      /**
+       * The queue revision at which the partition was closed, or at which its move was canceled.
+       */
       revision: "uint",
-      /** Where it lives. */
+      /** The shard that has the partition. */
       shard: "uint",
     },
   },
@@ -401,44 +424,46 @@ export const COMMANDS = {
 
   // The catalog, in shard 0.
 
-  /** Make a queue. One that exists with the same settings is fine. */
+  /** Create a queue. Succeeds if it exists with the same settings. */
   createQueue: {
     code: 13,
     from: ["client", "node"],
     fields: {
       name: "text",
       settings: "settings",
-      /** How many shards the cluster has. Partitions are spread over them. */
+      /** The cluster's shard count, for placing partitions. */
       shardCount: "uint",
-      /** An existing queue is fine whatever its settings, as a client only wants to publish. */
+      /** Accept an existing queue with any settings. For clients that only want to publish. */
       acceptExisting: "boolean",
     },
   },
-  /** Change a queue. What is absent stays as it is. */
+  /** Update a queue. Absent fields are unchanged. */
   editQueue: {
     code: 16,
     from: ["client"],
     fields: {
       name: "text",
       settings: "someSettings",
-      /** Whether its messages wait. */
       paused: "boolean?",
-      /** How many shards the cluster has. New partitions are spread over them. */
+      /** The cluster's shard count, for placing new partitions. */
       shardCount: "uint?",
     },
   },
-  /** Delete a queue. The keeper has its partitions deleted. */
+  /** Delete a queue. The catalog keeper then deletes its partitions. */
   deleteQueue: {
     code: 14,
     from: ["client", "leader"],
     fields: {
       name: "text",
-      /** Only if it is this queue, and nobody has changed it since. Not before feature level 2. */
+      /** Delete only if the queue id and revision still match. Requires feature level 2. */
       queueId: "uint?",
       revision: "uint?",
     },
   },
-  /** Make a queue that comes back from a backup. Nobody uses it before `endRestoration`: its partitions are still to arrive. */
+  /**
+   * Create a queue for a restore. It is unusable until `endRestoration`, because its partitions
+   * have yet to be imported.
+   */
   restoreQueue: {
     code: 74,
     from: ["client"],
@@ -446,17 +471,16 @@ export const COMMANDS = {
     fields: {
       name: "text",
       settings: "settings",
-      /** Whether its messages wait. */
       paused: "boolean",
       /** See `PartitionIdentity`. */
       growingFrom: "uint?",
-      /** A random text, by which one restoration is told from others. */
+      /** A random string that identifies the restore. */
       restoration: "text",
-      /** How many shards the cluster has. Partitions are spread over them. */
+      /** The cluster's shard count, for placing partitions. */
       shardCount: "uint",
     },
   },
-  /** All partitions that a restoration brings have arrived: from now on its queues can be used. Idempotent. */
+  /** All partitions of a restore are imported: its queues become usable. Idempotent. */
   endRestoration: {
     code: 75,
     from: ["client"],
@@ -506,24 +530,26 @@ export const COMMANDS = {
     level: FEATURES.backupTimes,
     fields: { isPartial: "boolean" },
   },
-  /** Have the partitions of a queue move to other shards, while it is in use. */
+  /** Move the partitions of a queue to other shards while it stays in use. */
   moveQueue: {
     code: 55,
     from: ["client"],
     level: FEATURES.queueMoves,
     fields: {
       name: "text",
-      /** Where to: the first partition goes to the first shard, and so on, in turns. Without it, where the fewest live. */
+      /**
+       * The target shards, assigned to partitions round-robin. By default, the shards with the
+       * fewest partitions.
+       */
       shards: "uints?",
-      /** How many shards the cluster has. */
       shardCount: "uint",
     },
   },
-  /** Have the partitions of a queue stay that are to move. Those that are closed by now go on. */
+  /** Cancel the move of a queue. Partitions that are already closed continue to move. */
   cancelMove: { code: 60, from: ["client"], level: FEATURES.queueMoves, fields: { name: "text" } },
   /**
-   * A shard has carried out a task for a partition; or, as the action `drain`, the messages from before the queue grew
-   * have ended.
+   * A shard completed a partition task. The action `drain` reports that all messages from before
+   * the queue grew have ended.
    */
   partitionDone: {
     code: 15,
@@ -531,17 +557,17 @@ export const COMMANDS = {
     fields: {
       partitionId: "uint",
       /**
-       * Which task. Without it, a late "create" could pass for the "delete" that the catalog waits for:
-       * the info would go, and the partition would live on.
+       * The completed task. Without it, a late "create" could be mistaken for the pending "delete":
+       * the catalog would drop the queue and orphan the partition.
        */
       action: "partitionAction",
-      /** The revision of the queue's info that was carried out. There may be a newer one. @default {0} */
+      /** The queue revision that was applied. A newer one may exist. @default {0} */
       revision: "uint?",
-      /** Of a partition that was to move: the shard that has deleted it. It has to go from the other one, too. */
+      /** For a moving partition: the shard that deleted it. The other shard must delete it too. */
       shard: "uint?",
     },
   },
-  /** A partition lives in the shard that it was to move to. Idempotent. */
+  /** A partition arrived in its target shard. Idempotent. */
   partitionMoved: {
     code: 56,
     from: ["node"],
@@ -549,17 +575,17 @@ export const COMMANDS = {
     fields: {
       queueName: "text",
       partitionId: "uint",
-      /** The revision that the partition knew: this may be late news of an earlier move. */
+      /** The partition's queue revision, which detects a late report about an earlier move. */
       revision: "uint",
       shard: "uint",
     },
   },
 
-  // Users: shard 0 has them, and the others a copy.
+  // Users. Shard 0 owns them, and the other shards have a copy.
 
   /**
-   * Make a user, or change one. What is absent stays as it is. Each token is a new one, so a command with a token that
-   * the user has is a repeat, and changes nothing.
+   * Create or update a user. Absent fields are unchanged. Tokens are never reused, so a command
+   * that adds an existing token is a retry and has no effect.
    */
   setUser: {
     code: 48,
@@ -567,19 +593,18 @@ export const COMMANDS = {
     level: FEATURES.users,
     fields: {
       name: "text",
-      /** Whether the user is to be made. */
       create: "boolean",
       allow: "texts?",
       /** `createdAtMs` becomes the date of the command. There is no `secret` before feature level 2. */
       addToken: "token?",
-      /** The hash, or as many of its first digits as tell it from the user's others. */
+      /** The token's hash, or a prefix that is unique among the user's tokens. */
       removeToken: "text?",
     },
   },
   removeUser: { code: 49, from: ["client"], level: FEATURES.users, fields: { name: "text" } },
   /**
-   * Bring the copy up to date. Idempotent. The reply has the revision of the shard: what is older, or leaves out changes
-   * that the shard does not have, changes nothing.
+   * Update the shard's copy of the users, and return its revision. Idempotent. Has no effect if the
+   * update is stale, or builds on changes that the shard lacks.
    */
   copyUsers: {
     code: 50,
@@ -589,7 +614,7 @@ export const COMMANDS = {
     fields: { since: "uint", revision: "uint", users: "users" },
   },
 
-  /** Add the users of a backup that are not there. Idempotent. */
+  /** Add the users of a backup that do not exist yet. Idempotent. */
   restoreUsers: {
     code: 76,
     from: ["client"],
@@ -599,87 +624,86 @@ export const COMMANDS = {
 
   // The number of shards, in shard 0: see `shard_numbers.ts`.
 
-  /** There are to be more shards. */
+  /** Start adding shards. */
   addShards: {
     code: 57,
     from: ["client"],
     level: FEATURES.addedShards,
     fields: {
-      /** How many there are, unless shard 0 knows better. */
+      /** The current count, unless shard 0 has recorded one. */
       from: "uint",
-      /** How many there are to be. */
+      /** The target count. */
       to: "uint",
     },
   },
   /**
-   * A node asks whether it may found the new shards, as one that has never had a replica of them. Later it tells that it
-   * has its replicas.
+   * A node that has never had replicas of the new shards requests to bootstrap them as an initial
+   * member. Later, it reports that it has its replicas.
    */
   foundShards: {
     code: 58,
     from: ["node"],
     level: FEATURES.addedShards,
     fields: {
-      /** How many shards there are to be. */
+      /** The target shard count. */
       count: "uint",
       node: "uint",
-      /** Of its data directory. */
+      /** The incarnation of its data directory. */
       incarnation: "text",
       hasReplicas: "boolean?",
     },
   },
-  /** The new shards work: there are this many now. */
+  /** The new shards are running; `count` is the new total. */
   shardsAdded: { code: 59, from: ["node"], level: FEATURES.addedShards, fields: { count: "uint" } },
 
   // The nodes of the cluster, in shard 0: see `member_table.ts`.
 
-  /** Who is there. Only the first such command counts. */
+  /** Record the initial member list. Only the first such command has an effect. */
   beginMembers: {
     code: 68,
     from: ["leader"],
     level: FEATURES.members,
     fields: {
-      /** A random text, by which nodes tell this cluster from others. */
+      /** A random string that identifies the cluster. */
       uid: "text",
       nodes: "nodes",
       shardCount: "uint",
     },
   },
-  /** A node with an empty directory joins. It gets a number that no node has had. */
+  /** Add a node with an empty data directory. It gets an id that was never used. */
   addNode: {
     code: 69,
     from: ["client"],
     level: FEATURES.members,
     fields: {
       peerAddress: "text",
-      /** Of its data directory. */
+      /** The incarnation of its data directory. */
       incarnation: "text",
-      /** Who lets it in, if that user may do so only a few times. */
+      /** The authorizing user, if that user may add only a limited number of nodes. */
       user: "text?",
     },
   },
-  /** Let a node go. */
   removeNode: {
     code: 70,
     from: ["client", "leader"],
     level: FEATURES.members,
     fields: { node: "uint" },
   },
-  /** The other nodes reach a node at another address now. */
+  /** Change a node's peer address. */
   moveNode: {
     code: 71,
     from: ["node"],
     level: FEATURES.members,
     fields: { node: "uint", peerAddress: "text" },
   },
-  /** Have a node lead no shard, or let it lead again. */
+  /** Drain a node, so that it leads no shard, or undo that. */
   drainNode: {
     code: 72,
     from: ["client"],
     level: FEATURES.members,
     fields: { node: "uint", isDrained: "boolean" },
   },
-  /** The replicas of a shard are in line with this revision of the list. */
+  /** The replicas of a shard match this revision of the member list. */
   followMembers: {
     code: 73,
     from: ["node"],
@@ -694,7 +718,7 @@ export const COMMANDS = {
 
   // Schedules.
 
-  /** Make a schedule, unless there is one that does the same. */
+  /** Create a schedule, unless an identical one exists. */
   addSchedule: {
     code: 30,
     from: ["client"],
@@ -703,49 +727,50 @@ export const COMMANDS = {
       id: "text",
       timing: "timing",
       message: "message",
-      /** When it is due first. */
+      /** The first due time. */
       nextMs: "uint",
-      /** Whether a schedule that does something else is changed; that takes feature level 2. */
+      /** Whether to replace a different schedule with this id. Requires feature level 2. */
       replace: "boolean?",
     },
   },
   removeSchedule: { code: 31, from: ["client"], fields: { partitionId: "uint", id: "text" } },
   /** Pause a schedule. Idempotent. */
   pauseSchedule: { code: 32, from: ["client"], fields: { partitionId: "uint", id: "text" } },
-  /** Let a paused schedule go on. Idempotent. */
+  /** Resume a paused schedule. Idempotent. */
   resumeSchedule: {
     code: 33,
     from: ["client"],
     fields: {
       partitionId: "uint",
       id: "text",
-      /** The schedule that `nextMs` was worked out for: another one may have its id by now. */
+      /**
+       * The schedule that `nextMs` was computed for. Another schedule may have taken its id since.
+       */
       number: "uint",
-      /** When it is due next. */
+      /** The next due time. */
       nextMs: "uint",
     },
   },
   fireSchedule: { code: 34, from: ["leader"] },
-  /** Clocks were set, and a schedule is due at another time than the one it waits for. */
+  /** Correct a schedule's due time after the wall clock was adjusted. */
   planSchedule: {
     code: 61,
     from: ["leader"],
     level: FEATURES.scheduleUpdates,
     fields: {
       partitionId: "uint",
-      /** The schedule. */
+      /** Identifies the schedule. */
       number: "uint",
-      /** The time that it waited for when the new one was worked out. */
+      /** The stored due time when the new one was computed. */
       fromMs: "uint",
-      /** How far the calendar was ahead of the log then. */
+      /** The wall clock's offset from log time at that point. */
       aheadMs: "integer",
-      /** When it is due next; 0 for never. */
+      /** The next due time; 0 for never. */
       nextMs: "uint",
     },
   },
 } as const satisfies { readonly [kind: string]: CommandDeclaration };
 
-/** Looks a command up in the table. */
 export function declarationOf(kind: CommandKind): CommandDeclaration {
   return COMMANDS[kind];
 }

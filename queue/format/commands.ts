@@ -1,8 +1,9 @@
 /**
  * The commands in the Raft log of a shard. Nothing else changes its state.
  *
- * All ids are safe integers. A command is plain data; `wire/` turns it into bytes. `command_table.ts` declares them all.
- * Those with messages, and settles, are packed: what they have stands here.
+ * All ids are safe integers. A command is plain data, which `wire/` encodes. `command_table.ts`
+ * declares all commands. Settles and commands that carry messages are packed, and their fields are
+ * defined here.
  *
  * @module
  */
@@ -12,11 +13,13 @@ import type { MessageKeys, MessageLabels } from "./feeds.ts";
 import type { SnapshotPart } from "./machine_snapshot.ts";
 import type { TransferTarget } from "./transfer.ts";
 
-/** What the log says about a command. */
+/** The metadata of a command's log entry. */
 export interface CommandMeta {
   readonly index: number;
   readonly term: number;
-  /** Milliseconds since the epoch, from the leader's clock. For the machine, time never moves back. */
+  /**
+   * Milliseconds since the epoch, from the leader's clock. The machine never lets time go backward.
+   */
   readonly timestampMs: number;
 }
 
@@ -25,55 +28,66 @@ export interface PublishCommand {
   readonly kind: "publish";
   readonly sessionId: number;
   readonly partitionId: number;
-  /** The producer's number of the first message. Its messages to a partition are numbered from 0. */
+  /**
+   * The sequence number of the first message. Sequences start at 0 for each producer and partition.
+   */
   readonly baseSequence: number;
   readonly count: number;
-  /** Bytes of the messages, for the counts. The bodies stay in the log. */
+  /** The total size of the messages, for accounting. The bodies stay in the log. */
   readonly bytes: number;
   /**
-   * How many partitions the client knew of when it chose this one by the keys of the messages; 0 if it
-   * did not choose by key. @default {0}
+   * The partition count that the client used to route the messages by key; 0 if it did not route by
+   * key. @default {0}
    */
   readonly partitionCount?: number;
-  /** What the messages ask for, absent where they are plain and without keys. */
+  /** Per-message options; absent if no message has options or a key. */
   readonly details?: PublishDetails;
-  /** The keys and headers of the messages, for queues that feed others. */
+  /** The keys and headers of the messages, for fan-out. */
   readonly labels?: MessageLabels;
 }
 
-/** What each message of a batch asks for, read out of the bytes when somebody needs it. */
+/** The options of each message in a batch, decoded on demand. */
 export interface PublishDetails {
-  /** Whether a message asks for anything besides the order of its key. */
+  /** Whether any message has an option other than its key. */
   readonly hasOptions: boolean;
   at(position: number): MessageDetails;
 }
 
-/** What one message asks for. */
+/** The key and options of one message. */
 export interface MessageDetails {
   readonly key?: string;
-  /** It waits this long after it is published. */
+  /** The delivery delay, counted from the publish. */
   readonly delayMs?: number;
-  /** It waits until this time, in milliseconds since the epoch. */
+  /** The delivery time, in milliseconds since the epoch. */
   readonly atMs?: number;
-  /** It expires this long after it is published. */
+  /** The TTL, counted from the publish. */
   readonly ttlMs?: number;
   /** From 0 to 9; 9 goes first. */
   readonly priority?: number;
-  /** It is not stored while another message with the same text is alive. */
+  /** The deduplication key: the message is not stored while a live message has the same one. */
   readonly unique?: string;
-  /** With `unique`: instead, it is not stored for so long after the first message with the same text was. */
+  /**
+   * With `unique`: deduplicate for this long after the first message with the key was stored,
+   * instead.
+   */
   readonly uniqueForMs?: number;
-  /** With `unique`: its text counts only until it is first delivered. Not together with `uniqueForMs`. */
+  /** With `unique`: deduplicate only until the first delivery. Excludes `uniqueForMs`. */
   readonly uniqueUntil?: "delivery";
-  /** With `uniqueForMs`: another message with the text is a repeat only if it has the same digest. */
+  /**
+   * With `uniqueForMs`: a message with the same deduplication key is a duplicate only if its digest
+   * matches.
+   */
   readonly uniqueDigest?: string;
-  /** With `uniqueForMs`: the hash of its key or, without one, of its text, by which the partition is chosen. */
+  /**
+   * With `uniqueForMs`: the hash that selects the partition, of the message key or else the
+   * deduplication key.
+   */
   readonly placeHash?: number;
 }
 
 /**
- * What a consumer says about a message that it holds. Stored as one byte. `return` gives a message back without a
- * failure. Before feature level 2, a consumer ends instead.
+ * How a consumer settles a leased message. Stored as one byte. `return` releases a message without
+ * counting a failure; below feature level 2, the consumer is closed instead.
  */
 export const SettleOperation = { ack: 0, nack: 1, extend: 2, reject: 3, return: 4 } as const;
 export type SettleOperation = (typeof SettleOperation)[keyof typeof SettleOperation];
@@ -81,41 +95,49 @@ export type SettleOperation = (typeof SettleOperation)[keyof typeof SettleOperat
 /** The `consumerId` by which session 0 settles messages with shared leases. */
 export const EVERYBODY = 1;
 
-/** Ack, nack, extend, reject or return messages of one partition that a consumer holds, or that belong to no session. */
+/**
+ * Ack, nack, extend, reject or release messages of one partition, leased to a consumer or without a
+ * session.
+ */
 export interface SettleCommand {
   readonly kind: "settle";
-  /** 0 for messages that `receive` has leased. That takes feature level 2. */
+  /** 0 for messages leased by `receive`. Requires feature level 2. */
   readonly sessionId: number;
-  /** Of session 0: `EVERYBODY`, who settles by any delivery of a message, or 0. */
+  /** For session 0: `EVERYBODY`, which can settle with any delivery of a message, or 0. */
   readonly consumerId: number;
   readonly partitionId: number;
   readonly operation: SettleOperation;
   readonly offsets: readonly number[];
-  /** Which delivery of each message is meant. If that is not the current one, the message is left alone. */
+  /** The delivery of each message. A message whose current delivery differs is left unchanged. */
   readonly deliveryCounts: readonly number[];
-  /** How long the message waits; 0 for not at all. Without it, the back-off after a nack, and no time after a return. */
+  /**
+   * The redelivery delay; 0 for none. Defaults to the backoff for a nack, and to 0 for a release.
+   */
   readonly delayMs?: number;
-  /** For a nack, a reject or a return: why, in up to 1,024 bytes. For people. */
+  /** For a nack, reject or release: a human-readable reason of up to 1,024 bytes. */
   readonly reason?: string;
   /** The stack trace of the reason, for the dead letter. Ignored without the feature `errorStacks`. */
   readonly stack?: string;
-  /** For an extension of loose leases: how long they last from now on, instead of as long as before. */
+  /**
+   * When extending sessionless leases: the new duration, counted from now. Defaults to the previous
+   * duration.
+   */
   readonly leaseMs?: number;
 }
 
-/** What became of each offset of a settle command. Stored as one byte. */
+/** The result for each offset of a settle command. Stored as one byte. */
 export const SettleStatus = {
-  /** Done, or had been done before: acked messages stay acked. */
+  /** Applied, now or earlier: acked messages stay acked. */
   ok: 0,
-  /** This delivery is over, as its lease has ended, and the message is not acked. */
+  /** The lease of this delivery has ended, and the message is not acked. */
   leaseLost: 1,
-  /** Nothing was done, as another lease of the same command is lost. This one goes on. */
+  /** Not applied, because another lease in the same command was lost. This lease is still valid. */
   notDone: 2,
 } as const;
 export type SettleStatus = (typeof SettleStatus)[keyof typeof SettleStatus];
 
 /**
- * Ack messages and publish others: all or nothing. The new messages are in the entry, and go to
+ * Atomically ack messages and publish others. The new messages are stored in the entry, and reach
  * their queues through the outbox.
  */
 export interface SettleAndPublishCommand {
@@ -123,20 +145,20 @@ export interface SettleAndPublishCommand {
   readonly sessionId: number;
   readonly consumerId: number;
   readonly partitionId: number;
-  /** The acked messages, in rising order. */
+  /** The acked messages, in ascending order. */
   readonly offsets: readonly number[];
   readonly deliveryCounts: readonly number[];
-  /** The session's number of this command, by which a repeat is recognised. */
+  /** The command's sequence number within the session, which detects retries. */
   readonly sequence: number;
-  /** The client has the answers to all lower numbers: they are not repeated, and can be forgotten. */
+  /** The client has responses for all lower sequence numbers, so their records can be discarded. */
   readonly answeredBelow: number;
   /** Where each message of the entry goes. */
   readonly targets: readonly TransferTarget[];
 }
 
 /**
- * Messages from the outbox of a shard arrive in one partition: all or none. The keeper of that
- * outbox proposes these commands in the order of the ids.
+ * Atomically store messages from a shard's outbox in one partition. The outbox keeper proposes
+ * these commands in id order.
  */
 export interface TransferCommand {
   readonly kind: "transfer";
@@ -149,71 +171,76 @@ export interface TransferCommand {
   readonly count: number;
   /** Bytes of the messages, for the statistics. */
   readonly bytes: number;
-  /** What its messages ask for; absent where they are plain and without keys. */
+  /** Per-message options; absent if no message has options or a key. */
   readonly details?: PublishDetails;
-  /** Their keys and headers. Absent where they come back to a queue: they are not copied again. */
+  /**
+   * Keys and headers. Absent for messages that return to a queue, which are not fanned out again.
+   */
   readonly labels?: MessageLabels;
-  /** The partitions of their keys; absent where `details` is. */
+  /** Maps their keys to partitions; absent if `details` is. */
   readonly keys?: MessageKeys;
 }
 
 /**
- * A schedule is due: publish its message, which is in the entry. The schedule keeper proposes it,
- * perhaps twice, or when this node no longer leads.
+ * Publish the message of a due schedule. The message is in the entry. The schedule keeper may
+ * propose it twice, or after this node has lost leadership.
  */
 export interface FireScheduleCommand {
   readonly kind: "fireSchedule";
   readonly partitionId: number;
-  /** The schedule. */
+  /** Identifies the schedule. */
   readonly number: number;
   /** The due time that it is fired for. */
   readonly dueMs: number;
-  /** When it is due after that; 0 when never again. */
+  /** The following due time; 0 for never. */
   readonly nextMs: number;
   /** Bytes of the message, for the statistics. */
   readonly bytes: number;
-  /** What the message asks for; absent where it is plain and without a key. */
+  /** The message's options; absent if it has no options or key. */
   readonly details?: PublishDetails;
   readonly labels?: MessageLabels;
 }
 
 /**
- * Messages of a partition that moves here. They are neighbours, and keep their offsets. Some may have ended:
- * nobody asks for those.
+ * Consecutive messages of a partition that is moving here. They keep their offsets. Some may have
+ * ended, and are never read.
  */
 export interface ArriveMessagesCommand {
   readonly kind: "arriveMessages";
   readonly partitionId: number;
-  /** The revision of the queue's info that the partition knew in its old shard: it tells one move from another. */
+  /** The partition's queue revision in its old shard, which identifies the move. */
   readonly revision: number;
-  /** All messages below that are needed have arrived before. */
+  /** All needed messages below this offset have already arrived. */
   readonly after: number;
   readonly firstOffset: number;
   readonly count: number;
 }
 
-/** All else there is to know of a partition that moves here. With the last part it begins to live here. */
+/**
+ * The remaining state of a partition that is moving here. The last part activates the partition.
+ */
 export interface ArriveStateCommand {
   readonly kind: "arriveState";
   readonly partitionId: number;
-  /** As with the messages. */
+  /** See `ArriveMessagesCommand.revision`. */
   readonly revision: number;
   /** How many parts came before these. */
   readonly after: number;
   readonly parts: readonly SnapshotPart[];
   readonly isLast: boolean;
-  /** The shard that it comes from. */
+  /** The source shard. */
   readonly from: number;
-  /** When it was closed there, by the time of that log. */
+  /** When the partition was closed, in the source shard's log time. */
   readonly closedMs: number;
-  /** How far the calendar was ahead of that time. */
+  /** The wall clock's offset from that log time. */
   readonly calendarAheadMs: number;
 }
 
-/** What the catalog wants a shard to do about a partition. `cancel`: it will not come there after all. */
+/**
+ * A task that the catalog assigns to a shard. `cancel` cancels a partition's move to that shard.
+ */
 export type PartitionAction = "create" | "update" | "delete" | "cancel";
 
-/** The name of a command. */
 export type CommandKind = keyof typeof COMMANDS;
 
 /** A command that is declared without its fields. */
@@ -226,12 +253,12 @@ export type PackedCommand =
   | ArriveMessagesCommand
   | ArriveStateCommand;
 
-/** The command of that name. */
+/** The command type for a kind. */
 export type CommandOf<K extends CommandKind> = K extends PackedCommand["kind"]
   ? Extract<PackedCommand, { kind: K }>
   : Plain<{ readonly kind: K } & FieldsOf<(typeof COMMANDS)[K]>>;
 
-/** What a row of the table declares; a field may be absent if there is a `?` behind its type. */
+/** The fields that a table row declares. A `?` suffix makes a field optional. */
 type FieldsOf<Row> = Row extends { readonly fields: infer F } ?
     & { readonly [N in keyof F as F[N] extends keyof FieldTypes ? N : never]: TypeOf<F[N]> }
     & { readonly [N in keyof F as F[N] extends `${string}?` ? N : never]?: TypeOf<F[N]> }
@@ -241,15 +268,14 @@ type TypeOf<T> = T extends keyof FieldTypes ? FieldTypes[T]
   : T extends `${infer Name extends keyof FieldTypes}?` ? FieldTypes[Name]
   : never;
 
-/** The same type, written as one object. */
+/** Flattens an intersection into one object type. */
 type Plain<T> = { [N in keyof T]: T[N] } & unknown;
 
 export type Command = CommandOf<CommandKind>;
 
-/** A command about a schedule. */
 export type ScheduleCommand = CommandOf<Extract<CommandKind, `${string}Schedule`>>;
 
-/** What somebody may have written, besides packed commands. */
+/** The commands that a sender may propose, excluding packed ones. */
 export type CommandFrom<S extends Sender> = {
   [K in PlainKind]: S extends (typeof COMMANDS)[K]["from"][number] ? CommandOf<K> : never;
 }[PlainKind];

@@ -1,14 +1,14 @@
 /**
  * The feature level of a shard: which rules its machine follows, and what may be in its log and snapshots.
  *
- * In a rolling upgrade all replicas must do the same with the same log. So a rule that an older version lacks holds only
- * from one command on: `raiseLevel`, which a leader proposes when all nodes understand the level. Code asks for a
- * feature by name, and only this file has the numbers.
+ * During a rolling upgrade, all replicas must apply the same log identically. A rule that an older
+ * version lacks therefore takes effect only at a `raiseLevel` command, which a leader proposes once
+ * all nodes support the level. Code checks features by name; only this file has the numbers.
  *
  * @module
  */
 
-/** The version that brought each level. */
+/** The version that introduced each level. */
 export const LEVEL_VERSIONS = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"];
 
 /** The highest level that this version understands. */
@@ -18,11 +18,11 @@ export const FEATURE_LEVEL = LEVEL_VERSIONS.length - 1;
 export const FEATURES = {
   /** `raiseLevel`, and the level in snapshots. */
   storedLevel: 1,
-  /** Messages with a date, and schedules, follow the calendar (`calendar.ts`). */
+  /** Messages with a delivery date, and schedules, follow the wall clock (`calendar.ts`). */
   calendar: 1,
   /** Poison candidates are delivered alone (`outcomes.ts`). */
   poisonCandidates: 1,
-  /** Leases and sessions that expire at the same time do so in portions (`dueAtOnce` in `limits.ts`). */
+  /** Leases and sessions that are due together expire in batches (`dueAtOnce` in `limits.ts`). */
   boundedExpiry: 1,
   /** Users and permissions (`access.ts`). */
   users: 1,
@@ -35,13 +35,16 @@ export const FEATURES = {
   /** An idle shard sends no heartbeats (`raft_clock.ts`). */
   quiescence: 1,
 
-  /** Schedules can be replaced, can delay and deduplicate, and continue after the calendar has gone back. */
+  /**
+   * Schedules can be replaced, can delay and deduplicate, and continue after the wall clock is set
+   * back.
+   */
   scheduleUpdates: 2,
   /** Leases without a session (`receive`), and releases that use up no attempt. */
   sessionlessLeases: 2,
-  /** Deduplication for a time (`remembered_texts.ts`). */
+  /** Deduplication windows (`remembered_texts.ts`). */
   deduplicationWindows: 2,
-  /** A partition that moves takes back its poison candidates (`Partition.close`). */
+  /** A moving partition releases the leases of its poison candidates (`Partition.close`). */
   withdrawnPoisonCandidates: 2,
   /** Fan-out (`copies.ts`). */
   fanOut: 2,
@@ -59,7 +62,7 @@ export const FEATURES = {
   queueExpiry: 2,
   /** A queue's own limit on the size of messages. */
   queueMessageSizes: 2,
-  /** Rate limits that are not whole numbers. */
+  /** Fractional rate limits. */
   fractionalRates: 2,
   /** A purge can include leased messages. */
   leasedPurges: 2,
@@ -100,10 +103,9 @@ export const FEATURES = {
   errorStacks: 3,
 } as const;
 
-/** The name of a feature. */
 export type Feature = keyof typeof FEATURES;
 
-/** Whether a feature is switched on at a level. */
+/** Whether a feature is enabled at a level. */
 export function hasFeature(level: number, feature: Feature): boolean {
   return level >= FEATURES[feature];
 }

@@ -1,37 +1,41 @@
 /**
- * Which messages of a queue other queues get copies of.
+ * Fan-out: which messages of a queue are copied to other queues.
  *
  * @module
  */
 
 import { queueNameProblem } from "./queue_name.ts";
 
-/** Another queue that gets copies of new messages: of all, or of those that fit. */
+/** A fan-out target: a queue that receives a copy of each new message that matches the filters. */
 export interface Feed {
-  /** Its name. */
+  /** The name of the target queue. */
   readonly queue: string;
-  /** Only messages with this key. A star stands for any text: `eu-*`. @default {all messages} */
+  /**
+   * Copy only messages with this key. `*` matches any string, as in `eu-*`. @default {all messages}
+   */
   readonly key?: string;
-  /** Only messages that have all of these headers. A star in a value stands for any text. */
+  /** Copy only messages that have all of these headers. `*` in a value matches any string. */
   readonly headers?: { readonly [name: string]: string };
 }
 
-/** What feeds go by: read out of the messages of a command when somebody asks. */
+/** The message fields that fan-out filters on, decoded from a command on demand. */
 export interface MessageLabels {
-  /** The key of a message, by its place in the command. */
+  /** The key of the message at a position in the command. */
   keyOf(position: number): string | undefined;
   headersOf(position: number): { readonly [name: string]: string };
-  /** The partition that its key belongs to in a queue with so many; `undefined` where it has none. */
+  /**
+   * The partition for the message's key, given the partition count; `undefined` if it has no key.
+   */
   partitionOf(position: number, partitions: number): number | undefined;
 }
 
 /** The part of the labels that routing needs. */
 export type MessageKeys = Pick<MessageLabels, "partitionOf">;
 
-/** How many other queues one queue may feed. */
+/** The maximum number of fan-out targets per queue. */
 const FEEDS_MAX = 32;
 
-/** Says what is wrong with the list of feeds of a queue, `undefined` where nothing is. */
+/** Validates a list of fan-out targets. Returns an error message, or `undefined` if it is valid. */
 export function feedsProblem(value: unknown): string | undefined {
   if (!Array.isArray(value)) return "The queues that a queue feeds must be a list";
   if (value.length > FEEDS_MAX) {

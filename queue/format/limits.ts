@@ -1,21 +1,21 @@
 /**
- * How large the tables of a machine may grow, and what commands may ask for.
+ * Size limits for a machine's tables, and bounds on command fields.
  *
- * These limits decide what is refused, so they are part of the state machine: every replica of a
- * shard must have the same, for as long as its log exists.
+ * These limits decide which commands are rejected, so they are part of the state machine: all
+ * replicas of a shard must use the same values for the lifetime of its log.
  *
  * @module
  */
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
-/** The limits of one machine. When a table is full, commands are refused as `limitReached`. */
+/** The limits of one machine. When a table is full, commands are rejected with `limitReached`. */
 export interface MachineLimits {
   /** Sessions of a shard, including ended ones that are still kept. @default {100_000} */
   readonly sessions: number;
   /** Consumers attached to one partition. @default {10_000} */
   readonly consumersPerPartition: number;
-  /** Partitions that live in one shard. @default {100_000} */
+  /** Partitions in one shard. @default {100_000} */
   readonly partitionsPerShard: number;
   /** Queues in the catalog. @default {100_000} */
   readonly queues: number;
@@ -23,13 +23,13 @@ export interface MachineLimits {
   readonly producersPerSession: number;
   /** Batches a producer's window remembers, up to 40 bytes each. @default {1_024} */
   readonly windowBatches: number;
-  /** How long the windows of a session are kept after its time-out. @default {600_000} */
+  /** How long a session's producer windows are kept after it times out. @default {600_000} */
   readonly producerRetentionMs: number;
-  /** How long those of a named producer are kept: a week. @default {604_800_000} */
+  /** The same for a named producer: one week. @default {604_800_000} */
   readonly namedProducerRetentionMs: number;
   /**
-   * About how many messages become due or expire with one command. As many leases end, and as many
-   * sessions with the messages that they hold. @default {10_000}
+   * The approximate number of messages that become due or expire per command. Also bounds expiring
+   * leases, and expiring sessions with their leased messages. @default {10_000}
    */
   readonly dueAtOnce: number;
   /**
@@ -45,13 +45,13 @@ export interface MachineLimits {
   readonly schedulesPerPartition: number;
   /** Schedules of all partitions of a shard. @default {10_000} */
   readonly schedulesPerShard: number;
-  /** About how much memory the histories of a shard may take together. @default {67_108_864} */
+  /** The approximate memory limit for all histories of a shard. @default {67_108_864} */
   readonly historyBytes: number;
-  /** Messages of a partition that are being brought back at a time. @default {1_000_000} */
+  /** Messages of a partition that are being replayed at one time. @default {1_000_000} */
   readonly replaying: number;
   /**
-   * About how much memory the texts of a shard may take that are unique for a time: room for a million of 50
-   * characters. @default {268_435_456}
+   * The approximate memory limit for a shard's deduplication windows: enough for a million keys of
+   * 50 characters. @default {268_435_456}
    */
   readonly rememberedBytes: number;
 }
@@ -77,8 +77,8 @@ export const DEFAULT_LIMITS: MachineLimits = {
 };
 
 /**
- * What a command may ask for. Anything else is refused as `invalidArgument` or `settingsInvalid`. Clients and codecs
- * use the same numbers.
+ * Bounds on command fields. Other values are rejected with `invalidArgument` or `settingsInvalid`.
+ * Clients and codecs use the same numbers.
  */
 export const COMMAND_BOUNDS = {
   /** Messages of one publish command. */
@@ -87,25 +87,25 @@ export const COMMAND_BOUNDS = {
   settleCountMax: 65_536,
   /** Messages that one `receive` leases. */
   receiveCountMax: 1_000,
-  /** The longest lease that belongs to no session: as long as that of a consumer. */
+  /** The longest sessionless lease, the same as for a consumer. */
   looseLeaseMsMax: DAY_MS,
   /** Messages that one ack may publish. */
   settlePublishCountMax: 1_024,
-  /** Acks that publish of one session, without an answer yet. */
+  /** Ack-and-publish commands of one session that await a response. */
   settlesUnansweredMax: 65_536,
-  /** Messages that a consumer may hold of one partition. */
+  /** Leased messages per consumer and partition. */
   prefetchMax: 65_536,
-  /** From 0, which is what a message has that asks for none. */
+  /** Priorities start at 0, the default. */
   priorityMax: 9,
-  /** Bytes of the text that a message is unique by. */
+  /** Bytes of a deduplication key. */
   uniqueBytesMax: 1_024,
-  /** The longest that a message may ask for its text to be unique, whatever becomes of it: a week. */
+  /** The longest deduplication window: one week. */
   uniqueForMsMax: 7 * DAY_MS,
-  /** The longest that a message may ask to wait, or to live: ten years. */
+  /** The longest delay or TTL of a message: ten years. */
   messageTimeMsMax: 10 * 365 * DAY_MS,
   /**
-   * The longest that a queue, a schedule or a nack may ask for its messages to wait, or to live. It is ten days more,
-   * and has to stay so: what older logs hold must be taken again by every node.
+   * The longest delay or TTL of a queue, schedule or nack. It is ten days longer than the limit
+   * above and must stay so, because every node must still accept the commands in older logs.
    */
   commandTimeMsMax: 10 * 366 * DAY_MS,
   sessionTimeoutMsMin: 100,
@@ -113,30 +113,29 @@ export const COMMAND_BOUNDS = {
   clientNameLengthMax: 255,
   producerNameLengthMax: 255,
   queueNameBytesMax: 255,
-  /** Of one user. */
+  /** Per user. */
   permissionsMax: 32,
-  /** Of one user. */
+  /** Per user. */
   tokensMax: 16,
-  /** Of a token. */
+  /** Characters of a token's label. */
   labelLengthMax: 100,
   shardCountMax: 65_536,
-  /** Of one cluster. */
   nodesMax: 64,
   nodeIdMax: 4_095,
   /** Characters of a cron expression, and of the name of a time zone. */
   scheduleTimingLengthMax: 255,
-  /** A thousand years either way: people may set a clock to anything. */
+  /** A thousand years in either direction, because a clock can be set to anything. */
   calendarAheadMsMax: 1_000 * 366 * DAY_MS,
   everyMsMin: 1_000,
   everyMsMax: 10 * 365 * DAY_MS,
-  /** Messages that a redrive may be asked to bring back in a second. */
+  /** The highest rate limit of a redrive, in messages per second. */
   redriveRateMax: 100_000,
   /** Redrives that run at the same time in one partition. */
   redrivesRunningMax: 64,
-  /** The ids that select the letters of one redrive, and the length of each. */
+  /** The ids that select the dead letters of one redrive, and the length of each. */
   redriveIdsMax: 1_000,
   redriveIdLengthMax: 300,
-  /** The skipped letters that an awaited redrive records, and their different causes. */
+  /** The skipped dead letters that an awaited redrive records, and their distinct causes. */
   redriveSkippedMax: 10_000,
   redriveCausesMax: 256,
   /** Key, headers and body of a scheduled message, which is part of the state. */

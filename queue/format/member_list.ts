@@ -1,37 +1,45 @@
 /**
- * The nodes of the cluster, as shard 0 has them written down since feature level 2.
+ * The cluster's member list, stored in shard 0 since feature level 2.
  *
  * @module
  */
 
 /** A node of the cluster. */
 export interface ListedNode {
-  /** Its number. No other node ever gets it. */
+  /** The node id. Never reused. */
   readonly id: number;
-  /** Where the other nodes reach it, as `host:port`. */
+  /** The address that other nodes connect to, as `host:port`. */
   readonly peerAddress: string;
-  /** Of its data directory when it joined; absent for the nodes that were there before there was a list. */
+  /**
+   * The incarnation of its data directory when it joined; absent for nodes that predate the list.
+   */
   readonly incarnation?: string;
-  /** `joining`: not all shards have it yet. `leaving`: not all shards have let it go. Otherwise absent. */
+  /**
+   * `joining` until all shards have added the node, `leaving` until all have removed it. Otherwise
+   * absent.
+   */
   readonly change?: "joining" | "leaving";
-  /** The revision of the list that brought the change. */
+  /** The list revision that started the change. */
   readonly since?: number;
-  /** While it joins: the shards that follow `since` but have no replica on the node yet. Feature level 3. */
+  /**
+   * While joining: the shards that have applied revision `since` but have no replica on the node
+   * yet. Feature level 3.
+   */
   readonly missingFrom?: readonly number[];
-  /** Whether it is to lead no shard. */
+  /** Whether the node is drained: it should lead no shard. */
   readonly isDrained?: boolean;
 }
 
 /** The list of all nodes. */
 export interface MemberList {
-  /** Tells the cluster from every other one: a random text. */
+  /** A random string that identifies the cluster. */
   readonly uid: string;
-  /** One more after each change that shards have to follow. */
+  /** Incremented by each change that the shards must apply. */
   readonly revision: number;
-  /** In the order of their numbers. */
+  /** Sorted by id. */
   readonly nodes: readonly ListedNode[];
-  /** The highest number that a node has ever had. */
+  /** The highest node id ever assigned. */
   readonly lastId: number;
-  /** By shard: the newest revision that its replicas follow. */
+  /** For each shard, the latest revision that its replicas match. */
   readonly followed: readonly number[];
 }

@@ -1,46 +1,52 @@
 /**
- * What is known of queues and their partitions: in the catalog, and in the shards where partitions live.
+ * Queue and partition metadata, as stored in the catalog and in the shards that host partitions.
  *
  * @module
  */
 
 import type { QueueSettings } from "./settings.ts";
 
-/** The catalog's info of a queue. */
+/** A queue's catalog entry. */
 export interface QueueInfo {
-  /** Unique in the cluster, and never used again. */
+  /** Unique in the cluster, and never reused. */
   readonly id: number;
   /** 1 to 255 bytes of UTF-8 without control characters. */
   readonly name: string;
-  /** As they are now. */
+  /** The current settings. */
   readonly settings: QueueSettings;
-  /** Nothing is delivered; publishes and acks go on. */
+  /** Whether delivery is paused. Publishes and acks still work. */
   readonly paused: boolean;
-  /** Counts its changes. */
+  /** Incremented by each change. */
   readonly revision: number;
-  /** In the order of their numbers. */
+  /** Sorted by partition number. */
   readonly partitions: readonly PartitionInfo[];
-  /** `creating` until every shard concerned has its partition; `deleting` until it has none. */
+  /** `creating` until all partitions exist in their shards; `deleting` until all are removed. */
   readonly state: "creating" | "ready" | "deleting";
-  /** While it is getting more partitions: how many it had before. */
+  /** While partitions are being added: the previous partition count. */
   readonly growingFrom?: number;
-  /** While it comes back from a backup: the restoration that brings it. Until then it is `creating`. */
+  /**
+   * While the queue is being restored from a backup: the id of the restore. The state is `creating`
+   * until it ends.
+   */
   readonly restoration?: string;
 }
 
-/** The catalog's info of a partition. */
+/** A partition's catalog entry. */
 export interface PartitionInfo {
-  /** Unique in the cluster, and never used again. */
+  /** Unique in the cluster, and never reused. */
   readonly id: number;
-  /** Its place in its queue, from 0. */
+  /** The index within its queue, from 0. */
   readonly number: number;
-  /** The shard it lives in. */
+  /** The shard that hosts it. */
   readonly shard: number;
   /** The shard that it is moving to. */
   readonly movingTo?: number;
-  /** The revision of the info by which it began to move. */
+  /** The queue revision at which the move started. */
   readonly movingSince?: number;
-  /** The move was cancelled. It is over when the shards know, or the partition has arrived all the same. */
+  /**
+   * The move was canceled. It ends when the shards have applied the cancellation, or the partition
+   * has arrived anyway.
+   */
   readonly isCancelled?: boolean;
 }
 
@@ -49,21 +55,20 @@ export interface PartitionIdentity {
   readonly id: number;
   readonly queueId: number;
   readonly queueName: string;
-  /** Its place among the partitions of its queue, from 0. */
+  /** The index within its queue, from 0. */
   readonly number: number;
   readonly settings: QueueSettings;
   /** The queue is paused: nothing is delivered. */
   readonly paused: boolean;
-  /** The revision of the queue's info that it knows. */
+  /** The last queue revision that the partition applied. */
   readonly revision: number;
   /**
-   * While the queue is getting more partitions: how many it had before. A partition with a lower
-   * number says when its messages from before have ended. Until all have, the others hold back
-   * messages with a key.
+   * While partitions are being added: the previous count. Each old partition reports when its
+   * earlier messages have ended. Until all have, the new partitions hold back keyed messages.
    */
   readonly growingFrom?: number;
-  /** The shard that it is to move to. */
+  /** The shard that it is moving to. */
   readonly movingTo?: number;
-  /** How many partitions each queue has that it feeds, in the order of the setting. */
+  /** The partition count of each fan-out target, in the order of `feeds`. */
   readonly feedPartitions?: readonly number[];
 }

@@ -1,5 +1,5 @@
 /**
- * Names of queues, and of the queues for their dead letters.
+ * Names of queues and dead-letter queues.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { COMMAND_BOUNDS } from "./limits.ts";
 const CONTROL_CHARACTER = /[\u0000-\u001f\u007f-\u009f]/;
 
 /**
- * Says what is wrong with the name of a queue, `undefined` where nothing is.
+ * Validates a queue name. Returns an error message, or `undefined` if it is valid.
  *
  * @example
  * ```ts
@@ -24,7 +24,7 @@ export function queueNameProblem(name: unknown): string | undefined {
   return nameProblem("A queue name", name);
 }
 
-/** The same for another thing that people give a name to: `what`. */
+/** Validates any user-chosen name by the same rules. `what` is the subject of the error message. */
 export function nameProblem(what: string, name: unknown): string | undefined {
   if (typeof name !== "string") return `${what} must be a text`;
   const bytes = utf8Length(name);
@@ -37,7 +37,6 @@ export function nameProblem(what: string, name: unknown): string | undefined {
   return undefined;
 }
 
-/** How many bytes a text has in UTF-8. */
 export function utf8Length(text: string): number {
   let bytes = 0;
   for (const character of text) {
@@ -49,7 +48,10 @@ export function utf8Length(text: string): number {
 
 const DEAD_SUFFIX = ".dead";
 
-/** Tells whether a queue is for dead letters, by its name or its settings. Messages that are rejected there are dropped. */
+/**
+ * Whether a queue is a dead-letter queue, by name or by setting. Messages rejected there are
+ * dropped.
+ */
 export function isDeadLetterQueue(
   name: string,
   { forDeadLetters }: { readonly forDeadLetters?: boolean } = {},
@@ -58,8 +60,8 @@ export function isDeadLetterQueue(
 }
 
 /**
- * Names the queue for the dead letters of a queue: the one in its settings, or its name with `.dead`, shortened where
- * that would be too long.
+ * Returns the name of a queue's dead-letter queue: the configured one, or the queue's name plus
+ * `.dead`, truncated to fit.
  *
  * @example
  * ```ts
@@ -77,7 +79,7 @@ export function deadLetterQueueOf(
   return withinBytes(name, COMMAND_BOUNDS.queueNameBytesMax - DEAD_SUFFIX.length) + DEAD_SUFFIX;
 }
 
-/** Leaves out the last characters of a text that is too long in UTF-8. */
+/** Truncates a string to at most `bytesMax` bytes of UTF-8. */
 export function withinBytes(text: string, bytesMax: number): string {
   if (utf8Length(text) <= bytesMax) return text;
   const characters = [...text];
@@ -85,7 +87,10 @@ export function withinBytes(text: string, bytesMax: number): string {
   return characters.join("");
 }
 
-/** Names the queue whose dead letters a queue is for: itself if it is for none. A shortened name is not found again. */
+/**
+ * Strips `.dead` from a name; other names are returned unchanged. A truncated name cannot be
+ * recovered.
+ */
 export function originOfDead(name: string): string {
   return isDeadLetterQueue(name) ? name.slice(0, -DEAD_SUFFIX.length) : name;
 }

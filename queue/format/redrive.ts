@@ -6,56 +6,61 @@
 
 import type { DeathReason } from "./transfer.ts";
 
-/** `failed`: the queue that all were to go to was deleted. */
+/** The state of a redrive. `failed` means that the target queue was deleted. */
 export type RedriveState = "running" | "done" | "cancelled" | "failed";
 
-/** A redrive of the dead letters in one partition. All times are those of the log. */
+/** A redrive of the dead letters in one partition. All times are in log time. */
 export interface Redrive {
   readonly partitionId: number;
-  /** Chosen by whoever began it: so a repeat begins no second one. */
+  /** Chosen by the client, so that a retry starts no second redrive. */
   readonly id: string;
-  /** Where they all go; without it, each goes back to the queue that it died in. */
+  /** The target queue. By default, each message returns to its source queue. */
   readonly to?: string;
-  /** Only those that died in this queue. */
+  /** Selects only dead letters from this source queue. */
   readonly diedIn?: string;
-  /** How many may go back in a second; without it, as many as can. */
+  /** The rate limit; unlimited if absent. */
   readonly ratePerSecond?: number;
-  /** Who began it, and has to be allowed to publish to a queue that letters go to; absent in an open cluster. */
+  /**
+   * The user who started it, who needs publish permission on each target queue; absent without
+   * authentication.
+   */
   readonly user?: string;
   readonly state: RedriveState;
   readonly startedAtMs: number;
   readonly endedAtMs?: number;
-  /** Why it has failed. */
+  /** Why it failed. */
   readonly reason?: string;
-  /** How many dead letters waited when it began. */
+  /** The number of waiting dead letters at the start. */
   readonly total: number;
-  /** How many have gone back. */
   readonly moved: number;
-  /** How many had their turn and stay. */
+  /** The number of dead letters that were skipped. */
   readonly left: number;
-  /** All letters below have had their turn. */
+  /** All lower offsets are processed. */
   readonly nextOffset: number;
-  /** Letters from here on came later, and have no turn. */
+  /** Dead letters from this offset on arrived after the start, and are excluded. */
   readonly endOffset: number;
-  /** Until then, the rate lets none go back. */
+  /** The rate limit allows no move before this time. */
   readonly restsUntilMs?: number;
 
   // The fields below need the feature `selectiveRedrives`.
 
-  /** Only letters that were dead-lettered for this reason. */
+  /** Selects only messages that were dead-lettered for this reason. */
   readonly deathReason?: DeathReason;
-  /** Only these letters, by their original ids or those in the dead-letter queue. An id is removed once it is found. */
+  /**
+   * Selects only these messages, by original id or id in the dead-letter queue. An id is removed
+   * once it is found.
+   */
   readonly ids?: readonly string[];
-  /** The most letters to move. */
+  /** The maximum number of messages to move. */
   readonly limit?: number;
   /** With a limit, the partition is scanned once per priority, from the highest down. This is the current one. */
   readonly priority?: number;
   /**
-   * A caller waits for the result. So the redrive skips letters that their queue would reject instead of waiting, and
-   * records them in `skipped`.
+   * A caller awaits the result, so the redrive skips messages that their queue would reject instead
+   * of waiting, and records them in `skipped`.
    */
   readonly awaited?: boolean;
-  /** The letters counted in `left`, up to the limits in `COMMAND_BOUNDS`. */
+  /** The dead letters counted in `left`, up to the limits in `COMMAND_BOUNDS`. */
   readonly skipped?: readonly SkippedLetters[];
 }
 
@@ -64,7 +69,7 @@ export interface SkipCause {
   readonly cause: "noOrigin" | "leased" | "denied" | "queueNotFound" | "queueFull" | "tooLarge";
   /** The target queue; absent for `noOrigin` and `leased`. */
   readonly queue?: string;
-  /** For `tooLarge`: the size of the letter. */
+  /** For `tooLarge`: the size of the message. */
   readonly bytes?: number;
   /** For `queueFull` and `tooLarge`: the limits that apply. */
   readonly maxMessages?: number;
@@ -91,21 +96,21 @@ export interface LettersToQueue {
   readonly queue: string;
   /** Ascending. */
   readonly offsets: readonly number[];
-  /** The number of the partition that each goes to. */
+  /** The target partition number of each. */
   readonly partitions: readonly number[];
 }
 
-/** A redrive, as clients see it. All times are dates. */
+/** A redrive, as reported to clients. All times are wall-clock times. */
 export interface RedriveInfo {
-  /** The name by which it can be cancelled. */
+  /** The id, which is used to cancel the redrive. */
   readonly id: string;
-  /** `failed`: the queue `to` was deleted. */
+  /** The current state. `failed` means that the queue `to` was deleted. */
   readonly state: RedriveState;
-  /** The queue that all go to; absent where each goes back to the queue that it died in. */
+  /** The target queue; absent if each message returns to its source queue. */
   readonly to?: string;
-  /** Only those that died in this queue go back, where several queues have their dead letters in one. */
+  /** Only messages from this source queue are moved. For shared dead-letter queues. */
   readonly diedIn?: string;
-  /** How many may go back in a second. */
+  /** The rate limit, in messages per second. */
   readonly ratePerSecond?: number;
   /** Only messages that were dead-lettered for this reason are moved. */
   readonly deathReason?: DeathReason;
@@ -116,14 +121,14 @@ export interface RedriveInfo {
    * other reasons, but no more than the limit or the number of ids.
    */
   readonly total: number;
-  /** How many have gone back. */
+  /** The number of messages moved so far. */
   readonly moved: number;
-  /** How many stay, as they cannot go back or were with a consumer. */
+  /** The number of messages skipped because they could not be moved or were leased. */
   readonly left: number;
-  /** When it began, in milliseconds since 1970. */
+  /** The start time, in milliseconds since the epoch. */
   readonly startedAtMs: number;
-  /** When it ended, in milliseconds since 1970. */
+  /** The end time, in milliseconds since the epoch. */
   readonly endedAtMs?: number;
-  /** Why it has failed. */
+  /** Why the redrive failed. */
   readonly reason?: string;
 }

@@ -1,5 +1,5 @@
 /**
- * What the machine answers to a command.
+ * The machine's responses to commands.
  *
  * @module
  */
@@ -10,28 +10,27 @@ import type { QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
 
-/** Why a command changed nothing. `wire/format/error_codes.ts` has the same names. */
+/** Why a command was rejected. `wire/format/error_codes.ts` has the same names. */
 export type RefusalReason =
   | "queueNotFound"
   | "queueExists"
-  /** The queue of this name is being deleted. Try again. */
+  /** A queue with this name is being deleted. Retryable. */
   | "queueDeleting"
-  /** The queue is getting more partitions. Try again when it has them. */
+  /** Partitions are being added to the queue. Retry when that is complete. */
   | "queueGrowing"
-  /** The queue has more partitions than the publisher knew of when it chose this one. */
+  /** The publisher chose this partition with an outdated partition count. */
   | "queueGrown"
-  /** The queue is moving to other shards. Try again when it is there. */
+  /** The queue is moving to other shards. Retry after the move. */
   | "queueMoving"
   | "queueNameInvalid"
   | "settingsInvalid"
   | "partitionNotFound"
   | "sessionNotFound"
   | "consumerNotFound"
-  /** No message of that offset was ever published. */
+  /** No message was ever published at that offset. */
   | "messageNotFound"
-  /** The message has ended: acked, dead, expired, dropped or removed. */
+  /** The message has ended: it was acked, dead-lettered, expired, dropped or removed. */
   | "messageGone"
-  /** A consumer holds the message. */
   | "messageLeased"
   /** The message is ready, not delayed. */
   | "messageReady"
@@ -40,82 +39,89 @@ export type RefusalReason =
   /** The queue keeps no history. */
   | "noHistory"
   | "sequenceGap"
-  /** The partition has as many messages as its queue allows. Try again. */
+  /** The partition is at its queue's size limit. Retryable. */
   | "queueFull"
   | "sequenceTooOld"
-  /** A field has a value that no correct client sends. The message says which. */
+  /** A field has a value that no correct client sends. The error message names it. */
   | "invalidArgument"
   | "limitReached"
   | "scheduleNotFound"
-  /** A schedule of this id exists that does something else. */
+  /** A different schedule with this id exists. */
   | "scheduleExists"
-  /** Dead letters of the queue are being brought back already. */
+  /** A redrive of the queue is already running. */
   | "redriveRunning"
   | "redriveNotFound"
   | "userNotFound"
-  /** A user of that name exists that is another one. */
+  /** A different user with this name exists. */
   | "userExists"
   | "tokenNotFound"
   | "permissionDenied"
-  /** There is no room at the moment. Try again. */
+  /** Temporarily out of capacity. Retryable. */
   | "overloaded";
 
-/** How far a producer has come in a partition. */
+/** A producer's position in a partition. */
 export interface ProducerPosition {
   readonly partitionId: number;
-  /** The number of its next message. */
   readonly nextSequence: number;
 }
 
-/** Why a single message of a batch was refused. Only add reasons at the end: see {@linkcode detailOfRepeat}. */
+/** Why a single message of a batch was rejected. Append only: see {@linkcode detailOfRepeat}. */
 const UNIQUE_REFUSALS = [
-  /** A message with its unique text and another digest was published before. */
+  /** An earlier message has the same deduplication key but a different digest. */
   "uniqueConflict",
-  /** There is no room to remember its unique text. */
+  /** The deduplication window is full. */
   "limitReached",
 ] as const;
 
-/** A message of a batch that was not stored, and the message that has its unique text. */
+/** A message of a batch that was not stored, and the original that has its deduplication key. */
 export interface Repeat {
-  /** Its place in the batch. Its offset stays unused. */
+  /** Its position in the batch. Its offset stays unused. */
   readonly position: number;
-  /** The offset of the other message. */
+  /** The offset of the original. */
   readonly offset: number;
-  /** The log index of the entry that held the other message when it was published, or holds it while it is alive. */
+  /**
+   * The log index of the entry that held the original when it was published, or holds it while it
+   * is live.
+   */
   readonly index: number;
   readonly term: number;
-  /** The partition that has the other message, where it is not this one: the queue has grown since. */
+  /** The original's partition, if it differs because the queue has grown since. */
   readonly partition?: number;
-  /** Why it was refused, if it is no repeat. Then all numbers but its place are 0. */
+  /**
+   * Set if the message was rejected rather than deduplicated. All numbers except `position` are
+   * then 0.
+   */
   readonly refusal?: (typeof UNIQUE_REFUSALS)[number];
 }
 
-/** From this number on, it says which partition has the other message. */
+/** Detail values from this number on encode the original's partition. */
 const PARTITIONS_FROM = 256;
 
-/** What a repeat has besides its numbers, as one number, in snapshots and on the wire; 0 for nothing. */
+/**
+ * Encodes `partition` or `refusal` as one number, for snapshots and the wire; 0 if neither is set.
+ */
 export function detailOfRepeat({ partition, refusal }: Repeat): number {
   if (refusal !== undefined) return UNIQUE_REFUSALS.indexOf(refusal) + 1;
   return partition === undefined ? 0 : PARTITIONS_FROM + partition;
 }
 
-/** Reads what {@linkcode detailOfRepeat} gives. A refusal for a reason that is not known here is one for want of room. */
+/** Decodes {@linkcode detailOfRepeat}. An unknown rejection reason reads as `limitReached`. */
 export function repeatDetails(detail: number): Pick<Repeat, "partition" | "refusal"> {
   if (detail >= PARTITIONS_FROM) return { partition: detail - PARTITIONS_FROM };
   return detail === 0 ? {} : { refusal: UNIQUE_REFUSALS[detail - 1] ?? "limitReached" };
 }
 
-/** A message that was leased to no session. */
+/** A message with a sessionless lease. */
 export interface ReceivedMessage {
   readonly offset: number;
   readonly deliveryCount: number;
   /** The log index of the entry that holds it. */
   readonly entryIndex: number;
-  /** Its place in that entry. */
+  /** Its position in that entry. */
   readonly position: number;
 }
 
-/** The answer to a command. The broker adds the term and the index of the command. */
+/** The response to a command. The broker adds the command's term and index. */
 export type Reply =
   | { readonly kind: "ok" }
   | { readonly kind: "refused"; readonly reason: RefusalReason; readonly message: string }
@@ -124,49 +130,49 @@ export type Reply =
     /** The messages have `firstOffset … firstOffset + count - 1`. */
     readonly firstOffset: number;
     readonly count: number;
-    /** Where the messages are: for a repeated publish, the place of the first one. */
+    /** The entry that holds the messages. For a retried publish, the original entry. */
     readonly index: number;
     readonly term: number;
-    /** The timestamp of that entry, so that a repeat gets the whole of the first receipt. */
+    /** The timestamp of that entry, so that a retry gets the same receipt. */
     readonly publishedAtMs: number;
     readonly duplicate: boolean;
-    /** Messages that were not stored, as one with the same unique text counts; absent for none. */
+    /** Messages that deduplication did not store; absent if there are none. */
     readonly repeats?: readonly Repeat[];
   }
   | { readonly kind: "settled"; readonly statuses: Uint8Array }
-  /** These messages are leased to no session until `endsAtMs`, by the time of the log. */
+  /** These messages have sessionless leases until `endsAtMs`, in log time. */
   | {
     readonly kind: "received";
     readonly messages: readonly ReceivedMessage[];
     readonly endsAtMs: number;
   }
-  /** The partition has all messages of the outbox concerned up to `takenId`. */
+  /** The partition has stored all transfers from that outbox up to `takenId`. */
   | {
     readonly kind: "transferred";
     readonly takenId: number;
-    /** Where the first of the messages is now; absent where they were here before. */
+    /** The offset of the first message; absent if they were already stored. */
     readonly firstOffset?: number;
     /** Nothing was stored, because a key has moved to a newer partition: the partition count of the queue. */
     readonly grownTo?: number;
   }
-  /** How far a partition has come that moves here. */
+  /** The progress of a partition that is moving here. */
   | {
     readonly kind: "arriving";
-    /** All of its messages below that are needed are here. */
+    /** All needed messages below this offset have arrived. */
     readonly copiedTo: number;
-    /** So many parts of its state are here. */
+    /** The number of state parts that have arrived. */
     readonly parts: number;
-    /** It lives here, or did: nothing more is to come. */
+    /** The partition is or was active here, so the copy is complete. */
     readonly isThere: boolean;
   }
   | {
     readonly kind: "sessionOpened";
     readonly sessionId: number;
-    /** Of a named producer: how far it is in each partition. */
+    /** For a named producer: its position in each partition. */
     readonly producers?: readonly ProducerPosition[];
   }
   | { readonly kind: "purged"; readonly count: number }
-  /** So many messages are on their way back. */
+  /** The number of messages being replayed. */
   | { readonly kind: "replayed"; readonly count: number }
   | { readonly kind: "queue"; readonly queue: QueueInfo; readonly created: boolean }
   | { readonly kind: "schedule"; readonly schedule: Schedule; readonly created: boolean }
@@ -174,9 +180,9 @@ export type Reply =
   | { readonly kind: "user"; readonly user: UserRecord }
   /** The revision of the users that the shard has now. */
   | { readonly kind: "usersCopied"; readonly revision: number }
-  /** The number of a node that joins, and what else is written down of it. */
+  /** The member list entry of the joining node, including its id. */
   | { readonly kind: "nodeAdded"; readonly node: ListedNode }
-  /** Whether the node may found the new shards. */
+  /** Whether the node may bootstrap the new shards. */
   | { readonly kind: "founding"; readonly isFounder: boolean };
 
 export const OK: Reply = Object.freeze({ kind: "ok" });

@@ -1,13 +1,14 @@
 /**
- * The queues that clients get the answers to their requests in.
+ * Reply queues, in which clients receive the replies to their requests.
  *
- * The name of one has the user who made it, and 128 bits that nobody can guess:
+ * The name contains the creating user and 128 random bits:
  *
  * ```text
  * flowmq.replies.billing.0f1e2d3c4b5a69788796a5b4c3d2e1f0
  * ```
  *
- * Whoever knows the name may answer: only those do who got a request. Whose answers these are is seen by the name alone.
+ * Any client that has the name may reply, and only the recipients of a request learn it. The name
+ * alone identifies the owner.
  *
  * @module
  */
@@ -19,14 +20,14 @@ import type { QueueSettings } from "./settings.ts";
 const PREFIX = "flowmq.replies.";
 const SECRET = /(?:^|\.)[0-9a-f]{32}$/;
 
-/** With a dot before it. */
+/** Includes the leading dot. */
 const SECRET_BYTES = 33;
 
 /**
  * Names a reply queue.
  *
  * @param secret 128 random bits as 32 hexadecimal digits.
- * @param user Who asks; `undefined` in a cluster without users.
+ * @param user The requester; `undefined` in a cluster without users.
  *
  * @example
  * ```ts
@@ -43,7 +44,6 @@ export function replyQueueOf(secret: string, user?: string): string {
   return `${withinBytes(PREFIX + user, queueNameBytesMax - SECRET_BYTES)}.${secret}`;
 }
 
-/** Whether a queue is for the answers to requests, by its name. */
 export function isReplyQueue(name: string): boolean {
   return name.startsWith(PREFIX) && SECRET.test(name.slice(PREFIX.length));
 }
@@ -53,10 +53,10 @@ export function isReplyQueueOf(user: string, name: string): boolean {
   return isReplyQueue(name) && name === replyQueueOf(name.slice(1 - SECRET_BYTES), user);
 }
 
-/** With a longer time, users who manage no queues could leave more and more of them behind. */
+/** Limits how many reply queues a user without queue management permission can leave behind. */
 const UNUSED_MS_MAX = 3_600_000;
 
-/** Whether a reply queue may have these settings, whoever makes it. */
+/** Whether any user may create a reply queue with these settings. */
 export function areReplyQueueSettings(settings: Partial<QueueSettings>): boolean {
   const { removeUnusedMs = 0, maxDeliveries: _, ...others } = settings;
   return removeUnusedMs >= 1 && removeUnusedMs <= UNUSED_MS_MAX && Object.keys(others).length === 0;

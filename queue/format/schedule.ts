@@ -7,8 +7,8 @@
 import { FEATURES } from "./feature_level.ts";
 
 /**
- * When a schedule is due: by a cron expression in a time zone, or at equal distances. The leader
- * works out the times; the machine only compares them.
+ * When a schedule is due: by a cron expression in a time zone, or at a fixed interval. The leader
+ * computes due times; the state machine only compares them.
  */
 export type ScheduleTiming =
   | { readonly cron: string; readonly timeZone: string }
@@ -17,78 +17,81 @@ export type ScheduleTiming =
 /** What a schedule publishes each time. */
 export interface ScheduledMessage {
   readonly key?: string;
-  /** Names to values. */
   readonly headers: { readonly [name: string]: string };
   readonly body: Uint8Array;
-  /** How long each message lives after it is published. */
+  /** The TTL of each message. */
   readonly ttlMs?: number;
   /** From 0 to 9. @default {0} */
   readonly priority?: number;
 
-  // The rest takes feature level 2.
+  // The fields below require feature level 2.
 
-  /** How long each message waits after its due time. */
+  /** The delay of each message after its due time. */
   readonly delayMs?: number;
-  /** A message is not stored while another one with this text is in the partition. */
+  /**
+   * The deduplication key: a message is not stored while the partition has another with this key.
+   */
   readonly unique?: string;
-  /** With `unique`: only while the other one has not been delivered. */
+  /** With `unique`: deduplicate only until that message is delivered. */
   readonly uniqueUntil?: "delivery";
 }
 
-/** The feature level that a schedule with such a message takes. */
+/** The feature level that a schedule with this message requires. */
 export function levelOfScheduled({ delayMs, unique }: ScheduledMessage): number {
   return delayMs === undefined && unique === undefined ? 0 : FEATURES.scheduleUpdates;
 }
 
-/** A schedule of a partition. It is never changed, only replaced. */
+/** A schedule of a partition. Immutable: updates replace the object. */
 export interface Schedule {
   readonly partitionId: number;
-  /** Chosen by people; unique in its partition. */
+  /** Chosen by the user; unique in its partition. */
   readonly id: string;
   /**
-   * The log index of the command that made it, or gave it other values, as the shard knows it that it is in
-   * (`foreign_ids.ts`). Unlike the id, it is never used again.
+   * The log index of the command that created or replaced it, translated for its current shard
+   * (`foreign_ids.ts`). Unlike the id, it is never reused.
    */
   readonly number: number;
   readonly timing: ScheduleTiming;
   readonly message: ScheduledMessage;
   readonly paused: boolean;
-  /** When it is due next, in milliseconds since the epoch; 0 for never. */
+  /** The next due time, in milliseconds since the epoch; 0 for never. */
   readonly nextMs: number;
-  /** The calendar has gone back since `nextMs` was worked out, so it may be due before that. */
+  /**
+   * The wall clock was set back after `nextMs` was computed, so the schedule may be due earlier.
+   */
   readonly isStale?: true;
-  /** The due time that it was fired for last, 0 before the first. */
+  /** The due time of the last run; 0 before the first. */
   readonly lastMs: number;
-  /** How often it was fired. */
+  /** The number of runs. */
   readonly fired: number;
 }
 
 /** A schedule without its message. */
 export interface ScheduleInfo {
-  /** What people call it. */
+  /** The user-chosen id. */
   readonly id: string;
-  /** When it is due. */
+  /** The cron expression or interval. */
   readonly timing: ScheduleTiming;
-  /** The key of its message, where it has one. */
+  /** The message key, if any. */
   readonly key?: string;
-  /** How long the body of its message is. */
+  /** The size of the message body, in bytes. */
   readonly bodyBytes: number;
-  /** How long each message lives, where it says so itself. */
+  /** The TTL of each message, if the schedule sets one. */
   readonly ttlMs?: number;
-  /** The priority of its messages, where that is not 0. */
+  /** The message priority, if it is not 0. */
   readonly priority?: number;
-  /** How long each message waits after its due time, if it does. */
+  /** The delay of each message after its due time, if any. */
   readonly delayMs?: number;
-  /** The text that its messages are unique by, if they are. */
+  /** The deduplication key of the messages, if any. */
   readonly unique?: string;
-  /** Whether they are so only until they are delivered. */
+  /** Set if deduplication applies only until a message is delivered. */
   readonly uniqueUntil?: "delivery";
   /** Whether it is paused. */
   readonly paused: boolean;
-  /** When it is due next, in milliseconds since the epoch; 0 when never again. */
+  /** The next due time, in milliseconds since the epoch; 0 if there is none. */
   readonly nextMs: number;
-  /** The due time that it was fired for last, 0 before the first. */
+  /** The due time of the last run; 0 before the first. */
   readonly lastMs: number;
-  /** How often it was fired. */
+  /** The number of runs so far. */
   readonly fired: number;
 }

@@ -1,5 +1,5 @@
 /**
- * The kinds of settings that a queue can have: numbers, words, names, and more.
+ * The kinds of queue settings: numbers, enums, names and others.
  *
  * @module
  */
@@ -9,14 +9,14 @@ import { queueNameProblem } from "./queue_name.ts";
 import { sortedTags, type Tags, tagsProblem } from "./tags.ts";
 import { FEATURES } from "./feature_level.ts";
 
-/** The default of a setting, and the values that it may have. */
+/** A setting's default and validation. */
 export interface Setting<T> {
   readonly default: T;
-  /** The feature level from which on a queue may have a value; 0 if this is missing. */
+  /** The feature level that a value requires; 0 if this method is absent. */
   levelOf?(value: T): number;
   /** The error message for an invalid value of the setting `name`; `undefined` for a valid one. */
   problem(value: unknown, name: string): string | undefined;
-  /** Gives values that say the same one form, if they can have several. */
+  /** Normalizes a value, for settings that have several equivalent forms. */
   normal?(value: T): T;
 }
 
@@ -24,11 +24,14 @@ export interface Setting<T> {
 export interface NumberSetting extends Setting<number> {
   readonly min: number;
   readonly max: number;
-  /** Whether it counts deliveries in a second. Then it may have a fraction: 0.5 is one in two seconds. */
+  /**
+   * Whether it is a rate in deliveries per second. Rates may be fractional: 0.5 is one every two
+   * seconds.
+   */
   readonly isRate?: boolean;
 }
 
-/** One of a few words. */
+/** An enum. */
 export interface ChoiceSetting<T extends string> extends Setting<T> {
   readonly choices: readonly T[];
 }
@@ -74,12 +77,11 @@ export function queueName(): Setting<string> {
   };
 }
 
-/** Other queues that get copies. */
+/** A list of fan-out targets. */
 export function feedList(): Setting<readonly Feed[]> {
   return { default: [], problem: feedsProblem };
 }
 
-/** Names with texts. */
 export function tagMap(): Setting<Tags> {
   return { default: {}, problem: tagsProblem, normal: sortedTags };
 }
@@ -104,7 +106,7 @@ export function oneOf<const T extends string>(...choices: readonly [T, ...T[]]):
 }
 
 function wrong(name: string, expected: string, value: unknown): string {
-  // Of what comes from a client, not every object can be made a text.
+  // `String()` throws for some objects that a client can send.
   const shown = typeof value === "string"
     ? JSON.stringify(value)
     : typeof value === "object" && value !== null

@@ -1,8 +1,9 @@
 /**
  * The settings of a queue: their names, defaults and limits.
  *
- * A new setting is a field of {@linkcode QueueSettings}; the compiler then asks for its row in each table. Commands,
- * snapshots, requests and replies carry every row of {@linkcode QUEUE_SETTINGS}, and a missing field has the default.
+ * To add a setting, add a field to {@linkcode QueueSettings}; the compiler then requires its row in
+ * each table. Commands, snapshots, requests and responses carry every row of
+ * {@linkcode QUEUE_SETTINGS}, and a missing field has the default.
  *
  * The JSDoc of the fields is generated from `setting_descriptions.ts`:
  * `deno test -A queue/format/settings_test.ts -- --update`.
@@ -126,11 +127,11 @@ export interface QueueSettings {
   readonly purgeDeduplication: boolean;
 }
 
-/** Some settings, as they are asked for. */
+/** The settings given when creating or updating a queue. All are optional. */
 export interface GivenSettings extends Partial<QueueSettings> {
   /**
-   * Single tags to be set, and with `null` to be removed. The others stay as they are, so those who change different ones
-   * do not undo each other's changes.
+   * Sets individual tags, or removes them with `null`. Other tags are unchanged, so concurrent
+   * updates of different tags do not overwrite each other.
    */
   readonly changeTags?: TagChanges;
 }
@@ -180,7 +181,7 @@ export const QUEUE_SETTINGS = {
   purgeDeduplication: since("retroactiveSettings", onOrOff()),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 
-/** A setting that older versions do not know: a queue can have it once its feature is switched on. */
+/** Marks a setting that older versions lack: a queue can use it once its feature is enabled. */
 function since<S extends { readonly default: unknown }>(feature: Feature, setting: S): S {
   return { ...setting, levelOf: () => FEATURES[feature] };
 }
@@ -191,14 +192,14 @@ const DEFAULTS = Object.fromEntries(
   NAMES.map((name) => [name, QUEUE_SETTINGS[name].default]),
 ) as unknown as QueueSettings;
 
-/** Carries out what is asked for single tags. */
+/** Applies `changeTags` to `tags`. */
 function withChangedTags(given: GivenSettings): Partial<QueueSettings> {
   const { tags = DEFAULTS.tags, changeTags } = given;
   return changeTags === undefined ? given : { ...given, tags: changedTags(tags, changeTags) };
 }
 
 /**
- * Fills in the defaults, and leaves out fields that are no setting.
+ * Fills in the defaults, and drops unknown fields.
  *
  * @example
  * ```ts
@@ -237,11 +238,11 @@ export function levelOfSettings(given: GivenSettings): number {
   return Math.max(0, ...levels);
 }
 
-/** Settings that the tables of a machine have taken lately. */
+/** A cache of recently used settings objects. */
 const takenLately: QueueSettings[] = [DEFAULTS];
 const LATELY_MAX = 16;
 
-/** The same for a table: very many queues have the same settings, and share one copy. */
+/** Like `queueSettings`, but interned, because many queues have identical settings. */
 export function sharedSettings(asked: GivenSettings): QueueSettings {
   if (Object.keys(asked).length === 0) return DEFAULTS;
   const given = withChangedTags(asked);
@@ -256,15 +257,15 @@ export function sharedSettings(asked: GivenSettings): QueueSettings {
   return settings;
 }
 
-/** What partitions know of the settings of their queue: tags are the catalog's alone, as they may be long. */
+/** The settings that partitions store. Tags can be large, so only the catalog has them. */
 export function partitionSettings(settings: QueueSettings): QueueSettings {
   const { tags } = DEFAULTS;
   return isSameSetting(settings.tags, tags) ? settings : sharedSettings({ ...settings, tags });
 }
 
 /**
- * Leaves out the settings that have their defaults, to write less: {@linkcode queueSettings} fills them in
- * again. So the default of a setting never changes.
+ * Omits default values to save space; {@linkcode queueSettings} fills them in again. The default of
+ * a setting must therefore never change.
  */
 export function unusualSettings(settings: QueueSettings): Partial<QueueSettings> {
   const unusual: Record<string, unknown> = {};
@@ -274,13 +275,15 @@ export function unusualSettings(settings: QueueSettings): Partial<QueueSettings>
   return unusual;
 }
 
-/** Settings that the first versions do not know. */
+/** Settings that were added after the first versions. */
 const LATER_NAMES = NAMES.filter((name) => {
   const setting: Setting<unknown> = QUEUE_SETTINGS[name];
   return (setting.levelOf?.(setting.default) ?? 0) > 0;
 });
 
-/** Leaves out later settings that have their defaults: a node that does not know them has the same state. */
+/**
+ * Omits newer settings that have their defaults, so that the state matches that of an older node.
+ */
 export function withoutLaterDefaults(settings: QueueSettings): Partial<QueueSettings> {
   const known: Record<string, unknown> = { ...settings };
   for (const name of LATER_NAMES) {
@@ -289,7 +292,7 @@ export function withoutLaterDefaults(settings: QueueSettings): Partial<QueueSett
   return known as Partial<QueueSettings>;
 }
 
-/** Says what is wrong with settings, `undefined` where nothing is. */
+/** Validates settings. Returns an error message, or `undefined` if they are valid. */
 export function queueSettingsProblem(given: GivenSettings): string | undefined {
   if (given === DEFAULTS) return undefined;
   for (const name of Object.keys(given)) {
@@ -305,9 +308,9 @@ export function queueSettingsProblem(given: GivenSettings): string | undefined {
   return undefined;
 }
 
-/** Says why a queue cannot be changed like this, `undefined` where it can. */
+/** Validates an update of a queue. Returns an error message, or `undefined` if it is allowed. */
 export function editProblem(is: QueueSettings, wanted: QueueSettings): string | undefined {
-  // There may be too many with those that it has.
+  // The merged tags may exceed the limit.
   if (wanted.partitions >= is.partitions) return tagsProblem(wanted.tags);
   return `A queue can get more partitions and not fewer: partitions is ${is.partitions}, and cannot ` +
     `become ${wanted.partitions}`;
@@ -328,8 +331,8 @@ function shown(value: QueueSettings[keyof QueueSettings]): string {
 const SHOWN_MAX = 300;
 
 /**
- * Says why a queue that exists is not the one that somebody wants to make; `undefined` if it is. It may have come to be
- * for dead letters by the settings of others.
+ * Returns an error message if an existing queue differs from the requested one. Tolerates
+ * `forDeadLetters`, which the settings of other queues may have turned on.
  */
 export function otherQueueProblem(
   { name, settings }: { readonly name: string; readonly settings: QueueSettings },

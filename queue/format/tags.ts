@@ -1,22 +1,22 @@
 /**
- * The tags of a queue: what people and programs note down about it, as names with texts. The cluster only keeps them.
+ * Queue tags: name-value strings for users and tools. The cluster only stores them.
  *
  * @module
  */
 
-/** The tags of a queue by their names. */
+/** The tags of a queue, by name. */
 export type Tags = Readonly<Record<string, string>>;
 
-/** Tags to be set, and with `null` to be removed. Others stay as they are. */
+/** Tags to set, or to remove with `null`. Other tags are unchanged. */
 export type TagChanges = Readonly<Record<string, string | null>>;
 
 /** The longest name, in characters. */
 const NAME_MAX = 256;
 
-/** How many characters all tags of a queue may have, names and texts together. */
+/** The maximum total length of a queue's tag names and values. */
 const CHARACTERS_MAX = 32_768;
 
-/** Says what is wrong with the tags of a queue, `undefined` where nothing is. */
+/** Validates tags. Returns an error message, or `undefined` if they are valid. */
 export function tagsProblem(value: unknown): string | undefined {
   if (!isPlainMap(value)) return 'Tags must be names with texts, such as {"team": "mail"}';
   let characters = 0;
@@ -30,7 +30,7 @@ export function tagsProblem(value: unknown): string | undefined {
     `these have ${characters}`;
 }
 
-/** Says what is wrong with changes of tags, `undefined` where nothing is. */
+/** Validates tag changes. Returns an error message, or `undefined` if they are valid. */
 export function tagChangesProblem(value: unknown): string | undefined {
   if (!isPlainMap(value)) return "Changes of tags must be names, each with a text or null";
   for (const [name, text] of Object.entries(value)) {
@@ -52,14 +52,13 @@ function tagProblem(name: string, text: unknown): string | undefined {
   return typeof text === "string" ? undefined : `Tag ${JSON.stringify(name)} must have a text`;
 }
 
-/** The same tags in the order of their names: replicas must have the very same state, whoever has written it how. */
+/** Sorts tags by name, so that replicas have identical state regardless of input order. */
 export function sortedTags(tags: Tags): Tags {
   const names = Object.keys(tags);
   if (names.every((name, at) => at === 0 || names[at - 1]! < name)) return tags;
   return Object.fromEntries(names.sort().map((name) => [name, tags[name]!]));
 }
 
-/** Carries out changes. */
 export function changedTags(tags: Tags, changes: TagChanges): Tags {
   const changed = Object.entries({ ...tags, ...changes });
   return Object.fromEntries(

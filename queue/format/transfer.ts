@@ -1,5 +1,5 @@
 /**
- * Messages on their way to other queues: see `outbox.ts`.
+ * Messages in transit to other queues: see `outbox.ts`.
  *
  * @module
  */
@@ -10,46 +10,46 @@ export interface TransferTarget {
   readonly partition: number;
 }
 
-/** A message on its way to another queue. */
+/** A message in transit to another queue. */
 export interface Transfer {
-  /** Unique in the shard that it comes from, and rising. */
+  /** Unique and increasing within the source shard. */
   readonly id: number;
   readonly target: TransferTarget;
   /** The log index of the entry that holds the message. */
   readonly entryIndex: number;
-  /** Its place in that entry. */
+  /** Its position in that entry. */
   readonly position: number;
-  /** Why it died, if it is a dead letter. */
+  /** Set for a dead letter. */
   readonly death?: Omit<Death, "entryIndex" | "position">;
-  /** Where it was, if it was acked and is brought back. */
+  /** For a replayed message: its original location. */
   readonly replayOf?: TransferTarget & { readonly offset: number };
   /**
-   * `copy`: it is a copy for a queue that is fed. `return`: a dead letter comes back, as somebody has published it anew.
-   * `redrive`: a dead letter comes back by itself, and still says that it died. Absent for all others. It takes feature
-   * level 2.
+   * `copy`: a fan-out copy. `return`: a dead letter that a client republished. `redrive`: a dead
+   * letter that the cluster redrives, which keeps its dead-letter information. Otherwise absent.
+   * Requires feature level 2.
    */
   readonly as?: "copy" | "return" | "redrive";
 }
 
-/** Why a message died. It is the value of the header `flowmq-dead-reason`. */
+/** Why a message was dead-lettered. It is the value of the header `flowmq-dead-reason`. */
 export type DeathReason = "maxDeliveries" | "rejected" | "expired";
 
-/** A message that will not be delivered any more. */
+/** The record of a dead-lettered message. */
 export interface Death {
-  /** The queue and the partition that it was in. */
+  /** The source queue and partition. */
   readonly queue: string;
   readonly partition: number;
   readonly offset: number;
   /** The log index of the entry that holds it. */
   readonly entryIndex: number;
-  /** Its place in that entry. */
+  /** Its position in that entry. */
   readonly position: number;
   readonly deliveryCount: number;
   readonly reason: DeathReason;
-  /** What the consumer said about it last. */
+  /** The last failure reason from a consumer. */
   readonly detail?: string;
   /** The stack trace of `detail`. Needs the feature `errorStacks`. */
   readonly stack?: string;
-  /** When it died. */
+  /** When it was dead-lettered. */
   readonly atMs: number;
 }

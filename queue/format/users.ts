@@ -1,20 +1,20 @@
 /**
- * Users as plain data: in commands, answers and snapshots.
+ * Users as plain data, for commands, responses and snapshots.
  *
  * @module
  */
 
-/** What a token is known by. */
+/** The metadata of a token, without the token itself. */
 export interface TokenRecord {
-  /** SHA-256 of the token, in 64 hexadecimal digits. The first twelve are its id for people. */
+  /** The SHA-256 of the token, as 64 hexadecimal digits. The first twelve are its display id. */
   readonly hash: string;
-  /** For people: where the token is used. */
+  /** A human-readable note, such as where the token is used. */
   readonly label?: string;
-  /** Dates, in milliseconds since 1970. */
+  /** The creation time, in milliseconds since the epoch. */
   readonly createdAtMs: number;
-  /** From this date on, the token is refused. @default {never} */
+  /** The expiry time, in milliseconds since the epoch. @default {never} */
   readonly endsAtMs?: number;
-  /** Of a token that is a key for the SQS API, too: by what programs name it. */
+  /** The access key id, if the token is also a key for the SQS API. */
   readonly accessKeyId?: string;
 }
 
@@ -24,32 +24,31 @@ export interface UserRecord {
   readonly name: string;
   /** Permissions such as `publish=orders.*`, sorted. */
   readonly allow: readonly string[];
-  /** In the order in which they were added. */
+  /** The user's tokens, oldest first. */
   readonly tokens: readonly TokenRecord[];
 }
 
 /**
- * A token as shard 0 keeps it: where it is a key for the SQS API, with the token itself, as its signatures cannot be
- * checked by the hash. Nobody is told the secret, and other shards have no copy of it.
+ * A token as stored in shard 0. A key for the SQS API includes the token itself, because signatures
+ * cannot be verified with the hash. The secret is never returned, or copied to other shards.
  */
 export interface StoredToken extends TokenRecord {
-  /** Not before feature level 2. */
+  /** Requires feature level 2. */
   readonly secret?: string;
 }
 
-/** A user as shard 0 keeps it. */
+/** A user as stored in shard 0. */
 export interface StoredUser extends UserRecord {
   readonly tokens: readonly StoredToken[];
 }
 
-/** A user as others may see it. */
 export function withoutSecrets(user: StoredUser): UserRecord {
   if (user.tokens.every(({ secret }) => secret === undefined)) return user;
   return { ...user, tokens: user.tokens.map(({ secret: _, ...token }) => token) };
 }
 
 /**
- * The name of a key for the SQS API, which begins like the id of its token.
+ * Returns the access key id for the SQS API. It starts with the token's id.
  *
  * @example
  * ```ts
@@ -62,9 +61,9 @@ export function accessKeyIdOf(hash: string): string {
   return `FMQ${hash.slice(0, 17).toUpperCase()}`;
 }
 
-/** What a copy of the users lacks, or all of them. */
+/** An incremental or full update for a shard's copy of the users. */
 export interface UserChanges {
-  /** The revision that the copy must have, or a later one; 0 if these are all users. */
+  /** The minimum revision that the copy must have; 0 for a full update. */
   readonly since: number;
   /** The revision that the copy has afterwards. */
   readonly revision: number;
