@@ -1,21 +1,23 @@
 /**
- * The calendar: the date and time that the nodes of a cluster agree on. So one clock that is set wrong cannot
- * make messages come too early, or schedules skip a day.
+ * The cluster clock (`Calendar`): the wall-clock time that the nodes agree on. It keeps one wrong
+ * clock from delivering messages early or making schedules skip a day.
  *
- * Nodes ask each other what their clocks say (`outgoing_stream.ts`). The calendar is the latest time that the clocks
- * of a majority have reached. Only a majority of wrong clocks can put it ahead; if some nodes are not heard, it is
- * rather behind, as a message that comes late is better than one that is lost.
+ * Nodes poll each other's clocks (`outgoing_stream.ts`). The cluster clock is the latest time that
+ * a majority of clocks has reached, so only a majority of wrong clocks can put it ahead. With nodes
+ * unreachable it errs on the late side, because a late message is better than a lost one.
  *
- * An answer that was on its way for long says nothing: the network was slow, or one of the two processes stood still.
+ * A reading with a long round trip is ignored: the network was slow, or one of the processes was
+ * paused.
  *
- * Between two looks at the clocks the calendar goes on by a clock that nobody sets. If the majority is up to a
- * second away, the calendar follows at once. If it is further away, because all clocks were set, or all machines
- * were asleep, the calendar follows once that has lasted for a minute.
+ * Between readings the cluster clock advances with monotonic time. It follows the majority
+ * immediately if that is within one second. A larger jump (all clocks were set, or all machines
+ * were suspended) is followed once it has persisted for a minute.
  *
- * Nodes tell each other the calendar as well. One that has just started, or was asleep, takes that of the others.
+ * Nodes also exchange the cluster clock itself. A node that has just started or resumed adopts that
+ * of its peers.
  *
- * A machine without a battery starts in 1970, until it learns the time. Such a clock does not count, and the first
- * time that it is set to counts at once.
+ * A machine without a clock battery boots in 1970. Such a clock is ignored until it is set, and
+ * then counts immediately.
  *
  * @module
  */
@@ -25,34 +27,37 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { PeerClock } from "../../wire/mod.ts";
 import type { Logger } from "../common/logger.ts";
 
-/** Clocks that are further apart than this disagree, in milliseconds. */
+/** Clocks that are further apart than this disagree. */
 export const CLOCK_TOLERANCE_MS = 1_000;
 
-/** An answer counts if it came within this time, in milliseconds: then it is wrong by half of that at most. */
+/** The longest accepted round trip. A reading's error is at most half of it. */
 const ROUND_TRIP_MS_MAX = 1_000;
 
-/** The two clocks of a machine are looked at within this time, in milliseconds. */
+/** The wall clock and the monotonic clock must be read within this time of each other. */
 const LOOK_MS_MAX = 5;
 
-/** How long a jump has to last before the calendar follows, in milliseconds. */
+/** How long a jump must persist before the cluster clock follows it. */
 const BELIEF_MS = 60_000;
 
-/** A clock that shows a time before 2020 was never set; in milliseconds since 1970. */
+/** A clock that shows a time before 2020 was never set. */
 const EARLIEST_MS = 1_577_836_800_000;
 
-/** What a clock says, and the calendar of its node, in milliseconds ahead of the clock of this machine. */
+/**
+ * The offsets of a peer's system clock and cluster clock from this machine's clock; positive if
+ * ahead.
+ */
 export interface ClockDifference {
   readonly clockMs: number;
   readonly calendarMs?: number;
 }
 
-/** Says what date it is. */
+/** A source of wall-clock time. */
 export interface Calendar {
   /** In milliseconds since 1970. */
   now(): number;
 }
 
-/** The calendar of the cluster, as this node has it. */
+/** This node's view of the cluster clock. */
 export class CalendarClock implements Calendar {
   readonly #nodeId: NodeId;
   readonly #nodeCount: () => number;
@@ -60,23 +65,23 @@ export class CalendarClock implements Calendar {
   readonly #log: Logger;
   /** By node: how far its clock is ahead of this node's monotonic time. */
   readonly #clocks = new Map<NodeId, number>();
-  /** The same of the calendars of other nodes that are sure of them. */
+  /** The same offsets for the cluster clocks of peers that are synchronized. */
   readonly #calendars = new Map<NodeId, number>();
-  /** The nodes that have told their clocks, also if these were never set. */
+  /** The nodes that have reported a clock, even one that was never set. */
   readonly #heard = new Set<NodeId>();
-  /** How far the calendar is ahead of this node's monotonic time. */
+  /** How far the cluster clock is ahead of this node's monotonic time. */
   #calendar: number;
   /** Whether a majority of clocks was known at some time since this node started. */
   #hadMajority = false;
   #isSure = false;
-  /** Where the majority has jumped to, and when. */
+  /** A jump of the majority that has not been followed yet. */
   #jump: { readonly to: number; readonly sinceMs: number } | undefined;
-  /** How far the calendar has followed a jump, and when. */
+  /** The last jump that was followed. */
   #followed = { byMs: 0, atMs: -Infinity };
   /** The nodes whose clocks were reported as wrong. */
   readonly #wrong = new Set<NodeId>();
 
-  /** @param nodeCount How many nodes there are by now. */
+  /** @param nodeCount Returns the current number of nodes. */
   constructor(nodeId: NodeId, nodeCount: () => number, clock: Clock, log: Logger) {
     this.#nodeId = nodeId;
     this.#nodeCount = nodeCount;
@@ -86,21 +91,21 @@ export class CalendarClock implements Calendar {
     this.check();
   }
 
-  /** The time of the calendar, in milliseconds since 1970. Goes on evenly between two checks. */
+  /** Milliseconds since the epoch. Advances monotonically between checks. */
   now(): number {
     return this.#clock.monotonic() + this.#calendar;
   }
 
   /**
-   * How far the calendar has followed a jump in the last minute, in milliseconds; 0 if it has not. The logs of shards may
-   * not say so yet (`agreements.ts`).
+   * The size of the jump followed in the last minute, or 0. Shard logs may not reflect it yet
+   * (`agreements.ts`).
    */
   get jumpedByMs(): number {
     const { byMs, atMs } = this.#followed;
     return this.#clock.monotonic() - atMs < BELIEF_MS ? byMs : 0;
   }
 
-  /** What this node tells others who ask. */
+  /** The reading that this node reports to peers. */
   get told(): PeerClock {
     const { clockMs } = this;
     return this.#isSure
@@ -108,36 +113,41 @@ export class CalendarClock implements Calendar {
       : { clockMs };
   }
 
-  /** How many nodes make a majority. */
   get #majority(): number {
     return Math.floor(this.#nodeCount() / 2) + 1;
   }
 
-  /** The time of this node's own clock. */
+  /** This node's system clock. */
   get clockMs(): number {
     return Math.max(0, Math.floor(this.#clock.now()));
   }
 
-  /** Whether the clocks of a majority have agreed since this node started: until then it may be behind. */
+  /**
+   * Whether a majority of clocks has agreed since this node started. Until then the cluster clock
+   * may be behind.
+   */
   get isSure(): boolean {
     return this.#isSure;
   }
 
-  /** Whether the clock of one more node may show what is right: those that are known disagree, or are too few. */
+  /**
+   * Whether another node's clock could settle the time, because the known clocks disagree or are
+   * too few.
+   */
   get isInDispute(): boolean {
     return !this.#isSure && (this.#clocks.size > 1 || this.#heard.size < this.#majority);
   }
 
-  /** How far the clock of this node is ahead of the calendar; negative if it is behind. */
+  /** How far the system clock is ahead of the cluster clock; negative if it is behind. */
   get aheadMs(): number {
     return Math.round(this.#ownMs - this.#calendar);
   }
 
   /**
-   * Another node has answered what its clock says.
+   * Handles a peer's clock reading.
    *
-   * @param askedMs When it was asked, in this node's monotonic time.
-   * @returns What that means here; `undefined` if the answer was on its way for too long.
+   * @param askedMs When the reading was requested, in this node's monotonic time.
+   * @returns The peer's offsets; `undefined` if the round trip took too long.
    */
   answered(node: NodeId, askedMs: number, told: PeerClock): ClockDifference | undefined {
     const nowMs = this.#clock.monotonic();
@@ -152,7 +162,7 @@ export class CalendarClock implements Calendar {
     return difference;
   }
 
-  /** It is known what the clock of another node says. */
+  /** Records a peer's clock offsets. */
   heard(node: NodeId, { clockMs, calendarMs }: ClockDifference): void {
     const ownMs = this.#ownMs;
     this.#note(node, ownMs + clockMs);
@@ -161,7 +171,7 @@ export class CalendarClock implements Calendar {
     this.#follow();
   }
 
-  /** The connection with a node is lost: nobody knows what its clock says now. */
+  /** Forgets the clock of a disconnected peer. */
   lost(node: NodeId): void {
     this.#heard.delete(node);
     this.#clocks.delete(node);
@@ -169,7 +179,7 @@ export class CalendarClock implements Calendar {
     this.#wrong.delete(node);
   }
 
-  /** Looks at this node's own clock; called every second or so. */
+  /** Reads this node's system clock. Call about once per second. */
   check(): void {
     this.#note(this.#nodeId, this.#ownMs);
     this.#follow();
@@ -179,7 +189,10 @@ export class CalendarClock implements Calendar {
     }
   }
 
-  /** How far this node's clock is ahead of its monotonic time. The process may stand still between two looks. */
+  /**
+   * How far the system clock is ahead of monotonic time. Retries if the process was paused between
+   * the two reads.
+   */
   get #ownMs(): number {
     for (;;) {
       const beforeMs = this.#clock.monotonic();
@@ -205,7 +218,7 @@ export class CalendarClock implements Calendar {
     if (reached === undefined) return;
     const isMajority = this.#clocks.size >= this.#majority;
     this.#hadMajority ||= isMajority;
-    // The clocks that were lost may be the right ones.
+    // The disconnected nodes may have the correct clocks.
     if (!this.#isSure && this.#hadMajority && !isMajority) return;
     const jumpMs = reached - this.#calendar;
     if (!this.#isSure || Math.abs(jumpMs) <= CLOCK_TOLERANCE_MS) {
@@ -218,7 +231,7 @@ export class CalendarClock implements Calendar {
       this.#jump = undefined;
       return;
     }
-    // This machine was asleep, and the others were not.
+    // This machine was suspended, and the others were not.
     if (elsewhere.isAgreed && Math.abs(reached - elsewhere.by!) <= CLOCK_TOLERANCE_MS) {
       this.#log.info("The calendar follows that of the other nodes", { byMs: Math.round(jumpMs) });
       return this.#jumpTo(reached);
@@ -238,7 +251,10 @@ export class CalendarClock implements Calendar {
     this.#jump = undefined;
   }
 
-  /** The latest time that a majority has reached, or all if there are fewer, and whether a majority agrees on it. */
+  /**
+   * The latest time that a majority of clocks has reached (all of them, if fewer are known), and
+   * whether a majority agrees on it.
+   */
   #reachedBy(clocks: ReadonlyMap<NodeId, number>): {
     readonly by: number | undefined;
     readonly isAgreed: boolean;
@@ -249,7 +265,7 @@ export class CalendarClock implements Calendar {
     return { by, isAgreed: agreeing.length >= this.#majority };
   }
 
-  /** Logs once that a clock is wrong, and once that it is right again. */
+  /** Logs when a clock becomes wrong, and when it becomes correct again. */
   #judge(node: NodeId, aheadMs: number): void {
     const isWrong = Math.abs(aheadMs) > CLOCK_TOLERANCE_MS;
     if (isWrong === this.#wrong.has(node)) return;

@@ -1,42 +1,42 @@
 /**
- * A client as the shards of a node see it. It is connected to this node, or to another node that relays its
- * frames.
+ * A client as seen by a node's shards. It is connected either directly or through a node that
+ * relays its frames.
  *
  * @module
  */
 
 import type { Frame } from "../../wire/mod.ts";
 
-/** Where replies and deliveries for one client go. */
+/** The destination of one client's responses and deliveries. */
 export interface ClientLink {
   /** For the log: the client's address, or the node that relays its frames. */
   readonly name: string;
   /** Whether another node relays this client: its requests are never relayed again. */
   readonly relayed: boolean;
   readonly closed: boolean;
-  /** The SHA-256 of the token that the client has given. It may be nobody's: `permits.ts` knows. */
+  /** The SHA-256 of the client's token. The token may be invalid; `permits.ts` checks it. */
   readonly tokenHash?: string | undefined;
-  /** Whether the client is a node of the cluster, which may do everything. */
+  /** Whether the client is a cluster node, which has all permissions. */
   readonly isNode?: boolean;
-  /** The address by which the client came to this node, where that is known. */
+  /** The local address that the client connected to, if known. */
   readonly localAddress?: string | undefined;
   /** Sends a complete frame, in one piece or two; drops it when the link is closed. */
   send(head: Uint8Array, body?: Uint8Array): void;
-  /** Ends the link; the client finds another way. */
+  /** Closes the link. The client reconnects. */
   close(): void;
-  /** Bytes that wait to be sent. */
+  /** Bytes queued for sending. */
   readonly waitingBytes: number;
   /** Resolves when all frames so far were sent. */
   flushed(): Promise<void>;
-  /** Whether nobody reads a frame any more once `flushed()` has resolved, so that its memory can be used again. */
+  /** Whether a frame's buffer can be reused once `flushed()` has resolved. */
   readonly keepsNoFrames?: boolean;
 }
 
-/** Brings the requests of clients to the shards that they are about, wherever these are led. */
+/** Routes client requests to the leaders of their shards. */
 export interface RequestRouter {
-  /** Serves, relays or refuses a request. */
+  /** Serves, relays or rejects a request. */
   request(link: ClientLink, frame: Frame): void;
-  /** A client has left: no more requests come, and nothing more is sent. */
+  /** The client has disconnected. No more requests arrive, and nothing more is sent. */
   closed(link: ClientLink): void;
 }
 
@@ -46,7 +46,6 @@ export interface Attachment {
   readonly attachIndex: number;
 }
 
-/** How a session is served. */
 interface Binding {
   readonly link: ClientLink;
   /** The log index of the command that attached it over this link. */
@@ -54,13 +53,13 @@ interface Binding {
 }
 
 /**
- * Which link serves each session of one shard. Only the leader keeps one, and only in memory: after a
- * change of leader the clients attach anew.
+ * Maps a shard's sessions to their links. Kept only in the leader's memory: clients reattach after
+ * a failover.
  */
 export class SessionBindings {
   readonly #bindings = new Map<number, Binding>();
   readonly #sessionsOf = new Map<ClientLink, Set<number>>();
-  /** By session: the link over which it is being attached, by a command that is not applied yet. */
+  /** By session: the link of an attach command that is not yet applied. */
   readonly #next = new Map<number, ClientLink>();
 
   link(sessionId: number): ClientLink | undefined {
@@ -82,7 +81,7 @@ export class SessionBindings {
     this.#next.set(sessionId, link);
   }
 
-  /** The attempt to attach a session over this link is over, whether it succeeded or not. */
+  /** Call when an attach over this link has succeeded or failed. */
   attachingEnded(sessionId: number, link: ClientLink): void {
     if (this.#next.get(sessionId) === link) this.#next.delete(sessionId);
   }
@@ -97,7 +96,7 @@ export class SessionBindings {
     return this.#bindings.size;
   }
 
-  /** Serves a session over this link from now on. Returns the link that served it before, if another one did. */
+  /** Binds a session to a link. Returns the previous link, if it was a different one. */
   bind(sessionId: number, link: ClientLink, attachIndex: number): ClientLink | undefined {
     const previous = this.link(sessionId);
     this.release(sessionId);
@@ -108,7 +107,6 @@ export class SessionBindings {
     return previous === link ? undefined : previous;
   }
 
-  /** Forgets one session. */
   release(sessionId: number): void {
     const link = this.link(sessionId);
     if (link === undefined) return;

@@ -1,14 +1,15 @@
 /**
- * Which cluster a node belongs to.
+ * Identifies the cluster that a node belongs to.
  *
- * The id of a cluster is a digest of the nodes and of the number of shards that it began with. It stays whatever
- * becomes of both, as clients and released nodes know the cluster by it. Clusters that began alike have the same id: so
- * one that has a list of its nodes (`members.ts`) is also known by the random `uid` of that list. Nodes tell each other
- * both in their hello.
+ * The cluster ID is a digest of the initial members and the initial shard count. It never changes,
+ * because clients and released versions identify the cluster by it. Clusters bootstrapped alike
+ * have the same ID, so a cluster with a member list (`members.ts`) is also identified by that
+ * list's random `uid`. The peer hello carries both.
  *
- * A node with an empty directory does not know how many shards there were in the beginning: it may start for the first
- * time, or its disk was replaced. So it takes id and number from the first node that is sure of them. If nobody is, the
- * cluster is a new one, and begins with what `--cluster` and `--shards` say.
+ * A node with an empty directory does not know the initial shard count: this may be its first
+ * start, or its disk may have been replaced. It adopts the ID and count from the first peer that
+ * knows them. If no peer does, the cluster is new, and is bootstrapped from `--cluster` and
+ * `--shards`.
  *
  * A **fork** is a copy of a cluster's disks with an id of its own (`forkIdOf`). Its replicated state still holds the
  * original uid, so its nodes prefix the uid with that id in their hello. Every version then refuses the other side.
@@ -32,29 +33,31 @@ import {
 } from "../common/config.ts";
 import type { KnownMembers } from "./members.ts";
 
-/** What a hello says about the cluster of its sender. */
+/** The fields of a hello that identify the sender's cluster. */
 export type ClusterHello = Pick<PeerHello, "clusterId" | "shardCount" | "isNew" | "uid">;
 
-/** The same, and who says it. */
+/** The same fields, plus the sender and recipient. */
 type StrangerHello = ClusterHello & Pick<PeerHello, "nodeId" | "to" | "peerAddress">;
 
 const FORK_PREFIX = "fork-";
 
-/** Which cluster this is, as each thread of a node knows. */
+/** The cluster identity, available to every thread. */
 export interface KnownCluster {
-  /** What this node tells others in its hello. */
+  /** The identity that this node sends in its hello. */
   readonly hello: ClusterHello;
 }
 
 /** Decides which other nodes belong to the cluster. */
 export interface PeerAdmission extends KnownCluster {
-  /** Says why another node does not belong to this cluster; `undefined` if it does. Both nodes say the same. */
+  /**
+   * Returns why a peer does not belong to this cluster; `undefined` if it does. Both sides give the
+   * same reason.
+   */
   problemWith(hello: StrangerHello): string | undefined;
-  /** Another node belongs to this cluster. If this one is new, it takes id and number of shards from it. */
+  /** Call for an admitted peer. A new node adopts the peer's cluster ID and shard count. */
   meet(hello: ClusterHello): void;
 }
 
-/** See the module comment. */
 export class ClusterIdentity implements PeerAdmission {
   readonly #nodeId: NodeId;
   /** The nodes of `--cluster`. */
@@ -62,11 +65,14 @@ export class ClusterIdentity implements PeerAdmission {
   readonly #members: KnownMembers;
   readonly #directory: DataDirectory;
   readonly #changed: () => void;
-  /** `undefined` while it would be that of a new cluster. */
+  /** `undefined` until the ID is adopted from a peer or fixed by the bootstrap. */
   #clusterId: string | undefined;
   #firstShards: number;
 
-  /** @param changed Called when this node turns out to belong to another cluster than it has told so far. */
+  /**
+   * @param changed Called when the node adopts a cluster ID that differs from the one it has
+   *   reported.
+   */
   constructor(
     config: NodeConfig,
     members: KnownMembers,
@@ -89,12 +95,12 @@ export class ClusterIdentity implements PeerAdmission {
     return this.#clusterId ?? clusterIdOf(this.#told, this.#firstShards);
   }
 
-  /** How many shards the cluster began with. */
+  /** The cluster's initial shard count. */
   get firstShards(): number {
     return this.#firstShards;
   }
 
-  /** Whether that is known, and not only what a new cluster would begin with. */
+  /** Whether the identity is known, rather than assumed for a new cluster. */
   get isSure(): boolean {
     return this.#clusterId !== undefined;
   }
@@ -117,7 +123,7 @@ export class ClusterIdentity implements PeerAdmission {
     const own = this.hello.uid;
     if (uid !== undefined && own !== undefined && uid !== own) {
       const isBehind = goesOnFrom(own, uid);
-      // One that was lost is told that it was removed.
+      // Admit a node that was left out of the recovery, so that it receives its removal notice.
       if (isBehind && !list!.nodes.some(({ id }) => id === nodeId)) return undefined;
       if (!isBehind && !goesOnFrom(uid, own)) return `${nodes} belong to different clusters`;
       return `The cluster was recovered, and node ${
@@ -129,7 +135,7 @@ export class ClusterIdentity implements PeerAdmission {
     const isNumber = shardCount >= 1 && shardCount <= SHARDS_MAX;
     if (isNumber && clusterId === this.clusterId) return undefined;
     const isAlike = isNumber && this.#isAlike(hello);
-    // One that is new follows one that is sure.
+    // A new node adopts the identity of an established one.
     if (isAlike && isNew === this.isSure) return undefined;
     const ours = this.#firstShards;
     if (!isAlike || shardCount === ours) {
@@ -141,12 +147,13 @@ export class ClusterIdentity implements PeerAdmission {
       : `${nodes} belong to clusters that began with different numbers of shards: ${counts}`;
   }
 
-  /** Whether another node may belong to this cluster, where at most one of the two has a list of its nodes. */
+  /** Whether a peer may belong to this cluster, when at most one of the two has a member list. */
   #isAlike(
     { nodeId, clusterId, shardCount, isNew = false, uid, to, peerAddress }: StrangerHello,
   ): boolean {
     if (clusterId === clusterIdOf(this.#told, shardCount)) return true;
-    // Since the cluster began, nodes may have come, gone and moved. So one that is new is known by its place.
+    // Nodes may have joined, left or moved since the bootstrap, so a new node is identified by its
+    // address.
     const { list } = this.#members;
     const isCalledByMember = !this.isSure && uid !== undefined;
     // The caller's list has this node at this address. A fork inherits its list, so that proves nothing there.
@@ -167,12 +174,13 @@ export class ClusterIdentity implements PeerAdmission {
     const isOther = clusterId !== this.clusterId;
     this.#clusterId = clusterId;
     this.#firstShards = shardCount;
-    // After a failed write to the directory all later ones fail, too: the node ends with the next one.
+    // After a failed write to the directory, all later writes fail too, and the next one stops the
+    // node.
     this.decide().catch(() => {});
     if (isOther) this.#changed();
   }
 
-  /** Notes that this is the cluster, now that it begins. */
+  /** Fixes the cluster identity, and persists it. */
   async decide(): Promise<void> {
     this.#clusterId = this.clusterId;
     const isAdopted = this.#clusterId !== clusterIdOf(this.#told, this.#firstShards);
@@ -206,14 +214,16 @@ export function helloUidOf(clusterId: string, uid: string | undefined): string |
 }
 
 /**
- * Whether a cluster goes on from another one that had lost its majority (`broker/recovery/recovery_plan.ts`). Both are named by
- * the uid of their lists.
+ * Whether cluster `uid` was recovered from cluster `before` after a loss of quorum
+ * (`broker/recovery/recovery_plan.ts`). Both are member list uids.
  */
 export function goesOnFrom(uid: string, before: string): boolean {
   return uid.startsWith(`${before}.`);
 }
 
-/** With how many shards the cluster began that has this id; `undefined` if it began with other nodes. */
+/**
+ * The initial shard count of the cluster with this ID; `undefined` if it had other initial members.
+ */
 function firstShardsOf(members: readonly ClusterMember[], clusterId: string): number | undefined {
   let shards = 0;
   for (const id of clusterIdsOf(members)) {

@@ -1,6 +1,6 @@
 /**
- * What a node knows of the others by what they tell: the calendar, the feature level that all understand, and who has
- * room on its disk.
+ * The state that a node derives from its peers' announcements: the cluster clock, the common
+ * feature level, and free disk space.
  *
  * @module
  */
@@ -15,10 +15,9 @@ import type { Members } from "./members.ts";
 import { PublishRoom } from "./publish_room.ts";
 import type { Rounds } from "../common/rounds.ts";
 
-/** How often a node looks at the clocks, in milliseconds. */
+/** How often a node checks the clocks. */
 const CLOCK_CHECK_MS = 1_000;
 
-/** See the module comment. */
 export class ClusterKnowledge {
   readonly calendar: CalendarClock;
   readonly levels: FeatureLevels;
@@ -26,9 +25,8 @@ export class ClusterKnowledge {
   readonly #ports = new Map<NodeId, Pick<PeerStanding, "clientPorts" | "httpPort">>();
 
   /**
-   * @param members All nodes.
    * @param isConnected Whether another node can be reached.
-   * @param level The feature level that this node tells.
+   * @param level The feature level that this node announces.
    */
   constructor(
     nodeId: NodeId,
@@ -44,34 +42,33 @@ export class ClusterKnowledge {
     members.watch(() => this.room.keep(members.ids));
   }
 
-  /** Keeps the calendar up to date from now on. */
+  /** Starts updating the cluster clock. */
   begin(rounds: Rounds): void {
     rounds.every(CLOCK_CHECK_MS, () => this.calendar.check());
   }
 
-  /** Another node has told its standing. */
+  /** Handles a peer's node state. */
   heard(from: NodeId, standing: PeerStanding): void {
     const { isDiskLow, diskRoomBytes, clockMs = 0 } = standing;
     this.room.note(from, isDiskLow, diskRoomBytes);
     this.levels.heard(from, standing);
     this.#ports.set(from, standing);
-    // Newer nodes are asked, so that it is known how old the answer is.
+    // Newer versions are polled for their clock instead, so that the age of the reading is known.
     if (understoodBy(standing) < 2) {
       this.calendar.heard(from, { clockMs: clockMs - this.calendar.clockMs });
     }
   }
 
-  /** Where the threads of another node take clients, if it has several. */
+  /** The client ports of a peer's threads, if it has several. */
   clientPorts(node: NodeId): readonly number[] | undefined {
     return this.#ports.get(node)?.clientPorts;
   }
 
-  /** Where another node takes HTTP. */
   httpPort(node: NodeId): number | undefined {
     return this.#ports.get(node)?.httpPort;
   }
 
-  /** The connection from a node is lost: after a restart it may tell something else. */
+  /** Forgets a disconnected peer's state, which may differ after a restart. */
   lost(from: NodeId): void {
     this.#ports.delete(from);
     this.levels.lost(from);

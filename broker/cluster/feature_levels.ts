@@ -1,11 +1,13 @@
 /**
- * Finds the feature level that all nodes of the cluster take (`queue/format/feature_level.ts`).
+ * Computes the feature level that all nodes accept (`queue/format/feature_level.ts`).
  *
- * The level of a node counts as long as it is connected: when it comes back, it may run an older version.
- * A disconnected node that is joining or leaving is not waited for: if it returns too old, its peers reject it.
+ * A node's level is valid only while it is connected, because it may return with an older version.
+ * A disconnected node that is joining or leaving is not waited for: if it returns too old, its
+ * peers reject it.
  *
- * A node with `--hold-upgrade` understands the newest level, and tells the one before. So the others stay there as well,
- * also those that know nothing of such nodes. Once a log has the newest level, the node tells that: there is no way back.
+ * A node with `--hold-upgrade` supports the newest level but announces the previous one. That holds
+ * back all peers, even versions that do not know the flag. Once any log has the newest level, a
+ * rollback is impossible, and the node announces that level.
  *
  * @module
  */
@@ -15,7 +17,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { PeerStanding } from "../../wire/mod.ts";
 import type { KnownMembers } from "./members.ts";
 
-/** What a node tells of its level. */
+/** The level that a node announces. */
 export type ToldLevel = Pick<PeerStanding, "level" | "understands">;
 
 /** The level that a node advertises, given whether it defers the upgrade and the levels of its shards. */
@@ -34,32 +36,28 @@ export class FeatureLevels {
   readonly #own: () => number;
   readonly #heard = new Map<NodeId, ToldLevel>();
 
-  /**
-   * @param members All nodes.
-   * @param own The level that this node tells.
-   */
+  /** @param own The level that this node announces. */
   constructor(members: KnownMembers, own: () => number) {
     this.#members = members;
     this.#own = own;
   }
 
-  /** A node has told the highest level that it takes. */
+  /** Records the highest level that a peer accepts. */
   heard(node: NodeId, told: ToldLevel): void {
     this.#heard.set(node, told);
   }
 
-  /** The connection from a node is lost. */
   lost(node: NodeId): void {
     this.#heard.delete(node);
   }
 
-  /** The highest level that another node understands; `undefined` where it has not said so yet. */
+  /** The highest level that a peer supports; `undefined` until it has announced one. */
   of(node: NodeId): number | undefined {
     const told = this.#heard.get(node);
     return told && understoodBy(told);
   }
 
-  /** The highest level that all nodes take; 0 while a node is not connected. */
+  /** The highest level that all nodes accept; 0 while a node is disconnected. */
   get common(): number {
     const levels = this.#counted.map((node) => this.#heard.get(node)?.level ?? 0);
     return Math.min(this.#own(), ...levels);
@@ -73,7 +71,7 @@ export class FeatureLevels {
     );
   }
 
-  /** Why not all nodes understand the newest level; `undefined` if they do. */
+  /** The reason why some node may not support the newest level; `undefined` if all do. */
   get obstacle(): string | undefined {
     return this.obstacleWithout([]);
   }
@@ -91,7 +89,7 @@ export class FeatureLevels {
   }
 }
 
-/** The highest level that a node understands, whether it takes it or not. */
+/** The highest level that a node supports, even if it defers finalization. */
 export function understoodBy({ level, understands = level }: ToldLevel): number {
   return understands;
 }

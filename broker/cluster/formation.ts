@@ -1,26 +1,31 @@
 /**
- * Decides whether a node with an empty data directory founds a new cluster, or joins one that has long begun.
+ * Decides whether a node with an empty data directory bootstraps a new cluster or joins an existing
+ * one.
  *
- * Its directory cannot tell: either the node starts for the first time, together with the others, or its disk was
- * replaced. In the second case it has forgotten its votes and what it acknowledged, and must not vote as if it had
- * not. So nodes tell each other their **standing** whenever they connect:
+ * The directory alone cannot show whether this is the cluster's first start or the disk was
+ * replaced. After a replacement, the node has lost its votes and acknowledged entries, and must not
+ * vote under its old identity. Nodes therefore exchange their node state (`PeerStanding`) whenever
+ * they connect:
  *
- * - The node with the lowest number founds the cluster, once *all* others have said that they are blank. It notes the
- *   founders with their incarnations, which are new after every wipe, and tells them.
- * - A blank node that finds its own incarnation among the founders is one of them. It notes that before it makes
- *   its replicas, so that it goes on with them after a crash.
- * - Any other blank node that meets members of the cluster gets new replicas, which come in as learners
- *   (`replacement.ts`). It passes the list of founders on: a founder that has not begun may meet this node first.
+ * - The node with the lowest ID bootstraps the cluster once *all* others have reported that they
+ *   are blank. It persists and announces the initial members (`founders`) with their incarnations,
+ *   which change with every wipe.
+ * - A blank node that finds its own incarnation in that list is an initial member. It persists this
+ *   before it creates its replicas, so that it resumes with them after a crash.
+ * - Any other blank node that meets cluster members creates new replicas, which join as learners
+ *   (`replacement.ts`). It forwards the list, because an initial member that has not started may
+ *   meet this node first.
  *
- * A founder becomes a member when it has all of its replicas, and only then runs them. Before that it has promised
- * nothing, and may make them anew.
+ * An initial member starts its replicas only after it has created all of them. Until then it has
+ * promised nothing, and may recreate them.
  *
- * A node that has joined a cluster by `--join` (`join.ts`) founds none.
+ * A node that joined with `--join` (`join.ts`) never bootstraps.
  *
- * Members that joined later are not in the founders' `--cluster`, but they keep dialing the founders. So the founder
- * waits long enough to be dialed, and does not bootstrap while a member of an existing cluster calls.
+ * Members that joined later are not in the initial `--cluster`, but they keep dialing the initial
+ * members. The bootstrapping node therefore waits long enough to be dialed, and does not proceed
+ * while a member of an existing cluster calls.
  *
- * The first start of a cluster therefore needs all of its nodes; every later one a majority.
+ * The first start of a cluster thus needs all of its nodes; later starts need a majority.
  *
  * @module
  */
@@ -31,31 +36,33 @@ import { untilAborted } from "../../runtime/waiting.ts";
 import type { DataDirectory, Founders } from "../../storage/mod.ts";
 import type { PeerStanding } from "../../wire/mod.ts";
 
-/** How often a node that waits for others says so, in milliseconds. */
+/** How often a waiting node reports which nodes are missing. */
 const NEWS_MS = 5_000;
 
 /** How long a call from a member of an existing cluster blocks the bootstrap, in milliseconds. */
 const CALL_BLOCKS_MS = 5_000;
 
-/** How long the founder waits for members of an existing cluster, once all initial members are connected. */
+/**
+ * How long the bootstrapping node waits for members of an existing cluster, once all initial
+ * members are connected.
+ */
 export interface BootstrapDelay {
   readonly clock: Clock;
   readonly ms: number;
 }
 
-/** How far a node has come with its directory. */
+/** The bootstrap fields of the node state. */
 export type FormationStanding = Pick<
   PeerStanding,
   "incarnation" | "isBlank" | "isLost" | "founders"
 >;
 
-/** The cluster that a node may found. */
 interface FoundedCluster {
-  /** Notes that it begins. Resolves when that is on disk. */
+  /** Persists the cluster identity. */
   decide(): Promise<void>;
 }
 
-/** Decides, once, whether a node founds the cluster. */
+/** Decides, once, whether a node is an initial member. */
 export class Formation {
   readonly #nodeId: NodeId;
   readonly #others: readonly NodeId[];
@@ -89,12 +96,14 @@ export class Formation {
     else this.#decided.resolve(standing === "founding");
   }
 
-  /** Whether this node is about to found the cluster. Resolves once that is decided, and on disk. */
+  /**
+   * Whether this node is about to bootstrap as an initial member. Resolves once the decision is
+   * durable.
+   */
   get isFounder(): Promise<boolean> {
     return this.#decided.promise;
   }
 
-  /** The standing of this node, as far as the formation goes. */
   get standing(): FormationStanding {
     const { incarnation, standing, founders } = this.#directory.meta;
     return {
@@ -105,18 +114,18 @@ export class Formation {
     };
   }
 
-  /** Nodes that are not there yet. */
+  /** The peers whose node state is unknown. */
   get missing(): NodeId[] {
     return this.#others.filter((id) => !this.#heard.has(id));
   }
 
-  /** Another node has told its standing. */
+  /** Handles a peer's node state. */
   heard(from: NodeId, standing: PeerStanding): void {
     this.#heard.set(from, standing);
     this.#consider();
   }
 
-  /** The connection from a node is lost: after a restart, it may have another standing. */
+  /** Forgets a disconnected peer's state, which may differ after a restart. */
   lost(node: NodeId): void {
     this.#heard.delete(node);
   }
@@ -156,10 +165,10 @@ export class Formation {
     const told = all.filter(({ founders }) => founders !== undefined).map((one) => one.founders!);
     const ours = told.find((founders) => founders[this.#nodeId] === incarnation);
     if (ours !== undefined) return this.#decide(true, ours);
-    // Members know the founders. A node that has lost everything does not.
+    // Members know the list of initial members. A node that has lost its data does not.
     if (all.some((one) => !one.isBlank && !one.isLost)) return this.#decide(false, told[0]);
     if (this.missing.length > 0) return;
-    // There was a cluster once, and none of its members is left: nobody founds another one in its place.
+    // A cluster existed, and all of its members are lost. Never bootstrap another in its place.
     if (all.some((one) => one.isLost)) return this.#decide(false);
     if (this.#others.some((id) => id < this.#nodeId)) return;
     // A blank node that has a member list got it from an existing cluster.
@@ -180,14 +189,14 @@ export class Formation {
   }
 
   async #note(isFounder: boolean, founders?: Founders): Promise<void> {
-    // The cluster goes on with as many shards as it begins with now, whatever the next start says.
+    // Persist the shard count now, so that the flags of a later start cannot change it.
     if (isFounder) await this.#identity.decide();
     await this.#directory.setStanding(isFounder ? "founding" : "blank", founders);
   }
 }
 
 /**
- * Waits until it is decided whether this node founds the cluster, and tells every few seconds which nodes are missing.
+ * Waits for the bootstrap decision, and reports the missing nodes every few seconds.
  *
  * @throws The signal's reason when it is aborted.
  */

@@ -1,6 +1,6 @@
 /**
- * The node as a client of its own cluster: its requests reach a shard wherever that is led, just like those of any
- * other client.
+ * The node as a client of its own cluster. Its requests are routed to the shard's leader like those
+ * of any client.
  *
  * @module
  */
@@ -33,7 +33,7 @@ import type { ClientLink, RequestRouter } from "./client_link.ts";
 export const InternalFrameType = {
   /** Request: a command, to be proposed in the frame's shard. */
   command: 90,
-  /** Request: when partitions were used last. `{partitionIds}` in CBOR. */
+  /** Request: the last use of some partitions. `{partitionIds}` in CBOR. */
   lastUses: 91,
   /** Reply, once the command is applied: a {@linkcode CommandAnswer} in CBOR. */
   commandReply: 190,
@@ -47,42 +47,40 @@ export function isInternal({ type }: Frame): boolean {
 }
 
 /**
- * When clients last consumed from a partition, by the time of the log; `null` if some do now, or the shard does not know.
+ * When clients last consumed from a partition, in log time; `null` if it is in use or the shard
+ * does not know.
  */
 export type LastUse = number | null;
 
-/** What became of an internal command. */
+/** The result of an internal command. */
 export interface CommandAnswer {
-  /** Why the machine refused it. */
+  /** Why the state machine rejected it. */
   readonly refused?: string;
-  /** After a transfer: the last id that the target has taken. */
+  /** After a transfer: the last ID that the target has accepted. */
   readonly takenId?: number;
   /** After a transfer that was rejected because a key has moved: the partition count of the queue. */
   readonly grownTo?: number;
-  /** After a copy of users: the revision that the shard has now. */
+  /** After `copyUsers`: the shard's current user revision. */
   readonly revision?: number;
-  /** How far a partition has come that moves into the shard. */
+  /** The progress of a partition that is moving into the shard. */
   readonly arriving?: Arriving;
-  /** Whether the node that asked may found the new shards. */
+  /** Whether the requesting node may bootstrap the new shards. */
   readonly isFounder?: boolean;
-  /** Of the session of a named producer: how far it is in each partition. */
+  /** For a named producer's session: its position in each partition. */
   readonly producers?: readonly ProducerPosition[];
 }
 
-/** What became of a transfer. */
 export interface TransferAnswer extends Pick<CommandAnswer, "grownTo"> {
   readonly takenId: number;
 }
 
-/** How far a partition has come that moves into a shard: see the reply of that name. */
+/** The progress of a partition that is moving into a shard: see the `arriving` reply. */
 export type Arriving = Omit<Extract<Reply, { kind: "arriving" }>, "kind">;
 
-/** Makes the reply to an internal command. */
 export function encodeCommandReply(correlationId: number, answer: CommandAnswer): Uint8Array {
   return encodeFrame(InternalFrameType.commandReply, 0, correlationId, encodeCbor(answer));
 }
 
-/** Makes the answer to a question about the last uses of partitions. */
 export function encodeLastUses(correlationId: number, lastUses: readonly LastUse[]): Uint8Array {
   const payload = encodeCbor({ lastUses });
   return encodeFrame(InternalFrameType.lastUsesReply, 0, correlationId, payload);
@@ -94,33 +92,34 @@ interface Waiting {
   readonly timer: TimerId;
 }
 
-/** Asks shards for what only the cluster itself may ask, wherever they are led. */
+/** Sends cluster-internal requests to shard leaders. */
 export interface ClusterClient {
-  /** Also takes the requests that shards pass on for their clients. */
+  /** Also routes the requests that shards forward for their clients. */
   readonly router: RequestRouter;
   /**
    * Proposes a command, and waits until it is applied.
    *
-   * @throws {Error} If it was refused, or its fate is unknown, as with all that follow: each can be repeated.
+   * @throws {Error} If it was rejected or its outcome is unknown. The same applies to the methods
+   *   below; all can be retried.
    */
   submit(shardId: number, command: CommandFrom<"node">): Promise<void>;
   /** Proposes a transfer in the shard of its partition. */
   transfer(shardId: number, command: Uint8Array): Promise<TransferAnswer>;
-  /** Brings something of a partition into its new shard. Returns how far it has come. */
+  /** Copies part of a moving partition to its new shard. Returns the progress. */
   arrive(shardId: number, command: Uint8Array): Promise<Arriving>;
   /**
-   * Makes a session of another shard known in a shard. Returns how far it is in each partition, if it is that of a named
-   * producer.
+   * Registers another shard's session in a shard. For a named producer, returns its position in
+   * each partition.
    */
   openSession(
     shardId: number,
     session: Omit<CommandOf<"openSession">, "kind">,
   ): Promise<readonly ProducerPosition[] | undefined>;
-  /** Brings the users in a shard up to date. Returns the revision that it has now. */
+  /** Updates a shard's copy of the users. Returns its new revision. */
   copyUsers(shardId: number, changes: UserChanges): Promise<number>;
-  /** Asks whether a node may found the new shards. */
+  /** Returns whether a node may bootstrap the new shards. */
   foundShards(question: Omit<CommandOf<"foundShards">, "kind">): Promise<boolean>;
-  /** Asks a shard when some of its partitions were used last. */
+  /** Returns the last use of some partitions of a shard. */
   lastUses(shardId: number, partitionIds: readonly number[]): Promise<readonly LastUse[]>;
   /** Looks a queue up in the catalog, and waits until it is ready; `undefined` if there is none. */
   findQueue(name: string): Promise<QueueInfo | undefined>;
@@ -128,10 +127,9 @@ export interface ClusterClient {
   queueStats(queue: QueueInfo): Promise<readonly PartitionCounts[]>;
 }
 
-/** How long a shard may take before the caller tries again, in milliseconds. */
+/** The timeout of a request, after which the caller retries. */
 const TIMEOUT_MS = 5_000;
 
-/** Sends requests that only the cluster itself may send. */
 export class InternalClient implements ClientLink, ClusterClient {
   readonly name = "this node";
   readonly relayed = false;
@@ -219,9 +217,9 @@ export class InternalClient implements ClientLink, ClusterClient {
   }
 
   /**
-   * Changes a user, as an admin could.
+   * Changes a user, with admin permissions.
    *
-   * @throws {Error} If that was refused, or its fate is unknown.
+   * @throws {Error} If the request was rejected or its outcome is unknown.
    */
   async setUser(request: RequestOf<"setUser">): Promise<void> {
     const frame = await this.#ask(0, (id) => encodeRequest(request, 0, id));
@@ -243,7 +241,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return answer;
   }
 
-  /** Sends a request. The answer may be an error. */
+  /** Sends a request. The response may be an error frame. */
   #ask(shardId: number, encode: (correlationId: number) => Uint8Array): Promise<Frame> {
     return new Promise((resolve, reject) => {
       const id = this.#correlationId = this.#correlationId % 0xffff_ffff + 1;
@@ -260,7 +258,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     return Promise.resolve();
   }
 
-  /** An answer to one of our requests. */
+  /** Receives the response to one of this client's requests. */
   send(head: Uint8Array): void {
     const frame = decodeFrame(head);
     const waiting = this.#waiting.get(frame.correlationId);
@@ -270,7 +268,7 @@ export class InternalClient implements ClientLink, ClusterClient {
     waiting.resolve(frame);
   }
 
-  /** A relay broke, or the node stops: requests that have no answer fail. */
+  /** Fails all pending requests, because a relay broke or the node is stopping. */
   close(): void {
     for (const id of [...this.#waiting.keys()]) this.#fail(id, "The connection was lost");
   }

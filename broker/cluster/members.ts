@@ -1,11 +1,11 @@
 /**
- * The nodes of the cluster, as this node knows them right now.
+ * This node's current view of the cluster membership.
  *
- * Until shard 0 has a list (`queue/tables/member_table.ts`), they are those of `--cluster`. From then on they are those
- * of the list. Each node follows it as its replica of shard 0 applies the log, and keeps the newest one in its data
- * directory, so that it finds the others after a start.
+ * The members come from `--cluster` until shard 0 has a member list
+ * (`queue/tables/member_table.ts`). Each node follows that list as its replica of shard 0 applies
+ * the log, and persists the newest one, so that it can find its peers after a restart.
  *
- * A replica that starts goes through its log again, and has older lists on the way: these do not count.
+ * Older lists that appear while the log is replayed at startup are ignored.
  *
  * @module
  */
@@ -15,34 +15,33 @@ import type { NodeId } from "../../raft/mod.ts";
 import { parseAddress } from "../../runtime/address.ts";
 import type { ClusterMember } from "../common/config.ts";
 
-/** The nodes of the cluster, for those who change nothing of the list. */
+/** A read-only view of the membership. */
 export interface KnownMembers {
   /** The list of shard 0; `undefined` until there is one. */
   readonly list: MemberList | undefined;
-  /** All nodes, also those that are joining or leaving, each with the address where the others reach it. */
+  /** All nodes with their peer addresses, including those that are joining or leaving. */
   readonly nodes: readonly ClusterMember[];
-  /** The numbers of all nodes but this one. */
+  /** The IDs of all nodes but this one. */
   readonly others: readonly NodeId[];
-  /** Whether other nodes have all that this one has. Before that, nothing here may be given up. */
+  /** Whether other nodes replicate this node's data. If not, no replica may be discarded. */
   readonly hasCopies: boolean;
-  /** Whether a node was removed: it had a number, and nobody else gets that. */
+  /** Whether a node was removed. Node IDs are never reused. */
   isGone(node: NodeId): boolean;
   /** Calls back after each change. */
   watch(changed: () => void): void;
 }
 
-/** See the module comment. */
 export class Members implements KnownMembers {
   readonly #nodeId: NodeId;
   #nodes: readonly ClusterMember[];
   #list: MemberList | undefined;
-  /** What shard 0 has here. */
+  /** The list in the local replica of shard 0. */
   #followed: MemberList | undefined;
   readonly #watchers: (() => void)[] = [];
 
   /**
-   * @param nodes Those of `--cluster`, which count while there is no list.
-   * @param list The newest one that this node knows.
+   * @param nodes The nodes of `--cluster`, used until there is a list.
+   * @param list The newest list that this node knows.
    */
   constructor(nodeId: NodeId, nodes: readonly ClusterMember[], list?: MemberList) {
     this.#nodeId = nodeId;
@@ -58,7 +57,6 @@ export class Members implements KnownMembers {
     return this.#nodes;
   }
 
-  /** The numbers of all nodes. */
   get ids(): readonly NodeId[] {
     return this.#nodes.map(({ id }) => id);
   }
@@ -67,7 +65,7 @@ export class Members implements KnownMembers {
     return this.ids.filter((id) => id !== this.#nodeId);
   }
 
-  /** How many nodes there are, without those that have yet to join: a majority is one of these. */
+  /** The number of nodes, excluding those that are still joining. Majorities are based on this. */
   get settledCount(): number {
     return this.#settled.length;
   }
@@ -85,21 +83,21 @@ export class Members implements KnownMembers {
     return this.#list !== undefined && node <= this.#list.lastId && !this.ids.includes(node);
   }
 
-  /** Takes over the list that shard 0 has here when it has changed, unless a newer one is known. */
+  /** Adopts a changed list from the local replica of shard 0, unless a newer one is known. */
   follow(list: MemberList | undefined): void {
     if (list === this.#followed) return;
     this.#followed = list;
     this.find(list);
   }
 
-  /** Takes over the list that shard 0 has elsewhere, unless a newer one is known. */
+  /** Adopts a list from another replica of shard 0, unless a newer one is known. */
   find(list: MemberList | undefined): void {
     if (list !== undefined && list !== this.#list && ageOf(list, this.#list) >= 0) this.#take(list);
   }
 
   /**
-   * Takes over the list of another node if it is newer. A node whose disk is empty, or that was away for long, cannot do
-   * without: the leader of shard 0 may be one that it does not know.
+   * Adopts a peer's list if it is newer. A node with an empty disk or after a long outage needs
+   * this, because it may not know the leader of shard 0.
    */
   hear(list: MemberList | undefined): void {
     if (list !== undefined && ageOf(list, this.#list) > 0) this.#take(list);
@@ -119,8 +117,8 @@ export class Members implements KnownMembers {
 }
 
 /**
- * How much newer a list is than the one that is known; negative if it is older. Shards follow a revision one by one, and
- * never go back. Addresses and drains may differ all the same.
+ * Positive if `list` is newer than `known`, negative if older. Shards adopt a revision one by one
+ * and never go back. Lists of equal age may still differ in addresses and drains.
  */
 function ageOf(list: MemberList, known: MemberList | undefined): number {
   if (known === undefined) return 1;

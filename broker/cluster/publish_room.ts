@@ -1,12 +1,13 @@
 /**
- * Decides whether there is room for new messages. They are confirmed once a majority has them, so the disks of a
- * majority must have room.
+ * Decides whether there is disk space for new messages. A publish is confirmed once a majority has
+ * stored it, so a majority needs free space.
  *
- * Nodes tell each other when their disks are nearly full (`disk_space.ts`). While these are a minority, publishes go
- * on without them. Otherwise publishes are refused, and messages that are there can still be consumed. A node that is
- * away does not count, whatever room it has: in its place a node with a full disk would have to write everything.
+ * Nodes announce when their disks are nearly full (`disk_space.ts`). While those are a minority,
+ * publishes continue without them. Otherwise publishes are rejected, but existing messages can
+ * still be consumed. An unreachable node does not count, whatever its free space, because a node
+ * with a full disk would have to write in its place.
  *
- * They also tell how much room they have, so that nothing is begun that would fill a disk.
+ * Nodes also announce their free space, so that an operation that would fill a disk is not started.
  *
  * @module
  */
@@ -14,10 +15,10 @@
 import { type Configuration, type NodeId, quorumVote } from "../../raft/mod.ts";
 import { nodeOf } from "../common/replica_id.ts";
 
-/** The room on the disks of all nodes, as far as one of them knows. */
+/** One node's view of the free disk space of all nodes. */
 export class PublishRoom {
   readonly #low = new Set<NodeId>();
-  /** How much each node can write before its disk is nearly full, where it has said so. */
+  /** By node: the announced bytes that it can write before its disk is nearly full. */
   readonly #roomBytes = new Map<NodeId, number>();
   readonly #isThere: (node: NodeId) => boolean;
 
@@ -26,14 +27,14 @@ export class PublishRoom {
     this.#isThere = isThere;
   }
 
-  /** A node has said whether its disk is nearly full, and how much it can write before that. */
+  /** Records a node's announced disk state. */
   note(node: NodeId, isLow: boolean, roomBytes = Infinity): void {
     if (isLow) this.#low.add(node);
     else this.#low.delete(node);
     this.#roomBytes.set(node, roomBytes);
   }
 
-  /** Forgets all nodes but these: the others have gone for good. */
+  /** Forgets all nodes except these. */
   keep(nodes: readonly NodeId[]): void {
     for (const node of this.#roomBytes.keys()) {
       if (nodes.includes(node)) continue;
@@ -42,17 +43,17 @@ export class PublishRoom {
     }
   }
 
-  /** The other nodes that have no room for so many bytes, by what they have said last. */
+  /** The peers whose last announced free space is less than `bytes`. */
   lacking(bytes: number): NodeId[] {
     return [...this.#roomBytes].filter(([, room]) => room < bytes).map(([node]) => node);
   }
 
-  /** Whether a node has room, as far as is known. */
+  /** Whether a node is not known to be low on disk space. */
   hasRoom(node: NodeId): boolean {
     return !this.#low.has(node);
   }
 
-  /** If no majority has room, the nodes whose disks are nearly full; otherwise none. */
+  /** The nodes with nearly full disks, if no majority has free space; otherwise empty. */
   missing(configuration: Configuration): NodeId[] {
     if (this.#low.size === 0) return [];
     const votes = votesOf(configuration, (node) => this.hasRoom(node) && this.#isThere(node));

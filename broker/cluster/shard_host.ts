@@ -1,7 +1,8 @@
 /**
- * What a shard asks of the node around it, and all that it shares with the other shards of its thread.
+ * The services that a node provides to a shard, shared by all shards of a thread.
  *
- * Each shard has its log, its Raft, its machine and its deliveries for itself. The host is `node_thread.ts`.
+ * Each shard owns its log, Raft core, state machine and deliveries. `node_thread.ts` implements the
+ * host.
  *
  * @module
  */
@@ -19,24 +20,22 @@ import type { PeerLogin } from "../common/peer_login.ts";
 import type { PublishRoom } from "./publish_room.ts";
 import type { ReplicaId, ReplicaName } from "../common/replica_id.ts";
 
-/** The replicas that this node has of all shards. */
 export interface ReplicasOfNode {
-  /** How many shards the cluster began with; 0 while the node does not know. */
+  /** The cluster's initial shard count; 0 while unknown. */
   readonly firstCount: number;
   /** How many shards this node has replicas of. */
   readonly count: number;
-  /** Of the data directory: another one after every wipe. */
+  /** Identifies the data directory. Changes with every wipe. */
   readonly incarnation: string;
-  /** Makes replicas until there are so many. */
+  /** Creates replicas up to `count`. */
   add(count: number, isFounder: boolean): Promise<void>;
 }
 
-/** The node, as its shards see it. */
 export interface ShardHost {
   readonly nodeId: NodeId;
-  /** How many shards work, so that partitions may be there. There may be more by now: shard 0 knows. */
+  /** The number of active shards, which can hold partitions. May lag behind shard 0. */
   shardCount(): number;
-  /** All replicas of this node, for shard 0, which says how many there are to be. */
+  /** This node's replicas. Used by shard 0, which determines the shard count. */
   readonly ownShards?: ReplicasOfNode;
   readonly clock: Clock;
   readonly random: () => number;
@@ -46,31 +45,32 @@ export interface ShardHost {
   readonly adminTokenHash: string | undefined;
   readonly peerLogin: PeerLogin | undefined;
 
-  // What the node knows.
+  // Node state.
 
-  /** All nodes of the cluster. */
   readonly members: Members;
   readonly calendar: CalendarClock;
-  /** The feature level that all nodes understand. */
+  /** The feature levels of all nodes. */
   readonly levels: FeatureLevels;
-  /** The room on this node's own disk. */
+  /** Free space on this node's disk. */
   readonly disk: DiskSpace;
-  /** The room on the disks of all nodes. */
+  /** Free space on the disks of all nodes. */
   readonly room: PublishRoom;
 
-  // What the node does.
+  // Node operations.
 
   readonly client: ClusterClient;
-  /** Sends a frame to another node, or drops it: whatever shards send is repeated. Says whether it was taken. */
+  /** Sends a frame to a peer, or drops it; shards retry. Returns whether it was accepted. */
   send(to: NodeId, parts: readonly Uint8Array[]): boolean;
-  /** Another node leads the shard now: clients that were relayed to the one before start over. */
+  /** The shard has a new leader, so clients relayed to the previous one must start over. */
   leaderMoved(shard: number, leader: NodeId): void;
-  /** A shard has something to do: if the node rests, it wakes up. */
+  /** Wakes the node if it is idle, because a shard has work. */
   busy(): void;
-  /** A node has lost its replica of the shard, and asks for a vote for its new one. */
+  /** A node has lost its replica of the shard, and requests membership for its new one. */
   askedForVote(shard: number, node: NodeId): void;
-  /** This replica was replaced by a later one, which the disk of this node has forgotten. */
+  /** This replica has been replaced by a newer one that the node's disk has no record of. */
   replaced(shard: ReplicaName, later: ReplicaId): void;
-  /** The disk failed or is damaged, or an invariant broke: the process must stop at once. */
+  /**
+   * Reports a disk failure, corruption or a violated invariant. The process must stop immediately.
+   */
   fail(error: Error, shard: ReplicaName): void;
 }

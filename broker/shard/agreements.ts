@@ -1,6 +1,6 @@
 /**
- * Puts into the log of a shard what the nodes have agreed on: their feature level, what the calendar says, and who the
- * first admin is.
+ * Records cluster-wide facts in a shard's log: the feature level, the cluster clock, and the first
+ * admin.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { CLOCK_TOLERANCE_MS } from "../cluster/calendar_clock.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 
-/** What the log of one shard says of agreements, and should say. Only the node that leads the shard writes. */
+/** Keeps those facts current in one shard. Only the leader proposes. */
 export class Agreements {
   readonly #shard: RunningShard;
   readonly #host: ShardHost;
@@ -20,41 +20,43 @@ export class Agreements {
     this.#host = host;
   }
 
-  /** Writes down what has changed. */
+  /** Proposes whatever has changed. */
   note(): void {
     this.raiseLevel();
     this.#makeAdmin();
     this.#setCalendar();
   }
 
-  /** Lets the shard follow the rules that all nodes understand by now. */
+  /** Raises the shard to the feature level that all nodes accept. */
   raiseLevel(): void {
     const { common: level } = this.#host.levels;
     if (!this.#shard.hasBegunTerm || this.#shard.machine.level >= level) return;
     this.#shard.proposeOwn({ kind: "raiseLevel", level });
   }
 
-  /** Whether all nodes take a level. Then the shard follows it, or is about to. */
+  /** Whether all nodes accept a level. If so, the shard is at that level or about to be. */
   includes(level: number): boolean {
     return this.#host.levels.common >= level;
   }
 
-  /** Whether all nodes understand the newest level, and one of them holds it off. */
+  /** Whether all nodes support the newest level, but one of them defers finalization. */
   get isUpgradeHeld(): boolean {
     return this.upgradeObstacle === undefined && !this.includes(FEATURE_LEVEL);
   }
 
-  /** Why the newest level cannot be switched on, even if no node holds it off; `undefined` if it can. */
+  /**
+   * What blocks the newest level, other than deferred finalization; `undefined` if nothing does.
+   */
   get upgradeObstacle(): string | undefined {
     return this.#host.levels.obstacle;
   }
 
-  /** The same, if the operator has given up some unreachable nodes. */
+  /** Like `upgradeObstacle`, ignoring unreachable nodes that the operator has declared lost. */
   upgradeObstacleWithout(lost: readonly number[]): string | undefined {
     return this.#host.levels.obstacleWithout(lost);
   }
 
-  /** Whether the first admin, whose token the cluster was set up with, is still to be made. */
+  /** Whether the first admin has yet to be created from the configured token. */
   get lacksAdmin(): boolean {
     const { id, machine } = this.#shard;
     return this.#host.adminTokenHash !== undefined && id === 0 && machine.access.isOpen;
@@ -76,7 +78,7 @@ export class Agreements {
     this.#shard.proposeOwn({ kind: "setCalendar", aheadMs });
   }
 
-  /** Whether this node leads, and all nodes understand commands about users and the calendar. */
+  /** Whether this node leads, and the feature level allows user and cluster clock commands. */
   get #canWrite(): boolean {
     return this.#shard.hasBegunTerm && hasFeature(this.#shard.machine.level, "users");
   }

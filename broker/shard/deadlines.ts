@@ -1,31 +1,30 @@
 /**
- * The deadlines of a shard: leases, delays and time-outs end although no command comes.
+ * Expires leases, delays and timeouts in a shard that receives no commands.
  *
- * The queue machine has no clock, and hears the time with each command. Where none comes in time, the leader proposes
- * one that brings nothing else.
+ * The state machine has no clock; it takes the time from each command. If none arrives by the next
+ * deadline, the leader proposes a tick.
  *
  * @module
  */
 
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** Lets time pass in the queue machine of one shard. */
 export class Deadlines {
   readonly #shard: RunningShard;
-  /** A command that brings the time is under way. */
+  /** Set while a tick is in flight. */
   #isProposed = false;
 
   constructor(shard: RunningShard) {
     this.#shard = shard;
   }
 
-  /** When the next one is, in the time of the log, if this node has to see to it. */
+  /** The next deadline in log time, if this node leads. */
   get nextMs(): number | undefined {
     const { hasBegunTerm, machine } = this.#shard;
     return hasBegunTerm ? machine.nextDeadlineMs() : undefined;
   }
 
-  /** Lets time pass in the machine, when it has something to do by now. */
+  /** Proposes a tick if a deadline has passed. */
   check(): void {
     if (this.#isProposed) return;
     const { nextMs } = this;
@@ -33,7 +32,7 @@ export class Deadlines {
     this.#isProposed = true;
     this.#shard.proposeOwn({ kind: "tick" }, ({ kind }) => {
       this.#isProposed = false;
-      // One command does only so much, and there may be more.
+      // A tick does a bounded amount of work, so more may be due.
       if (kind === "applied") this.check();
     });
   }

@@ -1,8 +1,9 @@
 /**
- * Measures how fast messages go through the partitions of a shard that is led here.
+ * Measures message rates in the partitions of a shard that this node leads.
  *
- * Every few seconds the meter notes the counts that the machine keeps of each partition. A rate is the difference to
- * the note before the last one: an average over one to two intervals. Each change goes into the trend of the last hour.
+ * Every few seconds the meter samples the state machine's partition counts. A rate is computed
+ * against the second-newest sample, so it averages over one to two intervals. Each change also goes
+ * into the one-hour trend.
  *
  * @module
  */
@@ -14,29 +15,32 @@ import type { Calendar } from "../cluster/calendar_clock.ts";
 import { PartitionCounters } from "./partition_counters.ts";
 import { Trend } from "./trend.ts";
 
-/** Minutes begin with a note. */
+/** Divides a minute, so that each minute starts with a sample. */
 const INTERVAL_MS = 5_000;
 
-/** A rate over less than this would be a guess: clients send all at once what waited for the leader. */
+/**
+ * A shorter window would be misleading, because clients send a burst of buffered requests to a new
+ * leader.
+ */
 const WINDOW_MS_MIN = 1_000;
 
-/** Who asks what has changed may miss what did so in the last moment. */
+/** A query for changes may miss those that are more recent than this. */
 const FRESH_MS = 900;
 
-/** It is noted for so long after somebody has asked for it. */
+/** Changes are tracked for this long after the last query. */
 const WATCHED_MS = 60_000;
 
-/** The counts of all partitions at one moment. */
+/** A sample of the counts of all partitions. */
 interface Note {
   readonly atMs: number;
-  /** The last entry of the log that counts. */
+  /** The last log entry included. */
   readonly index: number;
   readonly flows: Map<number, PartitionFlow>;
 }
 
-/** Which partitions have changed since an entry of the log. */
+/** The partitions that have changed since a log entry. */
 export interface FlowChanges {
-  /** The last entry that counts: who knows the answer can go on from there. */
+  /** The last entry included. The caller can resume from it. */
   readonly index: number;
   includes(partitionId: number): boolean;
 }
@@ -54,24 +58,27 @@ const NOTHING: PartitionFlow = {
 
 const NO_FLOWS: ReadonlyMap<number, PartitionFlow> = new Map();
 
-/** Measures rates for as long as a node leads. */
+/** Measures rates while the node leads. */
 export class FlowMeter {
-  /** What has gone through whenever this node led. */
+  /** Message totals over all terms in which this node led. */
   readonly tally = new Tally();
-  /** The same for each partition. */
+  /** The same totals by partition. */
   readonly partitions = new PartitionCounters();
-  /** How the partitions fared in the last hour. */
+  /** Per-minute history of the last hour. */
   readonly trend = new Trend();
   readonly #clock: Clock;
   readonly #calendar: Calendar;
-  /** The notes by which rates are measured: the last two, oldest first. */
+  /** The last two interval samples, oldest first. */
   #notes: readonly Note[] = [];
-  /** The number of the interval that has begun with the last one. */
+  /** The number of the interval that started with the last sample. */
   #interval = 0;
   #newest: Note | undefined;
-  /** By partition: the note by which it had changed. Only while somebody wants to know. */
+  /**
+   * By partition: the log index of the last sample that showed a change. Tracked only while
+   * queried.
+   */
   #changes: Map<number, number> | undefined;
-  /** Since which entry they are known. */
+  /** The log index since which changes are tracked. */
   #changesSince = 0;
   #watchedAtMs = 0;
   /** By partition with ready messages: the date of its last progress. */
@@ -82,14 +89,14 @@ export class FlowMeter {
     this.#calendar = calendar;
   }
 
-  /** What has gone through each partition, and what is in it, a few seconds ago at most. */
+  /** The counts of each partition, at most a few seconds old. */
   get flows(): ReadonlyMap<number, PartitionFlow> {
     return this.#newest?.flows ?? NO_FLOWS;
   }
 
   /**
-   * Begins anew with the counts of now: this node leads, and has applied all that was in the log before. After a start
-   * that is the whole log, and nothing of it is new.
+   * Restarts from the current counts. Call once this node leads and has applied all earlier
+   * entries, so that a log replay after a restart is not counted as traffic.
    */
   begin(machine: ShardMachine): void {
     const nowMs = this.#calendar.now();
@@ -103,7 +110,7 @@ export class FlowMeter {
     this.partitions.begin(machine);
   }
 
-  /** This node does not lead any more: there are no rates. */
+  /** Clears the rates when this node loses leadership. */
   end(machine: ShardMachine): void {
     this.#notes = [];
     this.#newest = undefined;
@@ -114,7 +121,7 @@ export class FlowMeter {
     this.partitions.end();
   }
 
-  /** Notes the counts if it is time; called often. */
+  /** Takes a sample if one is due. Call frequently. */
   check(machine: ShardMachine): void {
     const last = this.#notes.at(-1);
     if (last === undefined) return;
@@ -127,7 +134,7 @@ export class FlowMeter {
     if (note.atMs - this.#watchedAtMs > WATCHED_MS) this.#changes = undefined;
   }
 
-  /** Nothing has gone through since the last note, which could as well be of now. */
+  /** Moves the last sample to the present. Call while the shard is idle. */
   rest(): void {
     const last = this.#notes.at(-1);
     if (last === undefined) return;
@@ -137,7 +144,7 @@ export class FlowMeter {
     this.trend.pass(nowMs);
   }
 
-  /** A partition has come from another shard: what went through it there does not count here. */
+  /** Excludes the past traffic of a partition that has moved here from another shard. */
   arrived(machine: ShardMachine, partitionId: number): void {
     const now = machine.partition(partitionId)?.flow();
     if (now === undefined) return;
@@ -157,7 +164,7 @@ export class FlowMeter {
     return this.#progressAtMs.get(partitionId);
   }
 
-  /** The average rates of a partition since the oldest note. */
+  /** The average rates of a partition since the oldest sample. */
   rates(machine: ShardMachine, partitionId: number): FlowRates {
     const [since] = this.#notes;
     const now = machine.partition(partitionId)?.flow();
@@ -165,7 +172,7 @@ export class FlowMeter {
       return { published: 0, delivered: 0, acked: 0, windowMs: 0 };
     }
     const windowMs = Math.max(WINDOW_MS_MIN, this.#clock.monotonic() - since.atMs);
-    // A partition that was made after the note began with nothing.
+    // A partition created after the sample started at zero.
     const then = since.flows.get(partitionId) ?? NOTHING;
     const rate = (count: keyof PartitionFlow) => (now[count] - then[count]) * 1_000 / windowMs;
     return {
@@ -177,8 +184,8 @@ export class FlowMeter {
   }
 
   /**
-   * Tells which partitions have changed after an entry of the log, for those who ask again and again. Of an entry that is
-   * too long ago, or was another leader's, it is not known: then all may have.
+   * Returns the partitions that changed after a log entry, for callers that poll. If the entry is
+   * too old or predates this leader, all partitions count as changed.
    */
   changesAfter(machine: ShardMachine, index: number): FlowChanges {
     const nowMs = this.#clock.monotonic();
@@ -213,7 +220,7 @@ export class FlowMeter {
       this.#changes?.set(id, index);
     }
     if (left > 0 && this.#changes !== undefined) {
-      // Their only consumers have left, and there never was a message. Or they are gone.
+      // These partitions were deleted, or lost their last consumer without ever having a message.
       for (const id of before!.keys()) if (!flows.has(id)) this.#changes.set(id, index);
     }
     for (const id of left > 0 ? this.#progressAtMs.keys() : []) {

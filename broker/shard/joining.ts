@@ -1,6 +1,6 @@
 /**
- * Has each new replica of this node ask for its place in the group until it has one, and notices when no node is left that
- * could give it one.
+ * Makes each new replica request membership in its Raft group until it is admitted, and detects
+ * when no node is left that could admit it.
  *
  * @module
  */
@@ -13,33 +13,31 @@ import type { Logger } from "../common/logger.ts";
 import { isSettled } from "../replication/replacement.ts";
 import type { Shard } from "./shard.ts";
 
-/** How often a replica asks for its vote, in milliseconds. */
+/** How often a new replica sends a join request. */
 export const JOIN_MS = 250;
 
-/** A node that asked for a vote so long ago, and not again, may have it by now; in milliseconds. */
+/** A node whose last join request is older than this may have been admitted since. */
 const ASKED_MS_MAX = 3_000;
 
-/** How long all nodes have to be without a vote before the cluster is given up, in milliseconds. */
+/** How long all replicas must be lost before the cluster is considered unrecoverable. */
 const HOPELESS_MS_MAX = 10_000;
 
-/** The node, as its new replicas need it. */
 export interface JoiningHost {
   readonly clock: Clock;
   readonly log: Logger;
-  /** All nodes. */
   readonly members: KnownMembers;
   send(to: NodeId, parts: readonly Uint8Array[]): void;
-  /** This replica has its vote: the files of the lost one before it are not needed any more. */
+  /** The replica has been admitted, so the files of its lost predecessor can be deleted. */
   joined(shard: Shard): void;
-  /** The node cannot go on. */
+  /** Reports a fatal error. */
   fail(error: Error, shard: Shard): void;
 }
 
-/** The replicas of one node that wait for a vote. */
+/** The replicas of one node that are waiting to be admitted. */
 export class Joining {
   readonly #host: JoiningHost;
   readonly #joining = new Set<Shard>();
-  /** When a node last asked this one for a vote, by the number of the shard. */
+  /** By shard and node: the time of the last join request received. */
   readonly #asked = new Map<number, Map<NodeId, number>>();
   readonly #hopelessSince = new Map<Shard, number>();
 
@@ -47,19 +45,18 @@ export class Joining {
     this.#host = host;
   }
 
-  /** Adds a new replica of this node. */
   add(shard: Shard): void {
     this.#joining.add(shard);
   }
 
-  /** Another node's replica has asked for a vote. */
+  /** Records a join request from another node. */
   noteAsked(shard: number, from: NodeId): void {
     let asked = this.#asked.get(shard);
     if (asked === undefined) this.#asked.set(shard, asked = new Map());
     asked.set(from, this.#host.clock.monotonic());
   }
 
-  /** Asks for votes; called every {@linkcode JOIN_MS}. */
+  /** Sends join requests. Called every {@linkcode JOIN_MS}. */
   check(): void {
     const { log, members } = this.#host;
     for (const shard of this.#joining) {
@@ -78,7 +75,7 @@ export class Joining {
     }
   }
 
-  /** If every node has lost its replica, none of them can ever lead: then the node ends. */
+  /** Stops the node if every node has lost its replica, because no leader can ever be elected. */
   #checkHope(shard: Shard): void {
     const { clock, members } = this.#host;
     const nowMs = clock.monotonic();

@@ -1,5 +1,6 @@
 /**
- * Elects a new leader at once when it is known that the old one is lost, and not only after a time-out.
+ * Starts an election as soon as the leader is known to be lost, without waiting for the election
+ * timeout.
  *
  * @module
  */
@@ -9,24 +10,23 @@ import { nodeOf } from "../common/replica_id.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 
-/** How often a node campaigns that has lost the connection to its leader. */
+/** How many times a node campaigns after losing the connection to its leader. */
 const CAMPAIGNS_MAX = 8;
 
-/** After the loss of a leader the nodes campaign one after the other, this many milliseconds apart. */
+/** The stagger between the nodes' first campaigns after a leader is lost. */
 const TURN_MS = 20;
 
-/** The longest pause between two campaigns, in milliseconds. */
+/** The longest pause between two campaigns. */
 const CAMPAIGN_PAUSE_MS_MAX = 40;
 
-/** How long a vote may take before it counts as failed, in milliseconds; up to twice as long, at random. */
+/** The time allowed for a vote. Jitter extends it up to twice as long. */
 const VOTE_PAUSE_MS = 80;
 
-/** Looks for a new leader of one shard. */
 export class LeaderSearch {
   readonly #shard: RunningShard;
   readonly #raft: Raft;
   readonly #host: ShardHost;
-  /** How many searches have campaigns to come. */
+  /** The number of searches with a campaign scheduled. */
   #underWay = 0;
 
   constructor(
@@ -39,23 +39,23 @@ export class LeaderSearch {
     this.#host = host;
   }
 
-  /** The shard begins to run. */
+  /** Call when the shard starts. */
   start(): void {
     const { voters } = this.#raft.configuration;
-    // Nobody else could lead: no need to wait for a time-out.
+    // A sole voter need not wait for a timeout.
     if (voters.length === 1 && voters[0] === this.#raft.id) this.#campaignNow();
     this.connected();
   }
 
   /**
-   * There is a connection to another node, or this one has just started. If no leader is known although there is one,
-   * the others refuse. If all nodes have just started, nobody has to wait for a time-out.
+   * Call on startup and when a peer connects. Campaigning lets a restarted cluster elect a leader
+   * without a timeout. If there already is a leader, the peers reject the pre-vote.
    */
   connected(): void {
     if (this.#shard.leader === 0 && this.#underWay === 0) this.#takeTurn(0);
   }
 
-  /** The connection to a node broke: if that node leads, another leader is needed at once. */
+  /** Starts an election if the disconnected node was the leader. */
   disconnected(node: NodeId): void {
     if (this.#shard.leader !== node || node === this.#host.nodeId) return;
     this.#shard.enter(() => this.#raft.forgetLeader());
@@ -63,8 +63,8 @@ export class LeaderSearch {
   }
 
   /**
-   * The leader has been silent for too long, and the first campaign has begun. Other nodes may have heard the
-   * leader a moment later than this one, and refuse for that moment.
+   * Retries after the election timeout has started the first campaign. Peers that heard from the
+   * leader slightly later than this node reject that one.
    *
    * @param term The term before that campaign.
    */
@@ -73,7 +73,7 @@ export class LeaderSearch {
   }
 
   /**
-   * Campaigns when it is this node's turn, so that the votes are not split.
+   * Campaigns after a delay based on the node ID, to avoid split votes.
    *
    * @param lost The leader that was lost, or 0.
    */
@@ -85,10 +85,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Campaigns again and again until there is a leader. While only pre-votes are asked for, the pauses are
-   * short: nodes that have not noticed the loss yet refuse. A higher term shows that somebody has passed the
-   * pre-vote. Then a vote is under way, which takes two syncs and two hops; to campaign again too soon would
-   * only depose its winner.
+   * Campaigns repeatedly until there is a leader. Pauses are short during the pre-vote, which peers
+   * reject until they notice the loss. A higher term means that a node has passed the pre-vote. The
+   * real vote takes two syncs and two hops, and campaigning again too soon would depose its winner.
    */
   #campaign(attempts: number, term: number, pauseMs: number): void {
     const { clock, random } = this.#host;
@@ -97,7 +96,8 @@ export class LeaderSearch {
     clock.setTimeout(() => {
       this.#underWay--;
       if (this.#shard.isClosed || this.#raft.leader !== 0) return;
-      // A vote that began during a short pause gets its time, and so does one that waits for a slow disk.
+      // Do not interrupt a vote that began during a short pause, or one that is waiting for a slow
+      // disk.
       if (!this.#shard.isVoting && (votingSeen || this.#raft.term === term)) this.#campaignNow();
       if (attempts <= 1) return;
       const nextPauseMs = this.#raft.term > term

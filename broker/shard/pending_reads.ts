@@ -1,14 +1,15 @@
 /**
- * Linearizable reads (thesis, section 6.4). First a quorum has to confirm the leader, which gives the read an index.
- * The read is served when the machine has applied that index.
+ * Linearizable reads (thesis, section 6.4). A quorum confirms the leader, which gives the read an
+ * index. The read is served once the state machine has applied that index.
  *
  * @module
  */
 
-/** Told, once, whether the machine has all that was confirmed before the read was asked for. */
+/**
+ * Called once, with whether the state machine reflects everything committed before the read began.
+ */
 export type ReadCallback = (current: boolean) => void;
 
-/** The reads of one shard that are not answered yet. */
 export class PendingReads {
   /** Reads without an index yet, by number. */
   readonly #asked = new Map<number, ReadCallback>();
@@ -19,7 +20,7 @@ export class PendingReads {
   /**
    * Begins a read.
    *
-   * @param ask Asks Raft for an index; `false` if it refuses.
+   * @param ask Requests a read index from Raft; returns `false` if rejected.
    */
   ask(ask: (context: Uint8Array) => boolean, done: ReadCallback): void {
     const number = ++this.#lastNumber;
@@ -45,7 +46,7 @@ export class PendingReads {
     for (const { done } of ready) done(true);
   }
 
-  /** This node does not lead any more: no read can be served. */
+  /** Fails all reads, after a loss of leadership. */
   failAll(): void {
     const reads = [...this.#asked.values(), ...this.#waiting.map((read) => read.done)];
     this.#asked.clear();
@@ -54,7 +55,7 @@ export class PendingReads {
   }
 }
 
-/** The number of a read as the opaque bytes that Raft carries around. */
+/** Encodes a read's number as the opaque context that Raft passes through. */
 function contextOf(number: number): Uint8Array {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setFloat64(0, number, true);

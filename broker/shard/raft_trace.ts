@@ -1,11 +1,12 @@
 /**
- * Writes what Raft does on a node as lines of JSON: one for each message received, each ready, each time something
- * became durable, and each entry applied. The lines are for people, and for scripts that compare runs.
+ * Traces Raft on a node as JSON lines: one for each message received, `Ready`, completed write, and
+ * entry applied. The trace is for debugging, and for scripts that compare runs.
  *
- * Each line has the `event`, when (`at`, in milliseconds since the epoch, or of virtual time) and where it happened,
- * and the state of the core: with `received`, `durable` and `applied`, just before the event. `ready` tells what is
- * written, what is sent at once and what only after the write, and what is committed. Entries are ranges there,
- * `{first, last, firstTerm, lastTerm, bytes}`; their data are in no line.
+ * Each line has the `event`, its time (`at`, in milliseconds since the epoch or of virtual time),
+ * its location, and the state of the Raft core. For `received`, `durable` and `applied`, that is
+ * the state just before the event. `ready` lists what is written, sent immediately, sent after the
+ * write, and committed. Its entries appear as ranges, `{first, last, firstTerm, lastTerm, bytes}`.
+ * Entry data is never included.
  *
  * @module
  */

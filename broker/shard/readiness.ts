@@ -1,5 +1,5 @@
 /**
- * Waits until a node that has started can answer requests. Before that it has to apply all entries after its
+ * Waits until a started node can serve requests, which requires applying all entries after its
  * snapshot.
  *
  * @module
@@ -12,15 +12,14 @@ import { sleep } from "../../runtime/waiting.ts";
 const CHECK_MS = 10;
 
 /**
- * After so many milliseconds without progress a node counts as ready, though it cannot answer without the others:
- * they may not be started before this one is ready.
+ * After this long without progress, a node reports ready even without a quorum, because its peers
+ * may not be started until it does.
  */
 const PATIENCE_MS = 2_000;
 
-/** How many committed entries may not be applied yet: while clients publish, there are always some. */
+/** The allowed number of committed but unapplied entries. Under load there are always some. */
 const LAG_MAX = 4_096;
 
-/** A shard, as far as this matters. */
 interface StartedShard {
   readonly leading: boolean;
   readonly hasBegunTerm: boolean;
@@ -28,12 +27,10 @@ interface StartedShard {
   status(): { readonly commitIndex: number; readonly appliedIndex: number };
 }
 
-/** The node that has started. */
 export interface StartedNode {
   readonly clock: Clock;
-  /** Its shards, which run. */
   readonly shards: readonly StartedShard[];
-  /** Whether the node needs others to answer. */
+  /** Whether the node depends on peers to serve requests. */
   readonly hasPeers: boolean;
   readonly isStopping: () => boolean;
 }
@@ -54,7 +51,7 @@ export async function whenServing(
   }
 }
 
-/** Whether a shard has a leader, and this node follows it closely. */
+/** Whether a shard has a leader, and the local replica has caught up. */
 export function isServed(shard: StartedShard): boolean {
   if (shard.leading) return shard.hasBegunTerm;
   const { commitIndex, appliedIndex } = shard.status();

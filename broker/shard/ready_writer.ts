@@ -1,9 +1,9 @@
 /**
- * Takes what the core hands out to the disk and to the other replicas, and tells the core once it is durable.
+ * Writes each Raft `Ready` to disk, sends its messages, and notifies the core once it is durable.
  *
- * The core has to hear of readies in the order in which it has handed them out. One with nothing to write waits only for
- * those before it, and heartbeats wait for none. Votes and acknowledgements are promises about the disk: they go out once
- * the core has heard.
+ * The core must be notified in the order in which it produced the readies. A ready with nothing to
+ * write waits only for earlier ones, and heartbeats wait for none. Votes and acknowledgments are
+ * promises about the disk, so they are sent after the notification.
  *
  * @module
  */
@@ -14,23 +14,22 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Shard } from "./shard.ts";
 import { WriteTimes } from "./write_times.ts";
 
-/** A ready that the core waits for, and whether it is on disk. */
+/** A ready that the core is waiting for. */
 interface Written {
   readonly ready: Ready;
   durable: boolean;
 }
 
-/** Writes and sends for one shard; see the module comment. */
 export class ReadyWriter {
-  /** How long the disk takes. */
+  /** Disk write latency. */
   readonly times: WriteTimes;
   readonly #shard: Shard;
   readonly #raft: Raft;
   readonly #host: ShardHost;
   readonly #fail: (error: unknown) => void;
-  /** With more to write than this, the node lags behind. */
+  /** A larger write backlog counts as lagging. */
   readonly #unwrittenBytesMax: number;
-  /** Readies that the core has not been told are durable, in order. */
+  /** Readies not yet reported as durable, in order. */
   readonly #written: Written[] = [];
 
   constructor(
@@ -43,33 +42,33 @@ export class ReadyWriter {
     this.#shard = shard;
     this.#raft = raft;
     this.#host = host;
-    // A leader without which there is no majority never has more to write than may be uncommitted.
+    // A leader that is needed for the quorum never has a backlog beyond the uncommitted limit.
     this.#unwrittenBytesMax = 2 * limits.uncommittedBytesMax;
     this.#fail = fail;
     this.times = new WriteTimes(host.clock);
   }
 
   /**
-   * Whether this node leads although its disk cannot keep up with those of the others. They commit without it,
-   * and the entries that it has yet to write fill its memory.
+   * Whether this node leads but its disk is slower than the followers'. They commit without it, and
+   * its unwritten entries fill its memory.
    */
   get lagsBehind(): boolean {
     return this.#shard.leading && this.#shard.store.pendingBytes > this.#unwrittenBytesMax;
   }
 
-  /** Whether a vote of this node is on its way to the disk. */
+  /** Whether this node's vote is being written to disk. */
   get isVoting(): boolean {
     return this.#written.some(({ ready }) => ready.hardState !== undefined);
   }
 
-  /** Begins to write a ready, and sends what does not depend on the disk. */
+  /** Starts writing a ready, and sends the messages that do not depend on the write. */
   take(ready: Ready): void {
     const written: Written = { ready, durable: !ready.mustPersist };
     if (isAwaited(ready)) this.#written.push(written);
     else this.#persisted(ready);
     if (ready.mustPersist) this.#write(written);
     this.#send(ready.messages);
-    // A ready that has nothing to write waits only for those before it.
+    // A ready with nothing to write waits only for earlier ones.
     this.#reportDurable();
   }
 
@@ -86,14 +85,14 @@ export class ReadyWriter {
     );
   }
 
-  /** Tells the core which readies are durable, in the order in which it handed them out. */
+  /** Reports durable readies to the core, in order. */
   #reportDurable(): void {
     while (this.#written.length > 0 && this.#written[0]!.durable) {
       this.#persisted(this.#written.shift()!.ready);
     }
   }
 
-  /** Lets a durable ready count, and sends the votes and acknowledgements that waited for it. */
+  /** Reports one durable ready, and sends the votes and acknowledgments that waited for it. */
   #persisted(ready: Ready): void {
     this.#host.observer?.durable(this.#shard, ready);
     this.#raft.persisted(ready);

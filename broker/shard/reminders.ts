@@ -1,9 +1,9 @@
 /**
- * Reminds nodes whose disks were rolled back of the terms that they have forgotten.
+ * Notifies nodes with rolled-back disks of the terms that they have forgotten.
  *
- * The first standing of a node after a start has the terms that its replicas began with. If one of them has proved to
- * know a later one before, it may have forgotten a vote. With each later standing the node is reminded of that again,
- * as the first reminder may have been lost.
+ * The first node state that a peer sends after a start has its replicas' initial terms. A replica
+ * that was seen with a later term before may have forgotten a vote. The reminder is repeated for
+ * each later node state, in case it was lost.
  *
  * @module
  */
@@ -13,18 +13,18 @@ import { encodeForgot, type PeerStanding } from "../../wire/mod.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { TermMemory } from "../replication/term_memory.ts";
 
-/** A shard of this thread, and what it knows of the others' replicas. */
+/** A shard of this thread, with the terms that it has seen from other replicas. */
 interface RemindingShard {
   readonly id: number;
   readonly peers: { readonly terms: TermMemory };
 }
 
-/** What the shards of one thread have to remind other nodes of. */
+/** The pending reminders of one thread's shards. */
 export class Reminders {
   readonly #send: ShardHost["send"];
   /**
-   * By node: what it has to be told in its present life, and all of its lives. A standing of an earlier one may come late,
-   * as each thread has connections of its own: it says nothing of the disk as it is now.
+   * By node: the reminders for its current run, and all of its known runs. Each thread has its own
+   * connections, so the state of an earlier run can arrive late, and must be ignored.
    */
   readonly #found = new Map<NodeId, { lives: Set<number>; frames: readonly Uint8Array[] }>();
 
@@ -32,7 +32,7 @@ export class Reminders {
     this.#send = send;
   }
 
-  /** Another node has told its standing. */
+  /** Handles a peer's node state. */
   heard(from: NodeId, { life, replicas }: PeerStanding, shards: Iterable<RemindingShard>): void {
     const { lives } = this.#found.get(from) ?? { lives: new Set() };
     if (replicas.length > 0 && !lives.has(life)) {
@@ -46,7 +46,7 @@ export class Reminders {
     this.remind(from);
   }
 
-  /** Tells a node of terms that it has forgotten. If that is not possible now, the next connection does it. */
+  /** Sends a node its reminders. If that fails, they are sent on the next connection. */
   remind(node: NodeId): void {
     const frames = this.#found.get(node)?.frames ?? [];
     if (frames.length > 0) this.#send(node, frames);

@@ -1,6 +1,6 @@
 /**
- * Opens the replicas on a node's disk. In place of one that is missing or damaged it makes a new one, with a new
- * name, which gets everything from the other nodes.
+ * Opens the replicas on a node's disk. A missing or corrupt replica is replaced by an empty one
+ * with a new ID, which catches up from the other nodes.
  *
  * @module
  */
@@ -25,14 +25,13 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
 import { ThreadError } from "../common/thread_error.ts";
 
-/** Opens the replicas of one node. */
 export class ReplicaOpener {
   readonly #config: NodeConfig;
   readonly #runtime: NodeRuntime;
   readonly #directory: DataDirectory;
   readonly #host: ShardHost;
   readonly #whenFull: WhenFull;
-  /** That of the shards of this thread. It is named after the first of them. */
+  /** The journal shared by this thread's shards, named after the first of them. */
   #journal: Journal | undefined;
 
   constructor(
@@ -50,10 +49,11 @@ export class ReplicaOpener {
   }
 
   /**
-   * Opens the replica of a shard, which does not run yet.
+   * Opens the replica of a shard without starting it.
    *
    * @param sharing How many shards share the node's memory.
-   * @throws {CorruptFileError | CorruptRecordError} If it is damaged, and no other node has the shard.
+   * @throws {CorruptFileError | CorruptRecordError} If it is corrupt, and no other node has the
+   *   shard.
    */
   async open(id: number, isFounder: boolean, sharing: number): Promise<Shard> {
     const directory = this.#directory;
@@ -82,7 +82,7 @@ export class ReplicaOpener {
   }
 
   /**
-   * Names a new replica, and notes the name on disk: the next one must get another name, even if the clock is set
+   * Allocates a replica ID and persists it, so that the next ID differs even if the clock is set
    * back.
    */
   async #nameReplica(): Promise<ReplicaId> {
@@ -130,13 +130,14 @@ export class ReplicaOpener {
     }
   }
 
-  /** From now on shards that write at the same time share a sync. */
+  /** Lets shards that write concurrently share a sync. */
   shareSyncs(): void {
     this.#journal?.share();
   }
 
   /**
-   * From now on each shard has its own syncs again, and a version that knows no journal finds all in the logs.
+   * Returns to one sync per shard, so that a version without journal support finds everything in
+   * the logs.
    *
    * @throws {StorageFailedError} If the file system fails.
    */
@@ -144,7 +145,7 @@ export class ReplicaOpener {
     await this.#journal?.end();
   }
 
-  /** Gives up the replica of a shard: no later start will use it. */
+  /** Discards the replica of a shard, so that no later start uses it. */
   async giveUp({ id, replica }: ReplicaName): Promise<void> {
     const directory = this.#directory;
     await directory.setNewestReplica(replica);
@@ -152,7 +153,10 @@ export class ReplicaOpener {
   }
 }
 
-/** Whether an error shows that the data of this node are damaged or outdated; those of other nodes may be good. */
+/**
+ * Whether an error means that this node's data is corrupt or outdated. Other nodes may have intact
+ * copies.
+ */
 export function isDamage(error: unknown): error is Error {
   return error instanceof CorruptRecordError || error instanceof CorruptFileError ||
     error instanceof ForgottenEntriesError || error instanceof ForgottenTermError ||

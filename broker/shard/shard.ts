@@ -1,29 +1,31 @@
 /**
- * One shard on one node: a replica of its Raft group, the log on disk, the queue machine, and all that a leader
- * does for its clients. A shard runs by itself, in one loop; the node opens it, hands it frames, and closes it.
+ * One shard on one node: a Raft replica, its log, the queue state machine, and the leader's client
+ * handling. A shard runs independently, in one loop; the node opens it, passes it frames, and
+ * closes it.
  *
- * Work comes in from everywhere (requests, peers, the clock, a finished sync) and only marks the shard; the loop
- * runs once the current callback has returned. So all that one socket read brought becomes one batch of entries,
- * one write and one message a follower, without any timer or linger.
+ * Events (requests, peer messages, ticks, completed syncs) only schedule the loop, which runs after
+ * the current callback returns. Everything from one socket read thus becomes one batch of entries,
+ * one write and one message per follower, without a timer or linger.
  *
- * A turn of the loop takes what the core wants done, in the order that makes it safe (thesis, section 10.2.1):
+ * Each turn of the loop processes the Raft core's output in a safe order (thesis, section 10.2.1):
  *
- * 1. hand new entries and hard state to the disk, and do not wait;
- * 2. send what does not depend on the disk: a leader's appends overlap its own write;
- * 3. apply what is committed, answer its proposers, collect deliveries; if there was something to write, that begins
- *    first;
- * 4. once the disk is done, tell the core, and send what had to wait: votes and acknowledgements.
+ * 1. start writing new entries and hard state, without waiting;
+ * 2. send messages that do not depend on the disk, so a leader's appends overlap its own write;
+ * 3. apply committed entries, respond to their proposers, and collect deliveries; any write is
+ *    started first;
+ * 4. once the write is durable, notify the core, and send the votes and acknowledgments that
+ *    waited.
  *
- * What is no part of that loop is beside it:
+ * Related modules:
  *
- * - `proposals.ts`: the commands on their way into the log;
- * - `ready_writer.ts`: from the core to the disk and the network, steps 1, 2 and 4;
- * - `shard_peers.ts` and `shard_clients.ts`: what goes to other replicas and to clients, and comes from them;
- * - `raft_clock.ts`, `log_time.ts` and `deadlines.ts`: time, as it passes for Raft and for the queue machine;
- * - `leader_search.ts`: another leader when one is lost;
- * - `snapshot_keeper.ts`: the machine's state on disk, and the space of entries that are not needed any more;
- *   `snapshot_installer.ts`: the state and the log of another node in place of this one's;
- * - `shard_keepers.ts`: the loops that carry out what the state asks for.
+ * - `proposals.ts`: commands that are not yet applied;
+ * - `ready_writer.ts`: steps 1, 2 and 4;
+ * - `shard_peers.ts` and `shard_clients.ts`: traffic with other replicas and with clients;
+ * - `raft_clock.ts`, `log_time.ts` and `deadlines.ts`: time for Raft and for the state machine;
+ * - `leader_search.ts`: fast failover;
+ * - `snapshot_keeper.ts`: snapshots and log compaction; `snapshot_installer.ts`: installs another
+ *   node's snapshot;
+ * - `shard_keepers.ts`: background loops that act on the state.
  *
  * @module
  */
@@ -81,40 +83,41 @@ import { StateHashes } from "../snapshots/state_hashes.ts";
 import { ShardBackups } from "../backup/shard_backups.ts";
 import { successorOf } from "../replication/successor.ts";
 
-/** How much a turn applies before others get theirs: this many entries, or for so long. */
+/** A turn yields after applying this many entries, or after this long. */
 const APPLY_ENTRIES_MAX = 4_096;
 const APPLY_MS_MAX = 10;
 
 const NO_ENTRIES: readonly Entry[] = [];
 
-/** A Raft group on this node. {@linkcode RunningShard} says what those parts are for that others use. */
+/**
+ * A Raft group on this node. {@linkcode RunningShard} documents the members that other modules use.
+ */
 export class Shard implements RunningShard {
   readonly id: number;
   readonly store: ShardStore;
   readonly peers: ShardPeers;
   readonly clients: ShardClients;
-  /** Tells Raft how much time has passed. */
+  /** Converts elapsed time into Raft ticks. */
   readonly raftClock: RaftClock;
   readonly leaderSearch: LeaderSearch;
-  /** Takes over the snapshots that arrive from other nodes. */
+  /** Installs snapshots received from other nodes. */
   readonly installer: SnapshotInstaller;
-  /** Lets requests wait while users are being changed. */
+  /** Holds requests back during user changes. */
   readonly access: AccessGate;
-  /** What clients may do. */
+  /** Permission checks. */
   readonly permits: Permits;
-  /** How fast messages go through, while this node leads. */
+  /** Message rates, while this node leads. */
   readonly flow: FlowMeter;
   /** Publish latency, rejected publishes and leader changes, for metrics. */
   readonly counters = new ShardCounters();
-  /** Writes and sends what the core hands out. */
   readonly writer: ReadyWriter;
   /** Hashes of the state at marks in the log. */
   readonly hashes: StateHashes;
-  /** States that are read for backups. */
+  /** State captures for backups. */
   readonly backups: ShardBackups;
-  /** Carry out what the state asks for, while this node leads. */
+  /** Background loops that run while this node leads. */
   readonly keepers: ShardKeepers;
-  /** What the nodes have agreed on, as far as the log has to say it. */
+  /** Records cluster-wide facts in the log. */
   readonly agreements: Agreements;
   readonly #host: ShardHost;
   #machine: ShardMachine;
@@ -131,7 +134,7 @@ export class Shard implements RunningShard {
   #leader: NodeId = 0;
   #leading = false;
   #hasBegunTerm = false;
-  /** There may be something to do beside the loop. */
+  /** Set when background work may be pending. */
   #hasNews = false;
 
   constructor(
@@ -230,7 +233,8 @@ export class Shard implements RunningShard {
   /**
    * Encodes a command and proposes it.
    *
-   * @throws {MalformedFrameError} If it could not be read from the log: that would end every node.
+   * @throws {MalformedFrameError} If the command cannot be decoded. In the log, it would crash
+   *   every node.
    */
   proposeCommand(command: EncodableCommand, done?: OutcomeCallback): void {
     const bytes = encodeCommand(command);
@@ -256,14 +260,17 @@ export class Shard implements RunningShard {
     });
   }
 
-  /** Whether so much is uncommitted that clients should not be read before there is {@linkcode room}. */
+  /**
+   * Whether so much is uncommitted that reading from clients should pause until {@linkcode room}
+   * resolves.
+   */
   get congested(): boolean {
     return this.#proposals.isCongested;
   }
 
   /**
-   * Whether so much waits that requests of clients must be refused. A node stops reading its own clients long
-   * before; only clients that other nodes relay can bring it this far.
+   * Whether the backlog is so large that client requests must be rejected. Backpressure stops
+   * direct clients much earlier; only relayed clients can reach this limit.
    */
   get full(): boolean {
     return this.#proposals.isFull;
@@ -273,7 +280,7 @@ export class Shard implements RunningShard {
     return !this.full && this.#host.room.missing(this.configuration).length === 0;
   }
 
-  /** Resolves when proposals are taken again. */
+  /** Resolves when proposals are accepted again. */
   room(): Promise<void> {
     return this.#proposals.room();
   }
@@ -292,7 +299,7 @@ export class Shard implements RunningShard {
     return Math.max(0, logMs + this.#machine.calendarAheadMs);
   }
 
-  /** A tick of Raft's clock, or the first one after some were left out; also the moment to look at all that is due. */
+  /** Advances Raft's clock, including skipped ticks, and runs whatever is due. */
   tick(): void {
     if (this.#closed) return;
     try {
@@ -310,19 +317,19 @@ export class Shard implements RunningShard {
     this.wake();
   }
 
-  /** Whether Raft's clock stands still here, and nothing else is to be done until somebody asks, or a deadline passes. */
+  /** Whether the shard is quiesced: it has no work until a request arrives or a deadline passes. */
   get isResting(): boolean {
     return this.#raft.isResting && this.restMs > 0;
   }
 
-  /** How long there is nothing to do here unless something happens, in milliseconds: then there need be no ticks. */
+  /** How long ticks can be skipped unless an event arrives. */
   get restMs(): number {
     if (!this.#proposals.isEmpty || this.#leading && !this.#hasBegunTerm) return 0;
     const deadlineMs = this.#deadlines.nextMs ?? Infinity;
     return Math.max(0, Math.min(this.raftClock.quietMs, deadlineMs - this.nowMs));
   }
 
-  /** Somebody needs the leader: if the shard rests, it has to be found out whether there still is one. */
+  /** Wakes a quiesced shard, so that it checks whether its leader is still alive. */
   rouse(): void {
     if (this.#raft.isResting) this.enter(() => this.#raft.wake());
   }
@@ -341,7 +348,7 @@ export class Shard implements RunningShard {
       }
     });
     const isSign = message.kind === "heartbeat" || message.kind === "heartbeatResponse";
-    // A sign of life only puts off what is due.
+    // A heartbeat only postpones timeouts, so it need not wake the node.
     if (!isSign || wasResting && !this.#raft.isResting) this.#host.busy();
   }
 
@@ -374,7 +381,7 @@ export class Shard implements RunningShard {
   /** Starts the loop; call once after everything is wired. */
   start(): void {
     this.leaderSearch.start();
-    // A crash may have come before the log was given back that the snapshot does not need.
+    // A crash may have happened between a snapshot and the log compaction.
     this.#reclaim();
     this.wake();
   }
@@ -395,7 +402,7 @@ export class Shard implements RunningShard {
     if (!this.#closed) this.#snapshots.reclaim().catch((error) => this.#fail(error));
   }
 
-  /** Ends all that this node does as the leader, and all transfers of snapshots. */
+  /** Stops all leader work and all snapshot transfers. */
   stopWork(): void {
     this.keepers.lead(false);
     this.peers.close();
@@ -410,7 +417,7 @@ export class Shard implements RunningShard {
     }
   }
 
-  /** Something of this shard that was read outside its loop is damaged: the node stops. */
+  /** Stops the node after a read outside the loop found corrupt data. */
   damaged(error: unknown): void {
     if (!this.#closed) this.#fail(error);
   }
@@ -420,7 +427,10 @@ export class Shard implements RunningShard {
     this.#change(work);
   }
 
-  /** Does something to the core. What the core throws is a bug: the node stops before it does harm. */
+  /**
+   * Runs an operation on the Raft core. An exception is a bug, and stops the node before it can do
+   * damage.
+   */
   #change(work: () => void): void {
     if (this.#closed) return;
     try {
@@ -462,7 +472,7 @@ export class Shard implements RunningShard {
           break;
         }
         entries += this.#applyAll(ready.committedEntries);
-        // Most turns end here, and need not ask for the time.
+        // Most turns end here, without reading the clock.
         if (entries >= APPLY_ENTRIES_MAX || !this.#raft.hasReady()) break;
         const nowMs = this.#host.clock.monotonic();
         endMs ??= nowMs + APPLY_MS_MAX;
@@ -471,7 +481,7 @@ export class Shard implements RunningShard {
       if (!this.#proposals.isEmpty && !this.congested && this.#knowsTime()) this.wake();
       this.access.check();
       this.#reads.serve(this.#raft.appliedIndex);
-      // A node that catches up has a lot to apply, and lets others have their turn in between.
+      // A node that is catching up has a lot to apply, so yield to other work in between.
       if (!this.#scheduled && this.#raft.hasReady()) {
         this.#host.clock.setTimeout(() => this.wake(), 0);
       }
@@ -483,7 +493,7 @@ export class Shard implements RunningShard {
     this.#proposals.tellRoom();
   };
 
-  /** Lets those have a look who work beside the loop. */
+  /** Runs the background checks. */
   readonly #lookAround = (): void => {
     this.#hasNews = false;
     if (this.#closed) return;
@@ -496,15 +506,15 @@ export class Shard implements RunningShard {
     }
   };
 
-  /** Applies entries in a turn of their own, right after the network and the disk have got their work. */
+  /** Applies entries in a separate turn, right after the sends and the disk write have started. */
   #applyLater(entries: readonly Entry[]): void {
     this.#committed = entries;
     this.#scheduled = true;
-    // The log waits for the same, and has asked before.
+    // The log awaits the same event and registered earlier, so its write starts first.
     void afterSends().then(this.#run);
   }
 
-  /** Whether this node can stamp proposals with the time. If it does not lead, the stamp does not matter. */
+  /** Whether this node can timestamp proposals. On a follower the timestamp is irrelevant. */
   #knowsTime(): boolean {
     if (this.#raft.role !== "leader" || this.#time.hasBegun) return true;
     return this.#time.tryToBegin(this.#raft.appliedIndex, this.store.lastIndex(), this.#machine);
@@ -520,14 +530,14 @@ export class Shard implements RunningShard {
     for (const { index, context } of ready.readStates) this.#reads.confirmed(index, context);
   }
 
-  /** Goes on from the state and the log of another node. The writer waits until they are durable. */
+  /** Switches to another node's snapshot and log. The writer waits until they are durable. */
   #goOnFrom(snapshot: Snapshot, hardState: HardState | undefined): void {
     this.#machine = this.installer.install(snapshot, hardState);
     this.#snapshots.restored();
     this.#host.observer?.restored?.(this, snapshot.metadata.index);
   }
 
-  /** Applies entries, and says how many there were. */
+  /** Returns the number of entries applied. */
   #applyAll(entries: readonly Entry[]): number {
     if (entries.length === 0) return 0;
     let bytes = 0;
@@ -551,7 +561,8 @@ export class Shard implements RunningShard {
     // An observer compares what each replica would deliver.
     const isWatched = this.#leading || observer !== undefined;
     const reply = this.#machine.apply({ index, term, timestampMs }, command, isWatched);
-    // Most of the log is publishes and acks. They are no news to keepers, unless messages go on to other queues.
+    // Publishes and acks make up most of the log. Keepers can ignore them unless the outbox has
+    // messages.
     const isPlain = command.kind === "publish" || command.kind === "settle";
     if (!isPlain || this.#machine.outbox.size > 0) this.#hasNews = true;
     observer?.applied(this, entry, reply);
@@ -559,7 +570,7 @@ export class Shard implements RunningShard {
       this.hashes.applied(command.mark, index, term, this.#machine);
       this.backups.applied(command.mark);
     }
-    // Calls back whoever proposed the command: so a client gets its answer.
+    // Calls the proposer's callback, which responds to the client.
     this.#proposals.applied(index, term, reply);
     if (this.#leading) this.clients.carryOut(this.#machine.effects);
   }

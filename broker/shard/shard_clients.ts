@@ -1,6 +1,6 @@
 /**
- * What the leader of a shard keeps of its clients: over which connection each session is served, and the
- * deliveries that go out at the end of a turn.
+ * The client state of a shard's leader: the connection of each session, and the deliveries to send
+ * at the end of a turn.
  *
  * @module
  */
@@ -15,18 +15,17 @@ import { MessageWaits } from "../clients/message_waits.ts";
 import { MovedPartitions } from "../clients/moved_partitions.ts";
 import type { Shard } from "./shard.ts";
 
-/** The clients of one shard. */
 export class ShardClients {
   readonly bindings = new SessionBindings();
   readonly deliveries: DeliverySender;
-  /** Clients that wait for messages without a consumer. */
+  /** Long polls: clients that wait for messages without a consumer. */
   readonly waits: MessageWaits;
-  /** When queues were used last that end when they are unused. */
+  /** The last use of queues that expire when idle. */
   readonly uses: LastUses;
-  /** Serves requests about partitions that live elsewhere by now. */
+  /** Serves requests for partitions that have moved to another shard. */
   readonly moved: MovedPartitions;
   readonly #shard: Shard;
-  /** Sessions that have to be detached, as their clients have left; the log has not taken that yet. */
+  /** Sessions of disconnected clients whose detach proposal was rejected. */
   #toDetach: Attachment[] = [];
 
   constructor(shard: Shard, host: ShardHost) {
@@ -37,7 +36,7 @@ export class ShardClients {
     this.uses = new LastUses(shard, this.waits);
   }
 
-  /** Carries out the effects of one command. Its deliveries go out at the end of the turn. */
+  /** Executes the effects of one command. Its deliveries are sent at the end of the turn. */
   carryOut(effects: Effects): void {
     if (effects.loginsEnded.length > 0) this.checkLogins(effects.loginsEnded);
     if (effects.deliveries.count > 0) this.deliveries.add(effects.deliveries);
@@ -46,7 +45,7 @@ export class ShardClients {
       this.deliveries.drained(sessionId, consumerId, partitionId);
     }
     for (const { sessionId } of effects.sessionsMoved) {
-      // The session stays as it is. Its client attaches it again, with all of its consumers.
+      // The session is unchanged. Its client reattaches it with all of its consumers.
       const moved = { kind: "sessionEnded", sessionId, reason: "partitionMoved" } as const;
       this.bindings.link(sessionId)?.send(encodePush(moved, this.#shard.id));
     }
@@ -68,8 +67,8 @@ export class ShardClients {
   }
 
   /**
-   * Ends the links of clients that are not logged in any more, and of users who may do less than before: whatever was to
-   * be delivered over them stays here.
+   * Closes the links of clients whose token is no longer valid or whose permissions were reduced,
+   * so that nothing more is delivered to them.
    */
   checkLogins(ended: readonly LoginsEnded[] = []): void {
     const { permits, machine } = this.#shard;
@@ -82,7 +81,7 @@ export class ShardClients {
     }
   }
 
-  /** Tells a client that knows fewer partitions of its queue than there are. */
+  /** Notifies a client whose partition count for the queue is outdated. */
   tellIfGrown(
     sessionId: number,
     consumerId: number,
@@ -97,9 +96,9 @@ export class ShardClients {
   }
 
   /**
-   * Sends a consumer that has attached again the deliveries that it should hold and does not.
+   * Resends the leased deliveries that a reattached consumer has not received.
    *
-   * @param held The deliveries that the consumer says it holds.
+   * @param held The deliveries that the consumer reports having.
    */
   deliverMissing(
     sessionId: number,
@@ -108,7 +107,7 @@ export class ShardClients {
     held: Iterable<readonly [offset: number, deliveryCount: number]>,
   ): void {
     const has = new Map(held);
-    // Attaching may have leased messages by itself: these follow as effects of the same command.
+    // The attach itself may have leased messages. Those are sent as effects of the same command.
     const { deliveries } = this.#shard.machine.effects;
     for (let i = 0; i < deliveries.count; i++) {
       if (
@@ -123,7 +122,7 @@ export class ShardClients {
     }
   }
 
-  /** This node leads no longer: its clients have to look for the new leader. */
+  /** Notifies clients that they must find the new leader. */
   leadershipLost(): void {
     this.#shard.permits.forget();
     this.moved.leadershipLost();
@@ -138,13 +137,13 @@ export class ShardClients {
   }
 
   /**
-   * A session was attached over a link, which serves it from now on. If another link served it before, that
-   * one is told: should its client be alive after all, it attaches again.
+   * Binds an attached session to a link. Any previous link is notified, so that its client can
+   * reattach if it is still alive.
    */
   bind(sessionId: number, link: ClientLink, attachIndex: number): void {
     this.deliveries.forget(sessionId);
     this.moved.attached(sessionId, link);
-    // The client may have left while its request was under way.
+    // The client may have disconnected while its request was in flight.
     const previous = link.closed
       ? this.bindings.link(sessionId)
       : this.bindings.bind(sessionId, link, attachIndex);
@@ -153,23 +152,23 @@ export class ShardClients {
     previous?.send(encodePush({ kind: "sessionEnded", sessionId, reason }, this.#shard.id));
   }
 
-  /** A client has left: the time-outs of its sessions begin. */
+  /** Starts the session timeouts of a disconnected client. */
   linkClosed(link: ClientLink): void {
     this.moved.linkClosed(link);
     this.waits.linkClosed(link);
     for (const attachment of this.bindings.releaseLink(link)) this.#detach(attachment);
   }
 
-  /** Tries again to detach the sessions that the log did not take. */
+  /** Retries the detach proposals that were rejected. */
   detachAgain(): void {
     for (const attachment of this.#toDetach.splice(0)) this.#detach(attachment);
   }
 
-  /** Begins the time-out of a session, unless it has been attached anew. */
+  /** Starts the timeout of a session, unless it has been reattached. */
   #detach(attachment: Attachment): void {
     this.#shard.proposeCommand({ kind: "detachSession", ...attachment }, ({ kind }) => {
-      // A leader that hands over refuses all proposals, and may lead on if nobody takes over. Any other leader
-      // begins with all sessions detached.
+      // A leader rejects proposals during a leadership transfer, and stays leader if the transfer
+      // fails. A new leader starts with all sessions detached.
       if (kind === "notLeader" && this.#shard.leading) this.#toDetach.push(attachment);
     });
   }

@@ -1,5 +1,6 @@
 /**
- * The keepers of a shard: loops that carry out what its state asks for, on the node that leads it.
+ * The keepers of a shard: background loops on the leader that do the work that the replicated state
+ * calls for.
  *
  * @module
  */
@@ -19,20 +20,19 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import { ShardsKeeper } from "../keepers/shards_keeper.ts";
 import { UnusedKeeper } from "../keepers/unused_keeper.ts";
 
-/** All keepers of one shard. */
 export class ShardKeepers {
   readonly all: readonly Keeper<unknown>[];
   readonly outbox: OutboxKeeper;
   readonly moves: MoveKeeper;
-  /** Has the replicas follow the list of nodes. */
+  /** Reconciles the Raft configuration with the member list. */
   readonly members: MemberKeeper;
-  /** Carries out what the catalog decides, which only shard 0 has. */
+  /** Executes catalog changes. Shard 0 only. */
   readonly catalog: CatalogKeeper | undefined;
-  /** Copies the users to the other shards, which only shard 0 does. */
+  /** Copies the users to the other shards. Shard 0 only. */
   readonly userCopies: AccessKeeper | undefined;
-  /** Gives the cluster more shards, which only shard 0 does. */
+  /** Adds shards to the cluster. Shard 0 only. */
   readonly moreShards: ShardsKeeper | undefined;
-  /** Aborts abandoned restores, which only shard 0 does. */
+  /** Aborts abandoned restores. Shard 0 only. */
   readonly restores: RestoreKeeper | undefined;
 
   constructor(shard: Shard, host: ShardHost) {
@@ -56,7 +56,7 @@ export class ShardKeepers {
     ];
   }
 
-  /** This node begins or ceases to lead the shard. */
+  /** Call when this node gains or loses leadership. */
   lead(leading: boolean): void {
     for (const keeper of this.all) keeper.lead(leading);
   }

@@ -1,6 +1,6 @@
 /**
- * What the replicas of a shard tell each other: Raft's messages with the records of the log, snapshots, and
- * which replicas have been replaced.
+ * The traffic between a shard's replicas: Raft messages with log records, snapshots, and notices
+ * about replaced replicas.
  *
  * @module
  */
@@ -35,9 +35,8 @@ import { SnapshotReceiver } from "../snapshots/snapshot_receiver.ts";
 import { SnapshotSender } from "../snapshots/snapshot_sender.ts";
 import { TermMemory } from "../replication/term_memory.ts";
 
-/** The peers of one shard on this node. */
 export class ShardPeers {
-  /** The terms that the other replicas have spoken of. */
+  /** The terms seen in messages from other replicas. */
   readonly terms = new TermMemory();
   readonly #shard: Shard;
   readonly #raft: Raft;
@@ -54,7 +53,7 @@ export class ShardPeers {
     this.#receiver = new SnapshotReceiver(shard, host);
   }
 
-  /** Sends a message of Raft, or drops it: Raft repeats what matters. */
+  /** Sends a Raft message, or drops it: Raft retries. */
   send(message: Message): void {
     if (message.kind === "installSnapshot") return this.#sender.begin(message);
     const to = nodeOf(message.to);
@@ -65,11 +64,11 @@ export class ShardPeers {
     if (!this.#host.send(to, [head, ...records])) this.#reportUnreachable(to);
   }
 
-  /** The bytes of entries as they are on disk: a follower writes them to its own as they are. */
+  /** Entries in their on-disk encoding, which a follower writes unchanged. */
   #recordsOf(entries: readonly Entry[]): Uint8Array[] {
     const first = entries[0];
     if (first === undefined) return [];
-    // Entries that were read from disk, for a follower that is behind, have their bytes with them.
+    // Entries read from disk for a lagging follower already carry their encoding.
     if (first instanceof RecordEntry && entries.at(-1) instanceof RecordEntry) {
       return [encodeRecords(entries)];
     }
@@ -77,9 +76,9 @@ export class ShardPeers {
   }
 
   /**
-   * Takes a frame of another node.
+   * Handles a frame from a peer.
    *
-   * @throws {MalformedFrameError} If it is none that nodes send each other about a shard.
+   * @throws {MalformedFrameError} If it is not a valid shard frame.
    */
   receive(from: NodeId, { type, payload }: Frame): void {
     switch (type) {
@@ -111,25 +110,25 @@ export class ShardPeers {
     }
   }
 
-  /** The stream to a node broke: what was sent last may be lost. */
+  /** The outgoing stream broke, so the latest frames may be lost. */
   sendingLost(to: NodeId): void {
     this.#sender.lost(to);
     this.#reportUnreachable(to);
   }
 
-  /** Something that was sent to a node was dropped on the way. */
+  /** A frame for the node was dropped. */
   dropped(to: NodeId): void {
     this.#reportUnreachable(to);
   }
 
-  /** The stream from a node broke. */
+  /** The incoming stream broke. */
   receivingLost(from: NodeId): void {
     this.#sender.lost(from);
     this.#receiver.lost(from);
     this.#shard.leaderSearch.disconnected(from);
   }
 
-  /** A long frame of a peer is coming in: heartbeats and answers of its replica may be stuck behind it. */
+  /** A large frame is arriving from a peer, so its heartbeats and responses may be delayed. */
   receiving(from: NodeId): void {
     const replica = this.#replicaOf(from);
     if (replica === undefined || this.#shard.isClosed) return;
@@ -137,13 +136,13 @@ export class ShardPeers {
     this.#raft.reportReceiving(replica);
   }
 
-  /** A peer is taking in a long frame: heartbeats for its replica may be stuck behind it. */
+  /** A peer is receiving a large frame, so heartbeats to it may be delayed. */
   taking(to: NodeId): void {
     const replica = this.#replicaOf(to);
     if (replica !== undefined && !this.#shard.isClosed) this.#raft.reportTaking(replica);
   }
 
-  /** A peer does not answer: if the shard rests, it has to be found out whether that one is still there. */
+  /** A peer is unresponsive. Wakes a quiesced shard, so that Raft detects a failure. */
   silent(to: NodeId): void {
     if (this.#replicaOf(to) !== undefined) this.#shard.rouse();
   }
@@ -176,15 +175,15 @@ export class ShardPeers {
     if (message.kind === "preVoteRequest" && this.#tellIfStale(from, message.from)) return;
     this.terms.heard(message);
     if (message.kind !== "appendRequest" || records.length === 0) return this.#shard.step(message);
-    // As if the entries had been lost on the way: the leader sends them again.
+    // Drop the entries as if they were lost in transit. The leader resends them.
     if (this.#abstains(message.commit, records.length)) return;
     this.#shard.step({ ...message, entries: decodeRecords(records) });
   }
 
   /**
-   * Whether a message is for the replica that this node has now.
+   * Whether a message is addressed to this node's current replica.
    *
-   * @throws {MalformedFrameError} If it is not from or not to the node that it should be.
+   * @throws {MalformedFrameError} If the sender or recipient is the wrong node.
    */
   #isForUs(from: NodeId, message: Message): boolean {
     const { nodeId } = this.#host;
@@ -196,7 +195,10 @@ export class ShardPeers {
     return message.to === this.#shard.replica;
   }
 
-  /** Whether to take nothing of the log: there is hardly any room left, and the others go on without this node. */
+  /**
+   * Whether to drop appends, because the disk is almost full and the shard can commit without this
+   * node.
+   */
   #abstains(commit: number, recordsBytes: number): boolean {
     const { nodeId, disk, room, clock } = this.#host;
     if (!disk.isScarce(recordsBytes)) return false;
@@ -205,7 +207,7 @@ export class ShardPeers {
     return this.#abstention.mayGoOn(commit, isBehind, clock.monotonic());
   }
 
-  /** A new replica asks for its place in the group. */
+  /** Handles a new replica's request to join the group. */
   #receiveJoin(from: NodeId, replica: ReplicaId): void {
     if (nodeOf(replica) !== from) {
       throw new MalformedFrameError(`Node ${from} asked for a vote of replica ${replica}`);
@@ -215,7 +217,7 @@ export class ShardPeers {
     if (!this.#tellIfStale(from, replica)) this.#shard.keepers.members.asked(replica);
   }
 
-  /** Tells a node if it goes on with a replica that it has replaced. Returns whether that is so. */
+  /** Notifies a node that is running a replica that has been replaced. Returns whether it is. */
   #tellIfStale(node: NodeId, replica: ReplicaId): boolean {
     const later = laterReplica(this.#raft.configuration, replica);
     if (later === 0) return false;

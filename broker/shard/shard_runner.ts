@@ -1,6 +1,6 @@
 /**
- * Runs the shards of one thread: opens them, lets time pass for them, tells them what becomes of the other nodes, and
- * closes them.
+ * Runs the shards of one thread: opens them, ticks them, forwards peer events to them, and closes
+ * them.
  *
  * @module
  */
@@ -23,42 +23,40 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { ReplicaName } from "../common/replica_id.ts";
 import { hasFeature } from "../../queue/mod.ts";
 
-/** How often a leader whose disk is nearly full, or too slow, tries to hand over, in milliseconds. */
+/** How often a leader with a nearly full or slow disk tries to transfer leadership. */
 const RELIEVE_MS = 1_000;
 
-/** How often what all nodes agree on is put into the logs, in milliseconds. */
+/** How often cluster-wide facts are recorded in the logs. */
 const AGREE_MS = 1_000;
 
-/** What can become of the connections to another node. */
+/** An event on the connections to a peer. */
 export type PeerEvent =
-  /** Frames can be sent to it; this node's hello is on the way. */
+  /** Frames can be sent to the peer; this node's hello is in flight. */
   | "connected"
-  /** A part of a frame has come. */
+  /** Part of a frame has arrived. */
   | "receiving"
-  /** The other node says that it has got a part of a frame. */
+  /** The peer reports that it has received part of a frame. */
   | "taking"
-  /** It has not answered the last ping yet. */
+  /** The peer has not responded to the last ping. */
   | "silent"
-  /** The stream to it broke: what was sent last may be lost. */
+  /** The outgoing stream broke, so the latest frames may be lost. */
   | "sendingLost"
-  /** The stream from it broke: nothing more comes until it dials again. */
+  /** The incoming stream broke. Nothing arrives until the peer redials. */
   | "receivingLost";
 
-/** The node, as the runner sees it. */
 export interface RunnerHost extends Omit<ShardHost, "askedForVote"> {
   readonly directory: DataDirectory;
   readonly disk: DiskSpace;
   readonly room: PublishRoom;
 }
 
-/** The shards that run in this thread. */
 export class ShardRunner {
   readonly #config: NodeConfig;
   readonly #host: RunnerHost;
   readonly #opener: ReplicaOpener;
   readonly #joining: Joining;
   readonly #shards = new Map<number, Shard>();
-  /** Those that are open, and do not run yet. */
+  /** Shards that are open but not started. */
   readonly #waiting: Shard[] = [];
   readonly #reminders: Reminders;
   #sharesSyncs = false;
@@ -83,18 +81,17 @@ export class ShardRunner {
     });
   }
 
-  /** The shards that run. */
+  /** The running shards. */
   list(): Iterable<Shard> {
     return this.#shards.values();
   }
 
-  /** A shard that runs here. */
   get(id: number): Shard | undefined {
     return this.#shards.get(id);
   }
 
   /**
-   * Opens the replicas of some shards, which do not run yet. Returns by shard what each knew.
+   * Opens replicas without starting them. Returns each replica's initial term, by shard.
    *
    * @param sharing How many shards share the memory of the node.
    */
@@ -107,7 +104,7 @@ export class ShardRunner {
     return new Map(this.#waiting.map(({ id, replica, term }) => [id, { replica, term }]));
   }
 
-  /** Lets the shards run that are open. */
+  /** Starts the opened shards. */
   run(): void {
     const { directory } = this.#host;
     for (const shard of this.#waiting.splice(0)) {
@@ -118,7 +115,7 @@ export class ShardRunner {
     }
   }
 
-  /** Lets time pass from now on, and the shards run. */
+  /** Starts the timers and the shards. */
   start(rounds: Rounds): void {
     const { tickMs } = { ...DEFAULT_TIMINGS, ...this.#config.raft };
     rounds.every(tickMs, () => {
@@ -133,7 +130,10 @@ export class ShardRunner {
     this.run();
   }
 
-  /** Version 0.1.0 knows no journal. It does not open the logs any more that have feature level 1. */
+  /**
+   * Enables the journal at feature level 1. Version 0.1.0 has no journal support, and refuses to
+   * open logs at that level.
+   */
   #shareSyncs(): void {
     if (this.#sharesSyncs || this.#shards.size < 2) return;
     for (const { machine } of this.list()) if (!hasFeature(machine.level, "sharedSyncs")) return;
@@ -141,7 +141,7 @@ export class ShardRunner {
     this.#opener.shareSyncs();
   }
 
-  /** How long the shards have nothing to do unless somebody asks for something, in milliseconds. */
+  /** How long all shards stay idle unless a request arrives. */
   get restMs(): number {
     let restMs = Infinity;
     for (const shard of this.list()) restMs = Math.min(restMs, shard.restMs);
@@ -156,15 +156,15 @@ export class ShardRunner {
   }
 
   /**
-   * Takes a frame of another node about a shard. That node may have a new shard first: what it says is repeated.
+   * Passes a peer's frame to its shard. A frame for a shard that this node does not have yet is
+   * dropped; the peer retries.
    *
-   * @throws {MalformedFrameError} If it is none.
+   * @throws {MalformedFrameError} If it is not a valid shard frame.
    */
   receive(from: NodeId, frame: Frame): void {
     this.#shards.get(frame.shard)?.peers.receive(from, frame);
   }
 
-  /** Something has become of the connections to another node. */
   notice(event: PeerEvent, node: NodeId): void {
     if (event === "connected") this.#reminders.remind(node);
     for (const { leaderSearch, peers } of this.list()) {
@@ -173,12 +173,12 @@ export class ShardRunner {
     }
   }
 
-  /** Another node has told its standing. */
+  /** Handles a peer's node state. */
   heard(from: NodeId, standing: PeerStanding): void {
     this.#reminders.heard(from, standing, this.list());
   }
 
-  /** The disk is nearly full: gives back what is only kept to be written again. */
+  /** Deletes spare segments to free disk space. */
   giveBackSpares(): void {
     for (const shard of this.list()) {
       try {
@@ -189,7 +189,9 @@ export class ShardRunner {
     }
   }
 
-  /** If this node's disk has hardly any room, or is too slow for what it leads, lets a node lead that has room. */
+  /**
+   * If this node's disk is nearly full or too slow, transfers leadership to a node with free space.
+   */
   #relieve(): void {
     const { disk, room, members } = this.#host;
     for (const shard of this.list()) {
@@ -199,24 +201,24 @@ export class ShardRunner {
     }
   }
 
-  /** Gives leadership away, so that the others need no election to go on. */
+  /** Transfers leadership, so that the other nodes continue without an election. */
   handOver(): void {
     for (const shard of this.list()) shard.handOver();
   }
 
-  /** Gives up the replica of a shard: no later start will use it. */
+  /** Discards the replica of a shard, so that no later start uses it. */
   giveUp(shard: ReplicaName): Promise<void> {
     return this.#opener.giveUp(shard);
   }
 
-  /** Ends all that this node does as a leader. */
+  /** Stops all leader work. */
   stopWork(): void {
     for (const shard of this.list()) shard.stopWork();
   }
 
-  /** Closes the shards once their disk has taken everything. */
+  /** Closes the shards once their writes are durable. */
   async close(): Promise<void> {
-    // If that fails, each shard hears of it that needed it.
+    // A failure is reported to each shard that it affects.
     await this.#opener.endSharing().catch(() => {});
     for (const shard of [...this.list(), ...this.#waiting]) await shard.close();
   }

@@ -1,5 +1,5 @@
 /**
- * What a node tells about its shards.
+ * Builds the status that a node reports for its shards.
  *
  * @module
  */
@@ -47,8 +47,8 @@ export function statusOf(shard: Shard): ShardStatus {
 }
 
 /**
- * What the leader knows of the other nodes. Of two replicas of one node, the later one has taken the other's place. A
- * replica without a vote is as good as the others, unless it is to get the vote of an earlier one.
+ * The leader's view of the other nodes. If a node has two replicas, only the newer one is reported.
+ * A non-voter can be `current`, unless it is replacing an older replica.
  */
 export function followersOf(
   { progress, commitIndex, configuration }: Pick<

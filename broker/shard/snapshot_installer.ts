@@ -1,8 +1,8 @@
 /**
- * Puts the snapshot of another node, with the log that it needs, in place of what a shard has.
+ * Replaces a shard's state with another node's snapshot and the log records that it references.
  *
- * `snapshot_receiver.ts` hands it over once it has arrived as a whole and is checked. Then it is for the core to say
- * whether the shard goes on from there: by now it may know that all of it is here.
+ * `snapshot_receiver.ts` passes the snapshot here once it is complete and verified. The Raft core
+ * then decides whether to install it, since the replica may have caught up meanwhile.
  *
  * @module
  */
@@ -13,19 +13,18 @@ import type { StagedShard } from "../../storage/mod.ts";
 import { DivergedLogError } from "../replication/divergence.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** Log and state of another node. */
+/** A received snapshot with its log. */
 interface Arrived {
   readonly message: InstallSnapshot;
   readonly staged: StagedShard;
   readonly machine: ShardMachine;
 }
 
-/** Takes over the snapshots that arrive for one shard. */
 export class SnapshotInstaller {
   readonly #shard: RunningShard;
   readonly #raft: Raft;
   readonly #fail: (error: unknown) => void;
-  /** Was given to the core, which is about to say whether it wants it. */
+  /** Offered to the core, and awaiting its decision. */
   #arrived: Arrived | undefined;
 
   constructor(
@@ -38,12 +37,12 @@ export class SnapshotInstaller {
     this.#fail = fail;
   }
 
-  /** Whether all that a snapshot stands for is known to be here, so that it would be of no use. */
+  /** Whether this replica already has everything that a snapshot covers. */
   covers(index: number, term: number): boolean {
     return index <= this.#raft.commitIndex || this.#shard.store.term(index) === term;
   }
 
-  /** A snapshot has arrived, with the log that it needs: asks the core. */
+  /** Offers a received snapshot to the core. */
   offer(message: InstallSnapshot, staged: StagedShard, machine: ShardMachine): void {
     if (this.#shard.isClosed) return staged.abandon();
     const own = this.#shard.machine;
@@ -56,7 +55,10 @@ export class SnapshotInstaller {
     this.#shard.step(message);
   }
 
-  /** The core wants it: puts its log in place, and returns its machine. `persist()` waits until the log is durable. */
+  /**
+   * Installs the log of an accepted snapshot, and returns its state machine. `persist()` waits
+   * until the log is durable.
+   */
   install(snapshot: Snapshot, hardState: HardState | undefined): ShardMachine {
     const arrived = this.#arrived;
     if (arrived === undefined || arrived.message.snapshot !== snapshot) {
@@ -67,14 +69,14 @@ export class SnapshotInstaller {
     return arrived.machine;
   }
 
-  /** The core had no use for what arrived, if anything did: all of it was here. */
+  /** Deletes the offered snapshot, if any, because the core did not need it. */
   discard(): void {
     const staged = this.#arrived?.staged;
     this.#arrived = undefined;
     staged?.discard().catch(this.#fail);
   }
 
-  /** Leaves the files of what has arrived to the next start, which removes them. */
+  /** Leaves the received files for the next start to remove. */
   close(): void {
     this.#arrived?.staged.abandon();
   }

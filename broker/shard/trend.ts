@@ -1,9 +1,9 @@
 /**
- * How the partitions of a shard fared in the last hour, minute by minute, as its leader remembers it.
+ * Per-minute history of a shard's partitions over the last hour, kept in the leader's memory.
  *
- * Only changes are kept: what was in a partition follows from what is in it now. So a partition that nobody uses takes
- * no memory, and a busy one a few bytes a minute. All nodes have the same calendar, so minutes of several shards can be
- * added up.
+ * Only deltas are stored; past counts are derived from the current ones. An idle partition thus
+ * takes no memory, and a busy one a few bytes per minute. Minutes follow the cluster clock, so they
+ * can be summed across shards.
  *
  * @module
  */
@@ -21,37 +21,37 @@ import {
 
 const MINUTE_MS = 60_000;
 
-/** How many minutes are remembered. */
 const MINUTES_MAX = 60;
 
-/** What has changed within a minute. */
+/** The deltas of one minute. */
 interface Minute {
-  /** Its number since 1970. */
+  /** Minutes since the epoch. */
   readonly number: number;
-  /** This node saw its beginning and its end. */
+  /** Whether this node observed the entire minute. */
   readonly isWhole: boolean;
   readonly changes: Uint8Array;
 }
 
-/** Which partitions to tell of, and what is in them now. */
+/** The partitions to report, with their current counts. */
 export interface TrendQuery {
   readonly flows: ReadonlyMap<number, PartitionFlow>;
-  /** Leaves out the time before one of them came from another shard: nothing is known of it here. */
+  /**
+   * Omits the time before any of them moved here from another shard, for which there is no data.
+   */
   readonly isWithoutArrivals: boolean;
 }
 
-/** See the module comment. */
 export class Trend {
   /** Oldest first. */
   #minutes: readonly Minute[] = [];
-  /** The minute under way. */
+  /** The current minute. */
   #number = 0;
   #hasBegun = false;
   readonly #changes = new Map<number, TrendCounts>();
-  /** By partition: in which minute it came from another shard. */
+  /** By partition: the minute in which it moved here from another shard. */
   readonly #arrivals = new Map<number, number>();
 
-  /** Forgets everything: this node leads from now on, or does not any more. */
+  /** Clears the history. Call when leadership changes. */
   clear(nowMs: number): void {
     this.#minutes = [];
     this.#changes.clear();
@@ -60,7 +60,7 @@ export class Trend {
     this.#hasBegun = false;
   }
 
-  /** The counts of a partition have changed since they were looked at last. */
+  /** Records the change in a partition's counts since the last sample. */
   changed(partitionId: number, before: PartitionFlow, after: PartitionFlow): void {
     const changes = trendCountsOf(after);
     addCounts(changes, trendCountsOf(before), -1);
@@ -69,15 +69,15 @@ export class Trend {
     else addCounts(earlier, changes, 1);
   }
 
-  /** A partition has come from another shard. */
+  /** Records that a partition has moved here from another shard. */
   arrived(partitionId: number): void {
     this.#arrivals.set(partitionId, this.#number);
   }
 
-  /** Ends the minute under way if it is over. Everything that has changed in it was told. */
+  /** Closes the current minute if it has ended. All of its changes must have been recorded. */
   pass(nowMs: number): void {
     const number = Math.floor(nowMs / MINUTE_MS);
-    // The calendar may have been set back.
+    // The cluster clock may have been set back.
     if (number <= this.#number) return;
     const isNext = number === this.#number + 1;
     const minute = {
@@ -93,10 +93,10 @@ export class Trend {
     this.#hasBegun = isNext;
   }
 
-  /** Tells how some partitions fared together, oldest minute first. */
+  /** Returns the summed history of some partitions, oldest minute first. */
   async read({ flows, isWithoutArrivals }: TrendQuery, slices: Slices): Promise<TrendMinute[]> {
     const minutes = this.#minutes.toReversed();
-    // What was in them at the end of the newest minute.
+    // The counts at the end of the newest minute.
     const counts: TrendCounts = [0, 0, 0, 0, 0, 0];
     let arrival = 0;
     for (const [id, flow] of flows) {
@@ -123,6 +123,6 @@ function minuteOf(
   [, , , , published, acked]: TrendCounts,
 ): TrendMinute {
   const atMs = number * MINUTE_MS;
-  // Messages that are replayed do not count as acked any more.
+  // A replay lowers the acked count.
   return { atMs, ready, leased, delayed, dead, published, acked: Math.max(0, acked) };
 }

@@ -1,15 +1,16 @@
 /**
- * What has changed in the partitions of a shard within a minute, in few bytes: for each partition its id, a byte that
- * says which counts have changed, and by how much each of them has.
+ * A compact encoding of one minute's partition deltas. Each partition has its ID, a bitmask of the
+ * changed counts, and the delta of each.
  *
- * Numbers are stored seven bits a byte, the lowest first. Changes may be negative, so their lowest bit is the sign.
+ * Numbers are varints: seven bits per byte, least significant first. The lowest bit of a delta is
+ * its sign.
  *
  * @module
  */
 
 import type { PartitionFlow } from "../../queue/mod.ts";
 
-/** The counts that a trend shows, or by how much each of them has changed. */
+/** The counts that a trend shows, or their deltas. */
 export type TrendCounts = [
   ready: number,
   leased: number,
@@ -21,24 +22,23 @@ export type TrendCounts = [
 
 const COUNTS = 6;
 
-/** Picks the counts of a partition. */
 export function trendCountsOf(
   { ready, leased, delayed, dead, published, acked }: PartitionFlow,
 ): TrendCounts {
   return [ready, leased, delayed, dead, published, acked];
 }
 
-/** Adds counts to others, or takes them away with a `factor` of -1. */
+/** Adds `counts` to `sums`, or subtracts them with a `factor` of -1. */
 export function addCounts(sums: TrendCounts, counts: TrendCounts, factor: 1 | -1): void {
   for (let i = 0; i < COUNTS; i++) sums[i]! += factor * counts[i]!;
 }
 
-/** The most bytes that one number takes: it is below 2^54. */
+/** The maximum size of a number below 2^54. */
 const NUMBER_BYTES_MAX = 8;
 
 const ENTRY_BYTES_MAX = 1 + NUMBER_BYTES_MAX * (1 + COUNTS);
 
-/** Packs the changes of partitions, by their ids. */
+/** Encodes deltas, keyed by partition ID. */
 export function packChanges(all: ReadonlyMap<number, TrendCounts>): Uint8Array {
   const bytes = new Uint8Array(all.size * ENTRY_BYTES_MAX);
   let end = 0;
@@ -60,7 +60,7 @@ export function packChanges(all: ReadonlyMap<number, TrendCounts>): Uint8Array {
   return bytes.slice(0, end);
 }
 
-/** Adds up the changes of some partitions. */
+/** Sums the deltas of the given partitions. */
 export function sumOfChanges(
   packed: Uint8Array,
   partitionIds: { has(id: number): boolean },

@@ -1,5 +1,5 @@
 /**
- * How long a shard waits for its disk: from the moment at which it hands over what has to be durable until that is.
+ * Measures a shard's disk latency, from submitting a write until it is durable.
  *
  * @module
  */
@@ -7,25 +7,24 @@
 import type { Clock } from "../../runtime/runtime.ts";
 import { type LatencyCounts, LatencyHistogram } from "../common/latency_histogram.ts";
 
-/** How long the writes of a shard have taken. */
 export interface WriteCounts extends LatencyCounts {
-  /** How long the disk has not finished any, although some wait. */
+  /** How long writes have been pending without any completing. */
   readonly stalledMs: number;
 }
 
-/** Measures the writes of one shard, which end in the order in which they began. */
+/** Measures the writes of one shard, which complete in order. */
 export class WriteTimes {
   readonly #clock: Clock;
   readonly #histogram = new LatencyHistogram();
   #waiting = 0;
-  /** When the disk finished something, or got something after a rest. */
+  /** When a write last completed, or started on an idle disk. */
   #movedMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** A write begins. Returns what {@linkcode end} wants to know. */
+  /** Returns the start time to pass to {@linkcode end}. */
   begin(): number {
     const nowMs = this.#clock.monotonic();
     if (this.#waiting++ === 0) this.#movedMs = nowMs;
