@@ -1,10 +1,10 @@
 /**
- * The client of FlowMQ, a distributed message queue that loses nothing.
+ * The client library for FlowMQ, a durable, replicated message queue.
  *
- * # The first message
+ * # Publishing
  *
- * `flowmq dev` runs a cluster on this machine. `connect` finds it, and `Client.queue` names a queue,
- * which is made when its first message is published.
+ * `flowmq dev` starts a local cluster. `connect` connects to it, and `Client.queue` returns a
+ * handle for a queue. The first publish creates the queue.
  *
  * ```ts ignore
  * import { connect } from "@flowmq/flowmq";
@@ -14,14 +14,15 @@
  * await greetings.publish("hello");
  * ```
  *
- * When `Queue.publish` resolves, the message is on the disks of a majority of the nodes. It is delivered until a
- * consumer acks it, and never again once the ack has resolved.
+ * When `Queue.publish` resolves, the message is on disk on a majority of the nodes. Delivery is at
+ * least once: a message is redelivered until a consumer acks it, and never after the ack has
+ * resolved.
  *
- * # A worker
+ * # Workers
  *
- * `Queue.work` has a function do the job that each message asks for, here ten at a time. The message is acked
- * when the function returns. If it throws, the message comes again after a pause that grows, and in the end goes to the
- * dead letters; an `UnrecoverableError` sends it there at once.
+ * `Queue.work` calls a handler for each message, here with a concurrency of 10. The message is
+ * acked when the handler returns. If the handler throws, the job is retried with exponential
+ * backoff and eventually dead-lettered. An `UnrecoverableError` dead-letters it immediately.
  *
  * ```ts ignore
  * const mails = client.queue("mails");
@@ -29,7 +30,7 @@
  * await mails.work(async (job) => await send(job.value), { concurrency: 10 });
  * ```
  *
- * To take messages yourself, loop over `Queue.consume`:
+ * To write the loop yourself, iterate over `Queue.consume`:
  *
  * ```ts ignore
  * for await (const delivery of mails.consume()) {
@@ -38,10 +39,11 @@
  * }
  * ```
  *
- * # Messages with a schema
+ * # Schema validation
  *
- * A schema of zod, valibot, arktype or the like checks each message, and gives it a type. Who publishes something else
- * gets an error before anything is sent, and workers see only messages that fit.
+ * A schema (zod, valibot, arktype or any other Standard Schema) validates and types each message.
+ * Publishing an invalid message fails before anything is sent, and workers receive only valid
+ * messages.
  *
  * ```ts ignore
  * import * as z from "zod";
@@ -50,21 +52,23 @@
  * await mails.work(async ({ value }) => await send(value.to));
  * ```
  *
- * # When something fails
+ * # Error handling
  *
- * When a node or a connection fails, the client goes on by itself. A request that is not answered in time rejects with a
- * `FlowMQError`; `maybeApplied` says whether the cluster may have carried it out all the same.
+ * The client reconnects and retries automatically when a node or a connection fails. A request that
+ * times out rejects with a `FlowMQError`, whose `maybeApplied` is true if the request may have
+ * taken effect.
  *
- * # What else there is
+ * # More features
  *
- * - **Publishing**: `Queue.publishBatch`, `Queue.writable` for streams, `Queue.producer` for exactly once,
- *   `Queue.schedules` for what comes again and again, and the options of each message, `MessageProperties`
- * - **Consuming**: `Consumer.batches`, `Delivery.ack` with messages for the next step, `Delivery.release` for what cannot be
- *   done now, `Queue.receive` for functions that keep no connection
+ * - **Publishing**: `Queue.publishBatch`, `Queue.writable` for streams, `Queue.producer` for
+ *   exactly-once publishing, `Queue.schedules` for recurring messages, and `MessageProperties` for
+ *   per-message options
+ * - **Consuming**: `Consumer.batches`, `Delivery.ack` with an atomic publish, `Delivery.release` to
+ *   requeue a message without counting a failure, `Queue.receive` for serverless functions
  * - **Dead letters**: `Queue.deadLetters`, `Queue.redriveDeadLetters`
- * - **Looking inside**: `Queue.info`, `Queue.peek`, `Client.messageHistory`, and `Client.explain`, which says why a message
- *   waits
- * - **Managing**: `Client.ensureQueue` with `QueueSettings`, `Queue.pause`, `Client.users`
+ * - **Inspection**: `Queue.info`, `Queue.peek`, `Client.messageHistory`, and `Client.explain`,
+ *   which reports why a message is not being delivered
+ * - **Administration**: `Client.ensureQueue` with `QueueSettings`, `Queue.pause`, `Client.users`
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The client: a connection to the cluster, from which everything else is made.
+ * The client: a connection to the cluster, and the entry point to the rest of the API.
  *
  * @module
  */
@@ -56,27 +56,28 @@ import { MessageSchema } from "./typed/message_schema.ts";
 import type { StandardSchema } from "./typed/standard_schema.ts";
 import { Users } from "./manage/users.ts";
 
-/** What `Client.queue()` is told about the messages of a queue. */
+/** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {
   /**
-   * Checks each message, when it is published and when it has come: a schema of zod, valibot, arktype, or anything else that
-   * follows [Standard Schema](https://standardschema.dev). It reads the JSON of the message.
+   * Validates the JSON of each message, both on publish and on delivery. Accepts a schema from zod,
+   * valibot, arktype or any other library that implements [Standard
+   * Schema](https://standardschema.dev).
    */
   readonly schema: StandardSchema<Body, Value>;
 }
 
-/** Some settings of a queue, and changes of its tags. */
+/** A subset of a queue's settings, and changes to its tags. */
 export type SomeQueueSettings = {
   readonly [Name in keyof GivenSettings]?: GivenSettings[Name] | undefined;
 };
 
-/** Settings of the queue that `createQueue()` makes, and how long to wait. */
+/** Options for `createQueue()`: queue settings, timeout and abort signal. */
 export interface CreateQueueOptions extends SomeQueueSettings, WaitOptions {}
 
-/** Settings of a queue that `editQueue()` changes, and how long to wait. */
+/** Options for `editQueue()`: the settings to change, timeout and abort signal. */
 export interface EditQueueOptions extends SomeQueueSettings, WaitOptions {}
 
-/** Settings of `close()`. */
+/** Options for `close()`. */
 export interface CloseOptions {
   /**
    * The time limit for the whole call. Jobs that still run shortly before it are aborted and released.
@@ -87,18 +88,21 @@ export interface CloseOptions {
 
 const queueOptionNames: OptionNames<QueueOptions<unknown>> = ["schema"];
 
-/** The settings of a queue that were given. */
+/** Extracts the queue settings that the caller specified. */
 function settingsOf(options: CreateQueueOptions): GivenSettings {
   const { signal: _signal, timeoutMs: _timeoutMs, ...settings } = options;
   for (const tags of [options.tags, options.changeTags]) {
-    // No node reads a frame with that name.
+    // Nodes reject a frame that contains this name.
     if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
     throw new TypeError("Cannot use __proto__ as the name of a tag as it is reserved");
   }
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 }
 
-/** The schema of a queue, if one was given. Before there were any, programs could pass anything beside the name. */
+/**
+ * Returns the schema, if any. Ignores a non-object, because earlier versions ignored the second
+ * argument.
+ */
 function schemaOf(
   queue: string,
   options: QueueOptions<unknown> | undefined,
@@ -108,15 +112,15 @@ function schemaOf(
   return "schema" in options ? new MessageSchema(queue, options.schema) : undefined;
 }
 
-/** The parts of a client, for commands that ask the cluster what programs do not. */
+/** Exposes a client's internals to CLI commands that send requests outside the public API. */
 export let coreOf: (client: Client) => ClientCore;
 
 /** Drops a client's cached location of a queue that another client in this process has changed or deleted. */
 export let invalidateQueue: (client: Client, name: string) => void;
 
-/** A connection to a cluster; made by {@linkcode connect}. */
+/** A connection to a cluster. Create one with {@linkcode connect}. */
 export class Client implements AsyncDisposable {
-  /** The users of the cluster, who only an admin sees and changes. */
+  /** User and token management. Requires the admin permission. */
   readonly users: Users;
   readonly #core: ClientCore;
   readonly #queues: QueueHost;
@@ -133,7 +137,7 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Clients are made by {@linkcode connect}.
+   * Use {@linkcode connect} to create a client.
    *
    * @ignore
    */
@@ -144,14 +148,14 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Names a queue whose messages have a schema. All that is published there is checked, and sent as JSON. Consumers find
-   * what the schema makes of a message in `value`. They never see a message that does not fit: it goes to the dead letters
-   * with the reason. This asks nothing of the cluster yet.
+   * Returns a handle for a queue with a schema, without contacting the cluster. Published messages
+   * are validated and sent as JSON. Consumers find the schema's output in `value`. They never
+   * receive an invalid message: it is dead-lettered with the reason.
    *
-   * @param name The queue's name.
+   * @param name The queue name.
    * @param options The schema.
-   * @returns The queue.
-   * @throws {TypeError} when the name is not text, or the schema is none.
+   * @returns The queue handle.
+   * @throws {TypeError} when the name is not a string, or the schema is not a Standard Schema.
    *
    * @example Usage
    * ```ts ignore
@@ -163,19 +167,20 @@ export class Client implements AsyncDisposable {
    * ```
    */
   queue<Value, Body>(name: string, options: QueueOptions<Value, Body>): Queue<Value, Body>;
-  /** The same if you name the type of the messages: `client.queue<Mail>("mails", { schema })`. */
+  /** The same, with an explicit message type: `client.queue<Mail>("mails", { schema })`. */
   queue<Value, _Body = Value>(name: string, options: QueueOptions<Value, unknown>): Queue<Value>;
   /**
-   * Names a queue to publish to or to consume from. This asks nothing of the cluster yet.
+   * Returns a handle for publishing to or consuming from a queue, without contacting the cluster.
    *
    * `client.queue<Mail>("mails")` types the bodies and values for the compiler only: without a schema, nothing is validated.
    * Strings are still sent as they are, so use `text()` rather than `value` to read one that may look like JSON.
    *
-   * @param name The queue's name.
-   * @returns The queue.
-   * @throws {TypeError} when the name is not text.
+   * @param name The queue name.
+   * @returns The queue handle.
+   * @throws {TypeError} when the name is not a string.
    */
-  // With as many type parameters as the others, the three are one to TypeScript where a function stands in for them.
+  // All three overloads have the same number of type parameters, so that TypeScript can unify them
+  // when a single function, such as a mock, stands in for them.
   queue<Value = unknown, _Body = Value>(
     name: string,
   ): Queue<Value, unknown extends Value ? MessageBody : Value>;
@@ -193,11 +198,11 @@ export class Client implements AsyncDisposable {
    * accepts a queue that has other settings, and changes them.
    *
    * @param name Up to 255 bytes of UTF-8 without control characters.
-   * @param options Settings of the queue, and how long to wait.
+   * @param options Settings of the queue, timeout and abort signal.
    * @returns The queue, once all its partitions are ready.
    * @throws {FlowMQError} with code `queueExists` when the queue exists with other settings,
-   *   `queueNameInvalid` or `settingsInvalid` when the cluster refuses the name or a setting.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   *   `queueNameInvalid` or `settingsInvalid` when the name or a setting is invalid.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async createQueue(name: string, options: CreateQueueOptions = {}): Promise<QueueInfo> {
     return await this.#core.queues.create(name, settingsOf(options), false, waitOf(options));
@@ -209,11 +214,11 @@ export class Client implements AsyncDisposable {
    * already has more keeps them.
    *
    * @param name Up to 255 bytes of UTF-8 without control characters.
-   * @param options Settings of the queue, and how long to wait.
+   * @param options Settings of the queue, timeout and abort signal.
    * @returns The queue, once all its partitions use these settings.
-   * @throws {FlowMQError} with code `settingsInvalid` when the cluster refuses a value, or the queue exists
-   *   and a setting cannot be changed any more; `queueNameInvalid` when it refuses the name.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {FlowMQError} with code `settingsInvalid` when a value is invalid, or the queue exists
+   *   and the setting is immutable; `queueNameInvalid` when the name is invalid.
+   * @throws {RequestTimeoutError} when the request times out.
    *
    * @example When a program starts
    * ```ts ignore
@@ -240,7 +245,7 @@ export class Client implements AsyncDisposable {
         }
         return info;
       } catch (error) {
-        // Removed in between.
+        // The queue was deleted in the meantime.
         if (!(error instanceof QueueNotFoundError)) throw error;
       }
     }
@@ -258,13 +263,13 @@ export class Client implements AsyncDisposable {
   /**
    * Changes settings of a queue while it is in use. Settings that you do not name stay as they are.
    *
-   * @param name The queue's name.
-   * @param options The settings to change, and how long to wait.
+   * @param name The queue name.
+   * @param options The settings to change, timeout and abort signal.
    * @returns The queue, once all its partitions use these settings.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {FlowMQError} with code `settingsInvalid` when the cluster refuses a value, or a setting cannot
-   *   be changed.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {FlowMQError} with code `settingsInvalid` when a value is invalid or a setting is
+   *   immutable.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async editQueue(name: string, options: EditQueueOptions): Promise<QueueInfo> {
     const settings = settingsOf(options);
@@ -274,10 +279,10 @@ export class Client implements AsyncDisposable {
   /**
    * Deletes a queue and all messages in it.
    *
-   * @param name The queue's name.
-   * @param options How long to wait.
-   * @throws {QueueNotFoundError} when there was no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param name The queue name.
+   * @param options Timeout and abort signal.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async deleteQueue(name: string, options: WaitOptions = {}): Promise<void> {
     const what = `delete queue ${JSON.stringify(name)}`;
@@ -293,27 +298,27 @@ export class Client implements AsyncDisposable {
   /**
    * Lists the queues of the cluster.
    *
-   * @param options Which queues, and how long to wait for each answer: there may be very many queues.
+   * @param options A filter, and the timeout for each page of results.
    * @returns The queues, sorted by name.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async queues(options: ListQueuesOptions = {}): Promise<QueueInfo[]> {
     return await this.#core.queues.list(options);
   }
 
   /**
-   * Lists the queues of the cluster with what is in them, as {@linkcode Queue.info} does for one.
+   * Lists the queues of the cluster with their message counts, like {@linkcode Queue.info}.
    *
-   * @param options Which queues, and how long to wait for each answer.
-   * @returns The reports, sorted by the names of the queues.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options A filter, and the timeout for each request.
+   * @returns The reports, sorted by queue name.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async queueReports(options: ListQueuesOptions = {}): Promise<QueueReport[]> {
     return await this.#core.keepAlive.during(() => queueReports(this.#core, options));
   }
 
   /**
-   * Reports on all queues for those who look again and again, as dashboards do.
+   * Returns reports on all queues for callers that poll, such as dashboards.
    *
    * @ignore
    */
@@ -322,77 +327,83 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Tells the last hour, minute by minute: what was in a queue at the end of each, and how many messages came and went
-   * in it. Minutes are left out that the leaders of its shards have not seen from beginning to end.
+   * Returns per-minute statistics for the last hour: the queue depth at the end of each minute, and
+   * how many messages entered and left during it. Omits minutes that the shard leaders did not
+   * observe in full.
    *
-   * @param queue The queue's name; all queues together if it is left out.
-   * @param options How long to wait.
+   * @param queue The queue name. If omitted, the result is the total of all queues.
+   * @param options Timeout and abort signal.
    * @returns The minutes, oldest first.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async trend(queue?: string, options: WaitOptions = {}): Promise<TrendMinute[]> {
     return await trend(this.#core, queue, options);
   }
 
   /**
-   * Tells who this client has logged in as, and what it may do.
+   * Returns the user that this client is authenticated as, and its permissions.
    *
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns The user and the permissions.
-   * @throws {ConnectionLostError} when no node answers.
-   * @throws {FlowMQError} with code `unknownRequest` when the node has an older version than 0.3.0.
+   * @throws {ConnectionLostError} when no node responds.
+   * @throws {FlowMQError} with code `unknownRequest` when the node is older than 0.3.0.
    */
   async whoAmI(options: WaitOptions = {}): Promise<WhoAmI> {
     return await whoAmI(this.#core, options);
   }
 
   /**
-   * Spreads all queues over the shards of the cluster while they are in use, for instance when it has got more of them.
-   * Partitions move from the shards that have the most to those that have the fewest, as by {@linkcode Queue.move}.
-   * Queues that are getting more partitions stay where they are.
+   * Rebalances all queues across the shards while they are in use, for example after adding shards.
+   * Partitions move from the shards with the most partitions to those with the fewest, as with
+   * {@linkcode Queue.move}. Queues that are adding partitions are skipped.
    *
-   * @param options How long each answer may take. Moves that have begun go on when nobody waits for them: `signal` only
-   *   ends the wait. Called again, it waits for those that are left.
+   * @param options The timeout for each request. Aborting `signal` only stops waiting: moves that
+   *   have started continue, and another call waits for the remaining ones.
    * @returns The partitions that have moved.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async spreadQueues(options: WaitOptions = {}): Promise<MovedPartition[]> {
     return await spreadQueues(this.#core, options);
   }
 
   /**
-   * Shows the map of the cluster: its nodes, and which node leads which shard.
+   * Returns the cluster topology: the nodes, and the leader of each shard.
    *
-   * @param options How long to wait.
-   * @returns The map as one node sees it.
-   * @throws {ConnectionLostError} when no node answers.
+   * @param options Timeout and abort signal.
+   * @returns The topology as seen by one node.
+   * @throws {ConnectionLostError} when no node responds.
    */
   async metadata(options: WaitOptions = {}): Promise<ClusterMetadata> {
     return await clusterMetadata(this.#core, options);
   }
 
   /**
-   * Gives the cluster more shards while it is in use. New queues, and new partitions, are spread over all of them.
+   * Adds shards to a running cluster. New queues and new partitions are distributed across all
+   * shards.
    *
-   * @param options How many shards there are to be, and how long to wait.
-   * @returns Once the new shards work. If there are as many already, nothing happens.
-   * @throws {FlowMQError} with code `invalidArgument` when the cluster has more, with `unknownRequest` when a node is
-   *   of a version that cannot do it.
-   * @throws {RequestTimeoutError} when they do not work in time, or not all nodes are there.
+   * @param options The target number of shards, timeout and abort signal.
+   * @returns Resolves when the new shards are available. Does nothing if the cluster already has
+   *   that many.
+   * @throws {FlowMQError} with code `invalidArgument` when the cluster already has more shards,
+   *   `unknownRequest` when a node is too old to support this.
+   * @throws {RequestTimeoutError} when the shards are not available in time, or a node is
+   *   unreachable.
    */
   async editCluster(options: EditClusterOptions): Promise<void> {
     await editCluster(this.#core, options);
   }
 
   /**
-   * Switches on what came with the version that all nodes have by now, if a node was started with `--hold-upgrade`. From
-   * then on no node can go back to the version before. Doing it twice does no harm.
+   * Finalizes a rolling upgrade that was deferred with `--hold-upgrade`, which enables the features
+   * of the version that all nodes now run. After this, no node can be downgraded. Idempotent.
    *
-   * @param options How long to wait.
-   * @returns Once it is written down, so that it lasts.
-   * @throws {FlowMQError} with code `unknownRequest` when the node that would do it has an older version.
-   * @throws {RequestTimeoutError} when another node is away for that long, or has an older version: `cause` says which.
+   * @param options Timeout and abort signal.
+   * @returns Resolves when the change is committed.
+   * @throws {FlowMQError} with code `unknownRequest` when the node that handles the request is too
+   *   old.
+   * @throws {RequestTimeoutError} when another node stays unreachable or runs an older version; see
+   *   `cause`.
    */
   async finishUpgrade(options: WaitOptions = {}): Promise<void> {
     const request = { kind: "finishUpgrade" } as const;
@@ -400,52 +411,58 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Lists the nodes that the cluster has written down: its members, those that join and those that leave. How they are
-   * is told by {@linkcode nodeStatus}.
+   * Lists the cluster's members, including nodes that are joining or leaving. For their health, see
+   * {@linkcode nodeStatus}.
    *
-   * @param options How long to wait.
-   * @returns The nodes in the order of their numbers; none before all nodes have FlowMQ 0.3.0.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options Timeout and abort signal.
+   * @returns The nodes, sorted by id. Empty until all nodes run FlowMQ 0.3.0 or later.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async nodes(options: WaitOptions = {}): Promise<ClusterNode[]> {
     return await clusterNodes(this.#core, options);
   }
 
   /**
-   * Removes a node from the cluster, for good. It hands over what it leads, its replicas go, and it ends by itself. Doing
-   * it twice does no harm.
+   * Permanently removes a node from the cluster. The node transfers its leaderships, its replicas
+   * are removed, and its process exits. Idempotent.
    *
-   * @param nodeId The number of the node, which may be gone already.
-   * @param options How long to wait.
-   * @returns Once it is written down: {@linkcode nodes} shows how far it is, and lists the node until it has left.
-   * @throws {FlowMQError} with code `invalidArgument` when no majority of the other nodes is there.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param nodeId The node id. The node may already be down.
+   * @param options Timeout and abort signal.
+   * @returns Resolves when the removal is committed. {@linkcode nodes} shows the progress, and
+   *   lists the node until it has left.
+   * @throws {FlowMQError} with code `invalidArgument` when a majority of the other nodes is not
+   *   reachable.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async removeNode(nodeId: number, options: WaitOptions = {}): Promise<void> {
     await removeNode(this.#core, nodeId, options);
   }
 
   /**
-   * Has a node lead no shard, so that nobody notices when its machine stops. It stays a member, and keeps its vote.
+   * Moves all leaderships off a node, so that it can be stopped without disruption. The node
+   * remains a voting member.
    *
-   * @param nodeId The number of the node.
-   * @param options `end` lets the node lead again; and how long to wait.
-   * @returns Once it is written down: {@linkcode metadata} shows who leads which shard.
-   * @throws {FlowMQError} with code `invalidArgument` when there is no such node, or no other one that can lead.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param nodeId The node id.
+   * @param options Timeout and abort signal. Set `end` to let the node lead again.
+   * @returns Resolves when the change is committed. {@linkcode metadata} shows the leader of each
+   *   shard.
+   * @throws {FlowMQError} with code `invalidArgument` when the node does not exist, or no other
+   *   node can lead.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async drainNode(nodeId: number, options: DrainOptions = {}): Promise<void> {
     await drainNode(this.#core, nodeId, options);
   }
 
   /**
-   * Asks a node for its status: its replicas, its memory, how long it has been up.
+   * Returns a node's status, including its replicas, memory usage and uptime.
    *
-   * @param address Where the node takes clients; any node answers if this is left out.
-   * @param options How long to wait. With `nodeId`, the node asks that other node and passes the answer on.
+   * @param address The node's client address. If omitted, any node responds.
+   * @param options Timeout and abort signal. With `nodeId`, the contacted node forwards the request
+   *   to that node.
    * @returns The status.
-   * @throws {ConnectionLostError} when the node does not answer.
-   * @throws {TypeError} when the address cannot be read.
+   * @throws {ConnectionLostError} when the node does not respond.
+   * @throws {TypeError} when the address is invalid.
    */
   async nodeStatus(
     address?: string,
@@ -455,32 +472,33 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Looks at one message without taking it.
+   * Inspects one message without consuming it.
    *
    * @param id `QUEUE/PARTITION/OFFSET`, as in `orders/0/17`.
-   * @param options How long to wait.
-   * @returns What the cluster knows of the message, even if it is gone.
-   * @throws {TypeError} when `id` is no id of a message.
-   * @throws {FlowMQError} with code `partitionNotFound` when the queue has no such partition.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options Timeout and abort signal.
+   * @returns The state of the message, even if it has left the queue.
+   * @throws {TypeError} when `id` is not a message id.
+   * @throws {FlowMQError} with code `partitionNotFound` when the partition does not exist.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async message(id: string, options: WaitOptions = {}): Promise<MessageReport> {
     return await findMessage(this.#core, messagePlace(id), options);
   }
 
   /**
-   * Removes a message that waits in its queue, ready or delayed. So you can call off what you published with
-   * a delay. Nobody gets the message any more. Removing it twice does no harm.
+   * Removes a ready or delayed message, so that it is never delivered. Use it to cancel a delayed
+   * message. Idempotent.
    *
    * @param message The id, `QUEUE/PARTITION/OFFSET`, or its parts.
-   * @param options How long to wait.
-   * @returns Whether the message was removed, or was gone before.
-   * @throws {TypeError} when the text is no id of a message.
-   * @throws {FlowMQError} with code `messageLeased` when a consumer holds the message, `messageNotFound` when
-   *   it was never published, `partitionNotFound` when the queue has no such partition.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time; the message may be removed all the same.
+   * @param options Timeout and abort signal.
+   * @returns Whether this call removed the message, or it had already left the queue.
+   * @throws {TypeError} when the string is not a message id.
+   * @throws {FlowMQError} with code `messageLeased` when a consumer has leased the message,
+   *   `messageNotFound` when it was never published, `partitionNotFound` when the partition does
+   *   not exist.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out. The message may have been removed.
    *
    * @example Usage
    * ```ts ignore
@@ -501,12 +519,12 @@ export class Client implements AsyncDisposable {
    * Runs a delayed message now, or skips its retry backoff. Rate limits, key order and a pause still apply.
    *
    * @param message The id, `QUEUE/PARTITION/OFFSET`, or its parts.
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns `promoted`, or the state of a message that was not delayed.
    * @throws {TypeError} when the string is not a message id.
    * @throws {FlowMQError} with code `messageBlocked` when the message would overtake an earlier delayed message of its key,
    *   `messageNotFound` when it was never published. Also while a node is older than 0.4.0.
-   * @throws {QueueNotFoundError} when there is no such queue.
+   * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {RequestTimeoutError} when no response arrives in time; the message may have been promoted.
    *
    * @example Usage
@@ -524,15 +542,16 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Tells what happened to a message, even after it was acked. The queue must keep a history (`historyMs`).
+   * Returns the history of a message, even after it was acked. Requires the queue setting
+   * `historyMs`.
    *
    * @param id `QUEUE/PARTITION/OFFSET`, as in `orders/0/17`.
-   * @param options How long to wait.
-   * @returns What happened, oldest first; nothing if the queue keeps no history.
-   * @throws {TypeError} when `id` is no id of a message.
-   * @throws {FlowMQError} with code `partitionNotFound` when the queue has no such partition.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options Timeout and abort signal.
+   * @returns The history events, oldest first. Empty if the queue keeps no history.
+   * @throws {TypeError} when `id` is not a message id.
+   * @throws {FlowMQError} with code `partitionNotFound` when the partition does not exist.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    *
    * @example Usage
    * ```ts ignore
@@ -545,24 +564,27 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Says in a sentence why a message is not being delivered. For a queue, it explains the next message of
-   * each partition. This also works while shards have no leader, as long as some node answers.
+   * Explains in one sentence why a message is not being delivered. For a queue, it explains the
+   * next message of each partition. Also works while shards have no leader, as long as any node
+   * responds.
    *
    * @param target A queue, or the id of a message: `QUEUE/PARTITION/OFFSET`.
-   * @param options How long to wait.
-   * @returns One explanation for a message; for a queue, one for each partition in which messages wait.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {FlowMQError} with code `partitionNotFound` when the queue has no such partition.
+   * @param options Timeout and abort signal.
+   * @returns One explanation for a message. For a queue, one per partition that has waiting
+   *   messages.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {FlowMQError} with code `partitionNotFound` when the partition does not exist.
    */
   async explain(target: string, options: WaitOptions = {}): Promise<Explanation[]> {
     return await explain(this.#core, target, options);
   }
 
   /**
-   * Compares the replicas of every shard: each node hashes its state at the same place in the log.
+   * Checks that the replicas of every shard are consistent. Each node hashes its state at the same
+   * log index.
    *
-   * @param options How long to wait for nodes that do not answer.
-   * @returns The hashes of all nodes, shard by shard.
+   * @param options How long to wait for unresponsive nodes.
+   * @returns The hashes of all nodes, by shard.
    * @throws {RequestTimeoutError} when a shard has no leader.
    */
   async compareReplicas(options: WaitOptions = {}): Promise<ShardComparison[]> {

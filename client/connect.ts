@@ -1,5 +1,5 @@
 /**
- * From the address of a node to a client.
+ * `connect()`, which creates a client from node addresses.
  *
  * @module
  */
@@ -13,19 +13,21 @@ import { ConnectionLostError, isForbidden } from "./common/errors.ts";
 import { type ConnectOptions, resolveOptions } from "./common/options.ts";
 
 /**
- * Connects to a cluster. A client that nobody closes does not keep a program alive: the program ends when no
- * publish, no ack and no loop that waits for messages is left.
+ * Connects to a cluster. An idle client does not keep the process alive: the process can exit once
+ * no publish, ack or consumer loop is pending.
  *
- * @param servers One address, several separated by commas, or a list. An address is `host:port`; the port is
- *   7400 if it is left out. One node is enough to find the others; name more in case one is down.
- *   With `http://host:7401` or `https://…` it goes to the HTTP ports of the nodes, as browsers have to.
- * @param options Settings.
- * @returns A client, once a node has answered.
- * @throws {FlowMQError} with code `loginRequired` when the cluster has users and there is no token, with
- *   `loginFailed` when nobody has the token.
- * @throws {ConnectionLostError} when no node answers in time. It comes at once when the program may not use
- *   the network, and, with code `limitReached`, when no node takes more clients.
- * @throws {TypeError} when an address cannot be read, or an option is misspelt.
+ * @param servers One address, a comma-separated string, or an array. An address is `host:port`, and
+ *   the port defaults to 7400. One node is enough to discover the others; list more in case it is
+ *   down. With `http://host:7401` or `https://…`, the client connects to the HTTP ports, which
+ *   browsers must use.
+ * @param options Authentication, TLS and timeouts.
+ * @returns A client, once a node has responded.
+ * @throws {FlowMQError} with code `loginRequired` when the cluster has users and no token is given,
+ *   `loginFailed` when the token is invalid.
+ * @throws {ConnectionLostError} when no node responds in time. Thrown immediately when the process
+ *   lacks network permission, or, with code `limitReached`, when every node is at its connection
+ *   limit.
+ * @throws {TypeError} when an address is invalid, or an option is misspelled.
  * @throws The signal's reason when the signal is aborted.
  *
  * @example Usage

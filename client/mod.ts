@@ -1,5 +1,5 @@
 /**
- * The client of FlowMQ.
+ * The public API of the client library.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * A queue to publish to and to consume from.
+ * The handle for publishing to, consuming from and managing one queue.
  *
  * @module
  */
@@ -64,22 +64,22 @@ import type { JobHandler, WorkOptions, WorkReport } from "./worker/work_options.
 import { work } from "./worker/worker.ts";
 
 /**
- * A queue; made by `Client.queue()`, which asks nothing of the cluster.
+ * A handle for a queue. `Client.queue()` returns one without contacting the cluster.
  *
- * `Value` is what consumers get as the value of a message, and `Body` what can be published. They are the same, unless a
- * schema makes something else of what it reads.
+ * `Value` is the type that consumers receive, and `Body` the type that can be published. They
+ * differ only if a schema transforms its input.
  */
 export class Queue<
   Value = unknown,
   Body = unknown extends Value ? string | Uint8Array : Value,
 > {
-  /** The queue's name. */
+  /** The queue name. */
   readonly name: string;
   readonly #host: QueueHost;
   readonly #schema: MessageSchema<Value> | undefined;
 
   /**
-   * Queues are made by `Client.queue()`.
+   * Use `Client.queue()` to get a queue.
    *
    * @ignore
    */
@@ -90,21 +90,22 @@ export class Queue<
   }
 
   /**
-   * Publishes a message. Messages that are published in one turn of the event loop travel together, so many
-   * single calls are as fast as a batch.
+   * Publishes a message. Messages published in the same turn of the event loop are batched
+   * automatically, so many concurrent calls are as fast as one batch.
    *
-   * @param body Text is sent as UTF-8, a `Uint8Array` as it is, anything else as JSON. If the queue was given a schema,
-   *   everything is checked, and sent as JSON. Do not change an array while the publish is under way.
-   * @param options Key, headers, delay and the like, and how long to wait.
-   * @returns Where the message is, once it is on the disks of a majority of the nodes.
-   * @throws {TypeError} when an option has the wrong type, or two options exclude each other.
-   * @throws {RangeError} when an option is out of its range.
-   * @throws {MessageInvalidError} when the message does not fit the schema. Nothing is sent then.
-   * @throws {RequestTimeoutError} when the message was not confirmed in time. `maybeApplied` says whether it
-   *   may be stored all the same.
-   * @throws {MessageTooLargeError} when key, headers and body are over the broker's limit.
-   * @throws {QueueNotFoundError} when there is no such queue, and `create` is false.
-   * @throws {FlowMQError} when the cluster refuses the message for another reason.
+   * @param body A string is sent as UTF-8, a `Uint8Array` unchanged, anything else as JSON. With a
+   *   schema, every body is validated and sent as JSON. Do not modify an array while the publish is
+   *   pending.
+   * @param options Message properties such as key, headers and delay; timeout and abort signal.
+   * @returns A receipt, once the message is on disk on a majority of the nodes.
+   * @throws {TypeError} when an option has the wrong type, or two options are mutually exclusive.
+   * @throws {RangeError} when an option is out of range.
+   * @throws {MessageInvalidError} when the message does not match the schema. Nothing is sent.
+   * @throws {RequestTimeoutError} when the message is not confirmed in time. `maybeApplied` is true
+   *   if it may have been stored.
+   * @throws {MessageTooLargeError} when key, headers and body together exceed the size limit.
+   * @throws {QueueNotFoundError} when the queue does not exist and `create` is false.
+   * @throws {FlowMQError} when the cluster rejects the message for another reason.
    *
    * @example Usage
    * ```ts ignore
@@ -123,13 +124,13 @@ export class Queue<
   }
 
   /**
-   * Publishes several messages. Those that go to one partition are stored all or none, as long as they fit
-   * into one batch: 65,536 messages, 8 MiB. Messages without a key all go to one partition.
+   * Publishes several messages. Messages for the same partition are stored atomically if they fit
+   * into one batch (65,536 messages, 8 MiB). Messages without a key all go to one partition.
    *
-   * @param messages The messages, in the order in which the queue is to store them.
-   * @param options How long to wait.
+   * @param messages The messages, in the order to store them.
+   * @param options Timeout and abort signal.
    * @returns The receipts, in the order of the messages.
-   * @throws As {@linkcode publish} does; some of the messages may be stored all the same.
+   * @throws The same errors as {@linkcode publish}. Some of the messages may have been stored.
    */
   publishBatch(
     messages: readonly OutgoingMessage<Body>[],
@@ -144,12 +145,13 @@ export class Queue<
   }
 
   /**
-   * Prepares a message that is published together with an ack, and checks it if the queue was given a schema.
+   * Prepares a message to publish atomically with an ack, and validates it if the queue has a
+   * schema.
    *
    * @param body As for {@linkcode publish}.
-   * @param properties Key, headers, delay and the like.
+   * @param properties Message properties such as key, headers and delay.
    * @returns The message, for `Delivery.ack()`.
-   * @throws {MessageInvalidError} when the message does not fit the schema.
+   * @throws {MessageInvalidError} when the message does not match the schema.
    *
    * @example Usage
    * ```ts ignore
@@ -165,13 +167,13 @@ export class Queue<
   }
 
   /**
-   * Makes a stream that publishes each chunk as a message. It slows down whoever writes faster than the cluster stores.
-   * Closing it waits until all messages are stored.
+   * Returns a stream that publishes each chunk as a message. It applies backpressure when the
+   * writer is faster than the cluster. Closing it waits until all messages are stored.
    *
-   * If a message cannot be published, the stream fails with a {@linkcode ChunkError}, which tells the chunk. Chunks before
-   * it, and some behind it, may be stored.
+   * If a publish fails, the stream errors with a {@linkcode ChunkError} that identifies the chunk.
+   * Earlier chunks, and some later ones, may have been stored.
    *
-   * @param options What all messages are published with, and how long each may take.
+   * @param options The properties and the timeout of every message.
    * @returns The stream.
    *
    * @example Publish a file line by line
@@ -191,18 +193,21 @@ export class Queue<
   }
 
   /**
-   * Asks the workers of the queue, and waits for the answer: what the handler of {@linkcode work} returns, or what a
-   * consumer says by `delivery.ack({ answer })`. When the time of a request is over, no worker gets it any more.
+   * Sends a request to the queue's workers and waits for the reply (request/reply, RPC). The reply
+   * is the return value of the {@linkcode work} handler, or the value that a consumer passes to
+   * `delivery.ack({ answer })`. A request that has timed out is no longer delivered.
    *
    * @param body As for {@linkcode publish}.
-   * @param options How long the answer may take; key, headers and priority of the request. Aborting `signal` also
-   *   removes a request that no worker has leased, if the client has the `manage` permission.
-   * @returns The answer. Its `value` is what the handler returned: a string, bytes or `undefined` unchanged, anything
-   *   else through JSON.
-   * @throws {RequestTimeoutError} when there is no answer in time. `maybeApplied` says whether a worker may have got it.
-   * @throws {RequestFailedError} when a worker has rejected the request, or it has failed too often.
-   * @throws {FlowMQError} with code `unknownRequest` when not all nodes have FlowMQ 0.3.0 yet.
-   * @throws As {@linkcode publish} does, when the request cannot be published.
+   * @param options The reply timeout, and the key, headers and priority of the request. Aborting
+   *   `signal` also removes a request that no worker has leased, if the client has the `manage`
+   *   permission.
+   * @returns The reply. Its `value` is what the handler returned: a string, bytes or `undefined`
+   *   unchanged, anything else through JSON.
+   * @throws {RequestTimeoutError} when no reply arrives in time. `maybeApplied` is true if a worker
+   *   may have received the request.
+   * @throws {RequestFailedError} when a worker rejects the request, or its retries are exhausted.
+   * @throws {FlowMQError} with code `unknownRequest` while a node is older than 0.3.0.
+   * @throws The same errors as {@linkcode publish}, when the request cannot be published.
    *
    * @example Usage
    * ```ts ignore
@@ -222,16 +227,17 @@ export class Queue<
   }
 
   /**
-   * Opens a producer with a name. Its messages are numbered, so that each is stored exactly once, even if the
-   * process dies and the next one publishes the messages again. All of them go to one partition. A name has
-   * one producer at a time: opening it again ends the one before, and goes on with its numbers.
+   * Opens a named, idempotent producer. Its messages have sequence numbers, so each is stored
+   * exactly once, even if the process crashes and its successor publishes them again. All messages
+   * go to one partition. Opening a name again fences off the previous producer and continues its
+   * sequence.
    *
-   * @param name Up to 200 characters. Producers of other partitions and queues may have the same name.
-   * @param options The partition, and how long to wait.
-   * @returns The producer, once it knows how many messages are stored.
-   * @throws {QueueNotFoundError} when there is no such queue, and `create` is false.
-   * @throws {RangeError} when the queue has no such partition.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param name Up to 200 characters. The name is scoped to the partition.
+   * @param options The partition, timeout and abort signal.
+   * @returns The producer, once it has fetched its next sequence number.
+   * @throws {QueueNotFoundError} when the queue does not exist and `create` is false.
+   * @throws {RangeError} when the partition does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    *
    * @example Usage
    * ```ts ignore
@@ -246,12 +252,11 @@ export class Queue<
   }
 
   /**
-   * Takes messages from the queue; see {@linkcode Consumer}. If the queue does not exist, the first `next()`
-   * says so.
+   * Starts a {@linkcode Consumer}. If the queue does not exist, the first `next()` throws.
    *
    * @param options Prefetch, partitions, drain, lease and signal.
    * @returns An async iterator.
-   * @throws {RangeError} when an option is out of its range.
+   * @throws {RangeError} when an option is out of range.
    *
    * @example Usage
    * ```ts ignore
@@ -278,10 +283,11 @@ export class Queue<
    * @param handler Runs a job, in the async context of this call. Its second argument is the job's abort signal.
    * @param options Concurrency, timeouts, and when to stop.
    * @returns The number of jobs by outcome, once the running jobs have finished or were released.
-   * @throws {TypeError} when the handler is no function, or an option has the wrong type or is misspelt.
-   * @throws {RangeError} when an option is out of its range.
-   * @throws {QueueNotFoundError} when there is no such queue, and `create` is false.
-   * @throws {FlowMQError} when the client may not consume from the queue, or is closed.
+   * @throws {TypeError} when the handler is not a function, or an option has the wrong type or is
+   *   misspelled.
+   * @throws {RangeError} when an option is out of range.
+   * @throws {QueueNotFoundError} when the queue does not exist and `create` is false.
+   * @throws {FlowMQError} when the client lacks permission to consume from the queue, or is closed.
    *
    * @example Usage
    * ```ts ignore
@@ -298,18 +304,20 @@ export class Queue<
   }
 
   /**
-   * Receives messages without a consumer, for whoever keeps no connection between receiving a message and settling it:
-   * HTTP handlers, scripts, functions. For all others, {@linkcode consume} is faster and extends leases by itself.
+   * Receives messages without a consumer, like `ReceiveMessage` in SQS. Use it where no connection
+   * stays open between receiving and settling: HTTP handlers, scripts, serverless functions.
+   * Elsewhere, {@linkcode consume} is faster and extends leases automatically.
    *
-   * The leases of these messages belong to no client. They last for `leaseMs`, whatever becomes of this process or of
-   * any node, and their end counts as a failure. {@linkcode settle} ends or extends them. If the answer of the cluster
-   * is lost, as when a connection breaks at that moment, messages stay away until their leases end, and then come again.
+   * The leases are not tied to a client. They last for `leaseMs` (the visibility timeout), even if
+   * this process or a node fails, and an expired lease counts as a failed attempt. Use
+   * {@linkcode settle} to end or extend them. If the response is lost, the messages are redelivered
+   * after their leases expire.
    *
-   * @param options How many messages, how long to wait for one, and how long they stay away from others.
-   * @returns One message or more, of one partition; none if there is none within `waitMs`.
-   * @throws {RangeError} when an option is out of its range.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when the cluster does not answer in time, or not all nodes have FlowMQ 0.3.0 yet.
+   * @param options The maximum number of messages, the long-poll time and the lease duration.
+   * @returns Messages from one partition, or an empty array if none is available within `waitMs`.
+   * @throws {RangeError} when an option is out of range.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out, or a node is older than 0.3.0.
    *
    * @example Usage
    * ```ts ignore
@@ -327,17 +335,20 @@ export class Queue<
   }
 
   /**
-   * Settles or extends messages of {@linkcode receive}, by the ids of their leases. Any client of the cluster may do
-   * that that may consume from the queue. What was not answered can be said again: a message that was acked stays so.
+   * Settles or extends messages from {@linkcode receive} by lease id. Any client with permission to
+   * consume from the queue can call it. It is safe to retry after a timeout: an acked message stays
+   * acked.
    *
-   * @param settles What to do with which message. The order does not matter: say one thing about each.
-   * @param options How long to wait.
-   * @returns What has become of each message, in the order in which they were given.
-   * @throws {TypeError} when one of the ids is none, or an option does not go with its operation. Nothing is done then.
-   * @throws {RangeError} when a time is out of its range. Nothing is done then.
-   * @throws {FlowMQError} with code `partitionNotFound` when a lease is one of another queue. Nothing is done then.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time; messages may be settled all the same.
+   * @param settles One operation per message, in any order.
+   * @param options Timeout and abort signal.
+   * @returns The outcome for each message, in the order of `settles`.
+   * @throws {TypeError} when a lease id is invalid, or an option does not apply to its operation.
+   *   Nothing is settled.
+   * @throws {RangeError} when a duration is out of range. Nothing is settled.
+   * @throws {FlowMQError} with code `partitionNotFound` when a lease belongs to another queue.
+   *   Nothing is settled.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out. Messages may have been settled.
    */
   settle(settles: readonly LeaseSettle[], options: WaitOptions = {}): Promise<SettleResult[]> {
     return this.#host.leases(this.name).settler.settle(settles, options);
@@ -349,14 +360,14 @@ export class Queue<
   }
 
   /**
-   * Looks at messages without taking them: they stay as they are. The oldest come first. A node looks at them
-   * a page at a time, so they are not all seen at the same moment.
+   * Lists messages without consuming them, oldest first. The results are fetched page by page, so
+   * they are not a consistent snapshot.
    *
-   * @param options Which messages; without options, all that are in the queue.
+   * @param options Filters. By default, all messages in the queue are listed.
    * @returns The messages.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {FlowMQError} with code `partitionNotFound` when the queue has no such partition.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {FlowMQError} with code `partitionNotFound` when the partition does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    *
    * @example Usage
    * ```ts ignore
@@ -371,12 +382,13 @@ export class Queue<
   }
 
   /**
-   * Shows the dead letters of this queue: messages that failed too often, expired or were rejected. They stay
-   * as they are. A queue that is for dead letters shows all that it has, whatever queue they died in.
+   * Lists this queue's dead letters without removing them: messages that exhausted their retries,
+   * expired or were rejected. On a dead-letter queue, it lists all messages, whatever their source
+   * queue.
    *
-   * @param options How many to show.
-   * @returns The dead letters, oldest first; none if no message has died.
-   * @throws {RangeError} when the limit is not a whole number of 1 or more.
+   * @param options The maximum number to return.
+   * @returns The dead letters, oldest first.
+   * @throws {RangeError} when the limit is not a positive integer.
    *
    * @example Usage
    * ```ts ignore
@@ -390,16 +402,17 @@ export class Queue<
   }
 
   /**
-   * Brings dead letters back to the queue that each was in, without the note about its death. Each leaves the
-   * dead-letter queue and goes back in one step, whatever fails meanwhile. A dead letter that cannot go back
-   * stays, and holds up no other: its queue may be deleted or full, or it does not say where it was.
+   * Moves dead letters back to their source queues, without their dead-letter metadata. Each move
+   * is atomic. A dead letter stays if its source queue is deleted, full or unknown, and does not
+   * block the others.
    *
    * The cluster runs the redrive, and this call waits for it. Aborting `signal` cancels it; closing the client does not.
    *
-   * @param options Which, how many, and where to.
-   * @returns How many are on their way back, and which stay, each with the reason.
-   * @throws {TypeError} when one of `ids` is no id of a message.
-   * @throws {RequestTimeoutError} when no answer comes in time; some may be on their way all the same.
+   * @param options Which dead letters, how many, and the target queue.
+   * @returns The number of dead letters moved, and the ones that stayed, each with the reason.
+   * @throws {TypeError} when one of `ids` is not a message id.
+   * @throws {RequestTimeoutError} when the request times out. Some dead letters may have been
+   *   moved.
    *
    * @example Usage
    * ```ts ignore
@@ -412,15 +425,15 @@ export class Queue<
   }
 
   /**
-   * Does the same as {@linkcode redriveDeadLetters}, but throws if a dead letter stays. By then all others
-   * are on their way. Letters that a consumer has leased are skipped with a warning, unless `ids` names them.
+   * Like {@linkcode redriveDeadLetters}, but throws if a dead letter cannot be moved, after moving
+   * all others. Leased dead letters are skipped with a warning, unless `ids` names them.
    *
-   * @param options Which, how many, and where to.
-   * @returns How many are on their way back.
-   * @throws {QueueNotFoundError} when the queue that a dead letter was in is deleted.
-   * @throws {TypeError} when a dead letter does not say where it was, and you do not give `to`.
-   * @throws {FlowMQError} when its queue is full, or one of `ids` is not found.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options Which dead letters, how many, and the target queue.
+   * @returns The number of dead letters moved.
+   * @throws {QueueNotFoundError} when a dead letter's source queue is deleted.
+   * @throws {TypeError} when a dead letter has no source queue and `to` is not given.
+   * @throws {FlowMQError} when the target queue is full, or one of `ids` is not found.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async redrive(options: RedriveOptions = {}): Promise<number> {
     const report = await this.redriveDeadLetters(options);
@@ -433,14 +446,16 @@ export class Queue<
   }
 
   /**
-   * Has the cluster bring the dead letters back that there are now, each to the queue that it was in. That goes on by
-   * itself, whatever becomes of this client or of a node. {@linkcode redrives} tells how far it is. A dead letter whose
-   * queue is deleted stays. While a queue is full, the redrive waits. Only one background redrive of a queue runs at a time.
+   * Starts a background redrive, which moves the current dead letters back to their source queues.
+   * It runs in the cluster and survives client and node failures; {@linkcode redrives} reports its
+   * progress. It skips dead letters whose queue is deleted, and waits while a target queue is full.
+   * Only one background redrive per queue runs at a time.
    *
-   * @param options Which, where to, and how fast.
-   * @returns The redrive, which has begun.
-   * @throws {QueueNotFoundError} when there is no queue `to`, or no message has died yet.
-   * @throws {FlowMQError} with code `redriveRunning` when the dead letters are being brought back already.
+   * @param options Which dead letters, the target queue, and a rate limit.
+   * @returns The started redrive.
+   * @throws {QueueNotFoundError} when the queue `to` does not exist, or no message has been
+   *   dead-lettered yet.
+   * @throws {FlowMQError} with code `redriveRunning` when a redrive is already running.
    *
    * @example Usage
    * ```ts ignore
@@ -454,32 +469,33 @@ export class Queue<
   /**
    * Lists the running redrives, and the last ten background redrives that have ended.
    *
-   * @param options How long to wait.
-   * @returns The redrives, the oldest first.
+   * @param options Timeout and abort signal.
+   * @returns The redrives, oldest first.
    */
   async redrives(options: WaitOptions = {}): Promise<readonly RedriveInfo[]> {
     return await listQueueRedrives(this.#host.core, this.name, options);
   }
 
   /**
-   * Ends a redrive. What has gone back by then stays there. One that has ended before stays as it is.
+   * Cancels a redrive. Messages that were already moved are not moved back. Does nothing if the
+   * redrive has ended.
    *
-   * @param id Its id, as {@linkcode redrives} tells it.
-   * @param options How long to wait.
+   * @param id The id from {@linkcode redrives}.
+   * @param options Timeout and abort signal.
    * @returns The redrive.
-   * @throws {FlowMQError} with code `redriveNotFound` when there is none of that id.
+   * @throws {FlowMQError} with code `redriveNotFound` when the id is unknown.
    */
   async cancelRedrive(id: string, options: WaitOptions = {}): Promise<RedriveInfo> {
     return await cancelQueueRedrive(this.#host.core, this.name, id, options);
   }
 
   /**
-   * Shows messages that are on their way to this queue and have not arrived: dead letters, messages that were
-   * published with an ack, and replayed ones. They wait while the queue is full, or its shard has no leader. One that
-   * has just arrived can still be among them for a moment.
+   * Lists messages in transit to this queue: dead letters, messages published with an ack, and
+   * replayed messages. They wait while the queue is full or its shard has no leader. A message may
+   * still be listed briefly after it has arrived.
    *
-   * @param options How many to show, and how long to wait.
-   * @returns How many there are, some of them, and what keeps them from arriving.
+   * @param options The maximum number to list, timeout and abort signal.
+   * @returns The total count, a sample of the messages, and the reason that they are blocked.
    *
    * @example Usage
    * ```ts ignore
@@ -493,116 +509,119 @@ export class Queue<
   /**
    * Removes the dead letters of this queue.
    *
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns How many were removed.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async purgeDeadLetters(options: WaitOptions = {}): Promise<number> {
     return await purgeDeadLetters(this.#host.core, this.name, options);
   }
 
   /**
-   * Tells what goes on in each partition: its consumers and what they hold, the age of the oldest message,
-   * and how fast messages go through.
+   * Returns the activity of each partition: its consumers and their leases, the age of the oldest
+   * message, and the throughput.
    *
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns One item for each partition.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   activity(options: WaitOptions = {}): Promise<PartitionActivity[]> {
     return queueActivity(this.#host.core, this.name, options);
   }
 
   /**
-   * Tells the settings and the counts of the queue.
+   * Returns the queue's settings and message counts.
    *
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns The current counts, from the leaders of its shards.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async info(options: WaitOptions = {}): Promise<QueueReport> {
     return await queueReport(this.#host.core, this.name, options);
   }
 
   /**
-   * Stops all deliveries until {@linkcode resume}. Publishes and acks go on, and consumers keep the messages
-   * that they hold. Pausing a paused queue does nothing.
+   * Stops all deliveries until {@linkcode resume}. Publishes and acks continue, and consumers keep
+   * their leases. Pausing a paused queue does nothing.
    *
-   * @param options How long to wait.
-   * @returns Once nothing more is delivered.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options Timeout and abort signal.
+   * @returns Resolves when deliveries have stopped.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async pause(options: WaitOptions = {}): Promise<void> {
     await this.#host.core.queues.edit(this.name, { paused: true }, options);
   }
 
   /**
-   * Starts deliveries again after {@linkcode pause}. Resuming a queue that is not paused does nothing.
+   * Resumes deliveries after {@linkcode pause}. Resuming a queue that is not paused does nothing.
    *
-   * @param options How long to wait.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options Timeout and abort signal.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async resume(options: WaitOptions = {}): Promise<void> {
     await this.#host.core.queues.edit(this.name, { paused: false }, options);
   }
 
   /**
-   * Moves the queue to other shards while it is in use. Order, leases and counts stay as they are.
-   * {@linkcode Client.spreadQueues} does so with all queues. {@linkcode info} tells how far a move is.
+   * Moves the queue to other shards while it is in use, preserving order, leases and counts.
+   * {@linkcode info} reports the progress. To rebalance all queues, use
+   * {@linkcode Client.spreadQueues}.
    *
-   * @param options Where to, and how long each answer may take. The move takes as long as it takes to copy the messages,
-   *   and goes on when nobody waits for it: `signal` only ends the wait.
-   * @returns The partitions that have moved; none if all of them were there already.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options The target, and the timeout for each request. The move lasts until all messages
+   *   are copied. Aborting `signal` only stops waiting: the move continues.
+   * @returns The partitions that moved. Empty if all were already in place.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async move(options: MoveOptions = {}): Promise<MovedPartition[]> {
     return await moveQueue(this.#host.core, this.name, options);
   }
 
   /**
-   * Has the queue stay where it is while it is moving. Nothing happens to its messages, nor to who holds them. A
-   * partition that was being handed over goes on to its new shard. If the queue is not moving, nothing happens.
+   * Cancels a move, without affecting messages or leases. A partition whose handover has started
+   * still moves to its new shard. Does nothing if the queue is not moving.
    *
-   * @param options How long each answer may take. `signal` only ends the wait, and not what the cluster does.
-   * @returns The partitions that had left their shards all the same.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param options The timeout for each request. Aborting `signal` only stops waiting.
+   * @returns The partitions that moved anyway.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   async cancelMove(options: WaitOptions = {}): Promise<MovedPartition[]> {
     return await cancelMove(this.#host.core, this.name, options);
   }
 
   /**
-   * Removes all messages that nobody holds, and with `leased` the others as well: to settle them later is fine, as they
-   * are gone. Each partition does so at a moment of its own.
+   * Removes all messages that are not leased. With `leased`, it removes leased messages too, and
+   * settling them later is not an error. Partitions are purged independently, not at the same
+   * instant.
    *
-   * @param options Which messages, and how long to wait.
-   * @returns How many messages were removed. If an answer was lost and the client had to ask again, the
-   *   number is too low.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time; some partitions may be purged.
+   * @param options Which messages, timeout and abort signal.
+   * @returns The number of messages removed. It is too low if a response was lost and the client
+   *   retried.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out. Some partitions may have been purged.
    */
   async purge(options: PurgeOptions = {}): Promise<number> {
     return await purgeQueue(this.#host.core, this.name, options);
   }
 
   /**
-   * Brings acked messages back, as far as the history of the queue goes (`historyMs`). They come as new
-   * messages, behind those that are there, each in its old partition and in the old order. The header
-   * `flowmq-replayed-from` tells the id that a message had. No message comes back twice: a second replay
-   * brings back what was acked since the first.
+   * Republishes acked messages that are still in the queue's history (`historyMs`). They are
+   * appended as new messages, in their original partition and order. The header
+   * `flowmq-replayed-from` has the original id. No message is replayed twice: a second replay
+   * covers only messages acked since the first.
    *
-   * @param options Since when.
-   * @returns How many come back, and how far the history goes. The messages arrive a little later.
-   * @throws {TypeError} when `since` is no time.
+   * @param options The start time.
+   * @returns The number of messages replayed, and how far back the history reaches. The messages
+   *   arrive shortly afterward.
+   * @throws {TypeError} when `since` is not a valid time.
    * @throws {FlowMQError} with code `noHistory` when the queue keeps no history.
-   * @throws {QueueNotFoundError} when there is no such queue.
-   * @throws {RequestTimeoutError} when no answer comes in time; some messages may come back all the same.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out. Some messages may have been replayed.
    *
    * @example Usage
    * ```ts ignore
@@ -614,13 +633,13 @@ export class Queue<
   }
 
   /**
-   * Tells what the queue holds on disk. For each partition, the node that leads its shard looks at its own
-   * disk; the other nodes hold about the same. This reads every batch of messages that waits, so do not ask
+   * Returns the queue's disk usage. Each partition is measured on its shard's leader; the other
+   * nodes use about the same. This reads every stored batch of waiting messages, so do not call it
    * often.
    *
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns One report for each partition.
-   * @throws {QueueNotFoundError} when there is no such queue.
+   * @throws {QueueNotFoundError} when the queue does not exist.
    */
   async storage(options: WaitOptions = {}): Promise<PartitionStorageReport[]> {
     return await queueStorage(this.#host.core, this.name, options);

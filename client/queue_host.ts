@@ -1,6 +1,7 @@
 /**
- * What the queues of a client share. `client.queue("orders")` makes another object each time, and all of them publish
- * through one publisher: so their messages travel together, and stay in order.
+ * State shared by a client's queue handles. `client.queue("orders")` returns a new object each
+ * time, but all of them use one publisher, so their messages are batched together and stay in
+ * order.
  *
  * @module
  */
@@ -13,9 +14,8 @@ import { LeaseSettler } from "./receive/lease_settler.ts";
 import { Receiver } from "./receive/receiver.ts";
 import { Requester } from "./request/requester.ts";
 
-/** What a queue needs of its client; each part is made when it is first needed. */
+/** Creates each shared component on first use. */
 export class QueueHost {
-  /** The shared parts of the client. */
   readonly core: ClientCore;
   readonly #publishers = new Map<string, Publisher>();
   readonly #leases = new Map<string, QueueLeases>();
@@ -25,7 +25,6 @@ export class QueueHost {
     this.core = core;
   }
 
-  /** The publisher of a queue. */
   publisher(queue: string): Publisher {
     let publisher = this.#publishers.get(queue);
     if (publisher === undefined) {
@@ -35,7 +34,6 @@ export class QueueHost {
     return publisher;
   }
 
-  /** Receives and settles messages of a queue without a consumer. */
   leases(queue: string): QueueLeases {
     let leases = this.#leases.get(queue);
     if (leases === undefined) {
@@ -46,7 +44,6 @@ export class QueueHost {
     return leases;
   }
 
-  /** Makes requests, and gets the answers. */
   requester(): Requester {
     return this.#requester ??= new Requester(
       this.core,
@@ -55,7 +52,9 @@ export class QueueHost {
     );
   }
 
-  /** The queue was deleted: from now on messages go to the next one of this name. */
+  /**
+   * Called after a queue is deleted, so that later messages go to the next queue with this name.
+   */
   deleted(queue: string): void {
     this.#publishers.get(queue)?.leave();
   }

@@ -185,7 +185,7 @@ export class Cluster {
    * that a silent node does not hold up the rest.
    *
    * @param avoid Ask this node only if there is no other.
-   * @throws {ConnectionLostError} when no node answers.
+   * @throws {ConnectionLostError} when no node responds.
    */
   async metadata(avoid?: Connection): Promise<ClusterMetadata> {
     const asked = new Set(avoid === undefined ? [] : [avoid]);

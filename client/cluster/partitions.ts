@@ -13,7 +13,7 @@ import { groupBy } from "../common/node_20.ts";
 
 /** The partition that a producer sends to, or a consumer takes from. */
 export interface PartitionPlace {
-  /** The queue's name. */
+  /** The queue name. */
   readonly queue: string;
   /** Unique in the cluster. */
   readonly partitionId: number;

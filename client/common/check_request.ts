@@ -1,9 +1,9 @@
 /**
- * Checks a request before it is sent.
+ * Validates a request before it is sent.
  *
- * Scripts are not always type-checked. If a client sends a number where text belongs, the broker can only
- * close the connection; the client would ask again and again, and everything else on the connection would
- * fail with it.
+ * Scripts are not always type-checked. If a client sends a number in place of a string, the broker
+ * can only close the connection. The client would then retry forever, and fail every other request
+ * on that connection each time.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import {
   MalformedFrameError,
 } from "../../wire/mod.ts";
 
-/** Reads a request as a broker does; throws a `TypeError` if the broker could not read it. */
+/** Decodes a request as the broker would, and throws a `TypeError` if it is malformed. */
 export function checkRequest(what: string, request: ClientRequest): void {
   try {
     const { type, payload } = decodeFrame(encodeRequest(request, 0, 0));

@@ -1,5 +1,5 @@
 /**
- * The end of a wait.
+ * Timeouts as abort signals.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { follow } from "../../runtime/abort_signals.ts";
 import { isAbortSignal } from "../../runtime/realms.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 
-/** The signal that a call was given, if any. As for `fetch()`, `null` is none. */
+/** Validates a `signal` option. As in `fetch()`, `null` means no signal. */
 export function signalOf(signal: AbortSignal | null | undefined): AbortSignal | undefined {
   if (signal === undefined || signal === null) return undefined;
   if (isAbortSignal(signal)) return signal;
@@ -17,16 +17,19 @@ export function signalOf(signal: AbortSignal | null | undefined): AbortSignal | 
   );
 }
 
-/** A signal that is aborted when time is up, or when one of the other signals is. End it after the wait. */
+/**
+ * A signal that aborts on timeout, or when one of the other signals aborts. Call `end()` after the
+ * wait.
+ */
 export class Deadline {
   readonly signal: AbortSignal;
-  /** Ends the wait before its time. */
+  /** Aborts before the timeout. */
   readonly abort: (reason: unknown) => void;
   readonly #clock: Clock;
   readonly #timer: TimerId;
   readonly #unfollow: () => void;
 
-  /** `reason` is that of the signal when time is up. */
+  /** `reason` becomes the abort reason on timeout. */
   constructor(clock: Clock, ms: number, reason: unknown, ...others: (AbortSignal | undefined)[]) {
     const given = others.map(signalOf);
     const over = new AbortController();

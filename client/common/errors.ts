@@ -1,6 +1,6 @@
 /**
- * The errors that a caller may want to tell apart. Compare `code`, or use `instanceof`; the message is for
- * people. `maybeApplied` answers the question that matters after a failure: did surely nothing happen?
+ * The client's error classes. Distinguish them by `code` or `instanceof`; the message is only for
+ * humans. `maybeApplied` reports whether the failed request may have taken effect.
  *
  * @module
  */
@@ -8,28 +8,28 @@
 import { messageOf } from "../../runtime/thrown.ts";
 import { ErrorCode, type ErrorReply, isRetryable } from "../../wire/mod.ts";
 
-/** What an error says besides its message. */
+/** Options for the {@linkcode FlowMQError} constructor. */
 export interface FlowMQErrorOptions {
   /** See the table of error codes in docs/PROTOCOL.md. */
   readonly code: number;
-  /** Whether the cluster may have carried out the request all the same. @default {false} */
+  /** Whether the request may have taken effect despite the error. @default {false} */
   readonly maybeApplied?: boolean;
-  /** The error behind this one. */
+  /** The underlying error. */
   readonly cause?: unknown;
 }
 
-/** The cluster refused a request, or did not answer it. */
+/** The cluster rejected a request or did not respond. The base class of the client's errors. */
 export class FlowMQError extends Error {
   /** A stable number; see the table of error codes in docs/PROTOCOL.md. */
   readonly code: number;
-  /** `false`: surely nothing happened. `true`: the cluster may have carried out the request. */
+  /** `true` if the request may have taken effect, `false` if it definitely did not. */
   readonly maybeApplied: boolean;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param message For people.
-   * @param options For programs.
+   * @param message A human-readable description.
+   * @param options The code, `maybeApplied` and `cause`.
    */
   constructor(message: string, options: FlowMQErrorOptions) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -39,17 +39,17 @@ export class FlowMQError extends Error {
   }
 }
 
-/** There is no queue with this name. */
+/** The queue does not exist. */
 export class QueueNotFoundError extends FlowMQError {
-  /** The name. */
+  /** The queue name. */
   readonly queue: string;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param queue The name.
-   * @param options Whether the request may have been carried out before the queue was deleted, the error
-   *   behind this one, and a detail for the message.
+   * @param queue The queue name.
+   * @param options Whether the request may have taken effect before the queue was deleted, the
+   *   cause, and text to append to the message.
    */
   constructor(
     queue: string,
@@ -67,17 +67,18 @@ export class QueueNotFoundError extends FlowMQError {
   }
 }
 
-/** No answer came in time. */
+/** A request timed out. */
 export class RequestTimeoutError extends FlowMQError {
   /** How long the client waited. */
   readonly timeoutMs: number;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param what What the client asked for, as in "publish to queue orders".
-   * @param timeoutMs How long it waited.
-   * @param options Whether the request may have been carried out, the error behind this one, and text to append.
+   * @param what The operation, as in "publish to queue orders".
+   * @param timeoutMs How long the client waited.
+   * @param options Whether the request may have taken effect, the cause, and text to append to the
+   *   message.
    */
   constructor(
     what: string,
@@ -95,13 +96,13 @@ export class RequestTimeoutError extends FlowMQError {
   }
 }
 
-/** The connection was lost, or none could be made. */
+/** The connection was lost or could not be established. */
 export class ConnectionLostError extends FlowMQError {
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param message For people.
-   * @param options Whether the request may have been carried out, the error behind this one, and a code.
+   * @param message A human-readable description.
+   * @param options Whether the request may have taken effect, the cause, and a code.
    */
   constructor(message: string, options: Partial<FlowMQErrorOptions> = {}) {
     super(message, { code: ErrorCode.connectionLost, ...options });
@@ -109,16 +110,19 @@ export class ConnectionLostError extends FlowMQError {
   }
 }
 
-/** The node does not lead the shard. The client finds the leader by itself, so you hardly ever see this error. */
+/**
+ * The node is not the leader of the shard. This error is rare, because the client follows redirects
+ * automatically.
+ */
 export class NotLeaderError extends FlowMQError {
-  /** The node that leads, or 0 if that is not known. */
+  /** The leader's node id, or 0 if unknown. */
   readonly leaderHint: number;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param message For people.
-   * @param leaderHint The node that leads, or 0.
+   * @param message A human-readable description.
+   * @param leaderHint The leader's node id, or 0.
    */
   constructor(message: string, leaderHint: number) {
     super(message, { code: ErrorCode.notLeader });
@@ -127,7 +131,9 @@ export class NotLeaderError extends FlowMQError {
   }
 }
 
-/** The lease of a delivery is over: it expired or was given back, and the message goes to another consumer. */
+/**
+ * The lease of a delivery expired or was released, so the message is available to other consumers.
+ */
 export class LeaseExpiredError extends FlowMQError {
   /** The queue. */
   readonly queue: string;
@@ -137,12 +143,12 @@ export class LeaseExpiredError extends FlowMQError {
   readonly offset: number;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
    * @param queue The queue.
    * @param partition The partition, from 0.
    * @param offset The message's offset.
-   * @param options Whether the ack may have been carried out, the error behind this one, and a detail for the
+   * @param options Whether the ack may have taken effect, the cause, and text to append to the
    *   message.
    */
   constructor(
@@ -167,21 +173,21 @@ export class LeaseExpiredError extends FlowMQError {
   }
 }
 
-/** Key, headers and body of a message are over the limit of the broker or of the queue. */
+/** A message (key, headers and body) exceeds the size limit of the broker or the queue. */
 export class MessageTooLargeError extends FlowMQError {
   /** The size of key, headers and body together. */
   readonly bytes: number;
   /** The limit. */
   readonly bytesMax: number;
-  /** The queue whose limit it is; `undefined` if it is the broker's. */
+  /** The queue that sets the limit, or `undefined` for the broker's limit. */
   readonly queue: string | undefined;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
    * @param bytes The size of key, headers and body together.
    * @param bytesMax The limit.
-   * @param queue The queue whose limit it is.
+   * @param queue The queue that sets the limit.
    */
   constructor(bytes: number, bytesMax: number, queue?: string) {
     const to = queue === undefined ? "" : ` to queue ${JSON.stringify(queue)}`;
@@ -195,9 +201,11 @@ export class MessageTooLargeError extends FlowMQError {
   }
 }
 
-/** The broker has refused messages: some are over the limit of their queue, which the client did not know. */
+/**
+ * The broker rejected a batch because a message exceeds a queue size limit that the client did not
+ * know.
+ */
 export class SmallerLimitError extends FlowMQError {
-  /** The limit. */
   readonly bytesMax: number;
 
   constructor(message: string, bytesMax: number) {
@@ -206,12 +214,12 @@ export class SmallerLimitError extends FlowMQError {
   }
 }
 
-/** The client was closed before it could answer. */
+/** The client was closed before the operation completed. */
 export class ClientClosedError extends FlowMQError {
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param options Whether the request may have been carried out.
+   * @param options Whether the request may have taken effect.
    */
   constructor(options: { readonly maybeApplied?: boolean } = {}) {
     super("Cannot go on as the client is closed", { code: ErrorCode.clientClosed, ...options });
@@ -219,7 +227,6 @@ export class ClientClosedError extends FlowMQError {
   }
 }
 
-/** The error of a broker's reply. */
 export function errorOfReply(reply: ErrorReply): FlowMQError {
   if (reply.code === ErrorCode.notLeader) {
     return new NotLeaderError(reply.message, reply.leader ?? 0);
@@ -228,24 +235,25 @@ export function errorOfReply(reply: ErrorReply): FlowMQError {
   return new FlowMQError(reply.message, { code: reply.code, maybeApplied: reply.maybeApplied });
 }
 
-/** Makes a FlowMQError of whatever was thrown; one that is a FlowMQError already stays as it is. */
+/** Wraps any other thrown value in a `ConnectionLostError`. */
 export function asFlowMQError(error: unknown): FlowMQError {
   if (error instanceof FlowMQError) return error;
   return new ConnectionLostError(messageOf(error), { cause: error });
 }
 
-/** Marks an error as `maybeApplied` if an earlier attempt of the same request may have been carried out. */
+/**
+ * Marks an error as `maybeApplied` if an earlier attempt of the same request may have taken effect.
+ */
 export function withDoubt(error: FlowMQError, maybeApplied: boolean): FlowMQError {
   if (!maybeApplied || error.maybeApplied) return error;
   return new FlowMQError(error.message, { code: error.code, maybeApplied: true, cause: error });
 }
 
-/** Whether something was refused, or failed, with one of these codes. */
 export function hasCode(error: unknown, ...codes: readonly number[]): error is FlowMQError {
   return error instanceof FlowMQError && codes.includes(error.code);
 }
 
-/** Whether the cluster lets a client in, or a user do something, only once somebody has changed that. */
+/** Whether an error is an authentication or authorization failure, which retrying cannot fix. */
 export function isForbidden(error: unknown): error is FlowMQError {
   const { loginRequired, loginFailed, permissionDenied } = ErrorCode;
   return hasCode(error, loginRequired, loginFailed, permissionDenied);
@@ -257,9 +265,10 @@ export function needsAttach({ code }: FlowMQError): boolean {
 }
 
 /**
- * Waits until something is removed. If there was none, an earlier attempt may have removed it, whose answer was lost.
+ * Awaits a removal. Ignores "not found" if an earlier attempt, whose response was lost, may have
+ * succeeded.
  *
- * @param notFound The code of the error if there was none.
+ * @param notFound The error code that means "not found".
  */
 export async function removed(removal: Promise<unknown>, notFound: number): Promise<void> {
   try {

@@ -1,23 +1,23 @@
 /**
- * The ids of messages, as people read and write them: `QUEUE/PARTITION/OFFSET`.
+ * Formats and parses message ids: `QUEUE/PARTITION/OFFSET`.
  *
  * @module
  */
 
-/** Where a message is. */
+/** The parts of a message id. */
 export interface MessagePlace {
-  /** The queue's name, which may have slashes in it. */
+  /** The queue name, which may contain slashes. */
   readonly queue: string;
-  /** The partition's number in the queue, from 0. */
+  /** The partition number, from 0. */
   readonly partition: number;
-  /** The message's place in the partition, from 0. */
+  /** The offset in the partition, from 0. */
   readonly offset: number;
 }
 
 /**
- * Writes the id of a message.
+ * Formats a message id.
  *
- * @param place Where it is.
+ * @param place The queue, partition and offset.
  * @returns For example `orders/0/17`.
  */
 export function formatMessageId({ queue, partition, offset }: MessagePlace): string {
@@ -25,10 +25,10 @@ export function formatMessageId({ queue, partition, offset }: MessagePlace): str
 }
 
 /**
- * Reads the id of a message.
+ * Parses a message id.
  *
  * @param id For example `orders/0/17`.
- * @returns Where the message is, or `undefined` when the text is no id.
+ * @returns The queue, partition and offset, or `undefined` if the string is not a message id.
  *
  * @example Usage
  * ```ts

@@ -1,31 +1,34 @@
 /**
- * The memory of messages that came together.
+ * The memory behind messages that arrived in one frame.
  *
- * A copy for each body would cost a consumer a tenth of its speed and more. So bodies are views of copies that each
- * have some of them. The application may transfer such a copy to another thread, with the body that it wants to
- * have there. That empties all views of the copy: whatever is read later comes from the bytes that only the client has.
+ * Copying each body would cost a consumer 10% or more of its throughput, so bodies are views into
+ * shared copies. The application may transfer a body's buffer to another thread, which detaches
+ * every view of that copy. Later reads therefore use the original bytes, which the client keeps
+ * private.
  *
  * @module
  */
 
-/** So much is copied at a time: enough to be quick, and little enough not to be in the way if one small body is kept. */
+/**
+ * The size of one copy: large enough to be fast, small enough that retaining one body wastes little
+ * memory.
+ */
 const copyBytes = 32_768;
 
-/** See the module comment. */
 export class MessageMemory {
   #copy = nothing;
-  /** Where the copy begins in the records. */
+  /** The offset of the copy in `records`. */
   #start = 0;
 
   constructor(
-    /** The records of the messages. Nothing of this is handed out. */
+    /** The message records. Never exposed to the application. */
     readonly records: Uint8Array,
   ) {}
 
-  /** The bytes from `start` to `end`, for the application. */
+  /** Returns a view of a copy of this range, safe to expose to the application. */
   handOut(start: number, end: number): Uint8Array {
     const { length } = this.#copy;
-    // One that was transferred is empty.
+    // A transferred buffer has length 0.
     if (length === 0 || start < this.#start || end > this.#start + length) {
       this.#copy = this.records.slice(start, Math.max(end, start + copyBytes));
       this.#start = start;

@@ -1,5 +1,5 @@
 /**
- * What the client uses of JavaScript and Node 20 does not have.
+ * Replacements for JavaScript features that Node 20 lacks.
  *
  * @module
  */

@@ -1,9 +1,9 @@
 /**
- * Finds options that there are not.
+ * Detects unknown options.
  *
- * Scripts are not always type-checked, and `{ delay: 60_000 }` instead of `delayMs` would publish at once. So a
- * misspelt name is refused where a message would go out otherwise than it was meant. All other unknown names are
- * ignored, and told on the console: programs that pass them work, and go on working.
+ * Scripts are not always type-checked, and `{ delay: 60_000 }` instead of `delayMs` would publish
+ * immediately. A misspelled name therefore throws where it would change how a message is sent.
+ * Other unknown names only log a warning, so that existing programs keep working.
  *
  * @module
  */
@@ -11,10 +11,9 @@
 import { editDistance } from "../../text/edit_distance.ts";
 import { warnOnce } from "./warnings.ts";
 
-/** Names of options; each has to be one of `T`. */
 export type OptionNames<T> = readonly (keyof T & string)[];
 
-/** Options that people know from other queues, and what there is here instead. */
+/** Option names from other queue systems, with hints to the FlowMQ equivalent. */
 const fromElsewhere: ReadonlyMap<string, string> = new Map(Object.entries({
   runAt: "`at` is the time at which a message is due",
   startAfter: "`at` is the time at which a message is due, `delayMs` how long it waits",
@@ -35,11 +34,12 @@ const fromElsewhere: ReadonlyMap<string, string> = new Map(Object.entries({
 }));
 
 /**
- * Looks for unknown names among the options of a call.
+ * Checks a call's options for unknown names.
  *
- * @param what What the call does, as in "Cannot publish with option …".
- * @param vital The options that must not be lost by a misspelt name.
- * @throws {TypeError} when a name is close to that of a vital option, or there could be some in what is no object.
+ * @param what The operation, as in "Cannot publish with option …".
+ * @param vital The options whose misspelling throws instead of warning.
+ * @throws {TypeError} when a name resembles a vital option, or there are vital options and
+ *   `options` is not an object.
  *
  * @example Usage
  * ```ts
@@ -80,8 +80,8 @@ export function checkOptionNames<T>(
 }
 
 /**
- * The same for an object that may have fields of its own, such as a row of a table: tells only of those that are
- * close to an option, or an option elsewhere. It never throws.
+ * Like `checkOptionNames`, for an object that may have unrelated fields, such as a database row.
+ * Warns only about names that resemble an option or belong to another queue system. Never throws.
  */
 export function checkFieldNames<T>(what: string, object: object, known: OptionNames<T>): void {
   for (const name in object) {
@@ -96,7 +96,7 @@ function isKnownOrAbsent(name: string, options: object, known: readonly string[]
   return value === undefined || value === null;
 }
 
-/** Tells what an unknown option is called here, if that is known. */
+/** Warns about an unknown option if there is a hint for it, and returns whether there was. */
 function warnOfName(what: string, name: string, meant: string | undefined): boolean {
   const hint = meant === undefined ? fromElsewhere.get(name) : `it is called ${meant}`;
   if (hint === undefined) return false;
@@ -107,13 +107,13 @@ function warnOfName(what: string, name: string, meant: string | undefined): bool
   return true;
 }
 
-/** So many unknown names are remembered of each list of options. */
+/** The maximum number of cached unknown names per option list. */
 const namesMax = 1_000;
 
-/** What each unknown name was meant for: rows come by the thousand, and all of them have the same fields. */
+/** Caches `meantBy`, because thousands of rows usually have the same fields. */
 const meanings = new WeakMap<readonly string[], Map<string, string | undefined>>();
 
-/** The option that somebody must have meant by an unknown name, if there is one. */
+/** Returns the option that an unknown name is a misspelling of, if any. */
 function meantBy<Name extends string>(name: string, known: readonly Name[]): Name | undefined {
   let found = meanings.get(known);
   if (found === undefined || found.size >= namesMax) meanings.set(known, found = new Map());
@@ -121,12 +121,11 @@ function meantBy<Name extends string>(name: string, known: readonly Name[]): Nam
   return found.get(name) as Name | undefined;
 }
 
-/** Whether an unknown name is so close to an option that the caller must have meant it. */
 function isNear(name: string, option: string): boolean {
   const plain = withoutUnit(name);
   const real = withoutUnit(option);
   if (plain === real) return true;
-  // Many rows have a field "created": that is not "create".
+  // "created" is a common database column, not a misspelling of "create".
   if (plain === `${real}d`) return false;
   const length = Math.min(plain.length, real.length);
   return length >= 5 && editDistance(plain, real) <= (length >= 8 ? 2 : 1);

@@ -1,5 +1,5 @@
 /**
- * The settings of a client.
+ * Client options, their defaults and their validation.
  *
  * @module
  */
@@ -9,33 +9,40 @@ import type { ClientRuntime, TlsSettings } from "../../runtime/runtime.ts";
 import { COMMAND_BOUNDS } from "../../wire/format/limits.ts";
 import { checkOptionNames, type OptionNames } from "./option_names.ts";
 
-/** Settings of `connect()`. */
+/** Options for `connect()`. */
 export interface ConnectOptions {
-  /** For people: shown by the broker's tools. @default {"flowmq-client"} */
+  /** The client name that the CLI and the dashboard show. @default {"flowmq-client"} */
   readonly name?: string | undefined;
-  /** By which the client logs in, where the cluster has users: `flowmq user add` shows it. */
+  /** The authentication token, required if the cluster has users. `flowmq user add` prints one. */
   readonly token?: string | undefined;
   /**
-   * Encrypts connections. `true` trusts the authorities that the system trusts; `caCerts` adds others, as those of
-   * `flowmq secure init`.
+   * Enables TLS. `true` trusts the system's certificate authorities. `caCerts` adds others, such as
+   * the one that `flowmq secure init` creates.
    * @default {false}
    */
   readonly tls?: boolean | TlsSettings | undefined;
-  /** Stops connecting. */
+  /** Aborts the connection attempt. */
   readonly signal?: AbortSignal | undefined;
-  /** How long `connect()` tries before it rejects. @default {10_000} */
+  /** How long `connect()` retries before it rejects. @default {10_000} */
   readonly connectTimeoutMs?: number | undefined;
-  /** How long a request may take. @default {30_000} */
+  /** The default timeout for requests. @default {30_000} */
   readonly requestTimeoutMs?: number | undefined;
-  /** How long the cluster keeps the leases of this client after its connection is lost. @default {30_000} */
+  /**
+   * How long the cluster keeps this client's leases after its connection is lost. @default {30_000}
+   */
   readonly sessionTimeoutMs?: number | undefined;
-  /** How many unconfirmed bytes a queue may have; beyond that, `publish()` waits. @default {8_388_608} */
+  /**
+   * The maximum number of unconfirmed bytes per queue. Beyond it, `publish()` applies
+   * backpressure. @default {8_388_608}
+   */
   readonly windowBytes?: number | undefined;
-  /** How long a connection may be quiet before the client sends a ping. @default {2_000} */
+  /** How long a connection may be idle before the client sends a ping. @default {2_000} */
   readonly pingIntervalMs?: number | undefined;
-  /** How long the answer to a ping may take before the client gives the connection up. @default {5_000} */
+  /**
+   * How long the client waits for a ping response before it closes the connection. @default {5_000}
+   */
   readonly pingTimeoutMs?: number | undefined;
-  /** Clock, network and chance, for tests. @default {those of this process} */
+  /** Replaces the clock, network and random source, for tests. @default {the system runtime} */
   readonly runtime?: ClientRuntime | undefined;
 }
 
@@ -53,18 +60,16 @@ const connectOptionNames: OptionNames<ConnectOptions> = [
   "runtime",
 ];
 
-/** How long to wait, and a signal to stop waiting. */
+/** The timeout and abort signal of a call. */
 export interface WaitOptions {
-  /** Stops waiting. The cluster may carry out the request all the same. */
+  /** Stops waiting for the response. The request may still take effect. */
   readonly signal?: AbortSignal | undefined;
-  /** How long it may take. @default {the client's requestTimeoutMs} */
+  /** The timeout for the call. @default {the client's requestTimeoutMs} */
   readonly timeoutMs?: number | undefined;
 }
 
-/** The option names of everything that waits. */
 export const waitOptionNames: OptionNames<WaitOptions> = ["signal", "timeoutMs"];
 
-/** What the options of a call say about waiting. */
 export function waitOf({ signal, timeoutMs }: WaitOptions): WaitOptions {
   return { signal, timeoutMs };
 }
@@ -74,51 +79,60 @@ type SettingName = Exclude<keyof ConnectOptions, "token" | "tls" | "signal" | "r
 /** The settings of a client, with the defaults filled in. */
 export type ClientSettings =
   & { readonly [Name in SettingName]-?: NonNullable<ConnectOptions[Name]> }
-  /** The client that makes the first user sets it. */
+  /** Mutable: a client that creates the first user adopts its token. */
   & { token: string | undefined };
 
-/** Limits that a user cannot set, each with its reason. */
+/** Internal limits, which users cannot configure. */
 export const clientLimits = {
-  /** The longest name of a producer. The cluster knows it with the id of its partition before it. */
+  /**
+   * The maximum length of a producer name. The cluster stores it prefixed with the partition id.
+   */
   producerNameLengthMax: 200,
-  /** How long a client keeps extending the lease of a message, unless `extendForMs` says otherwise: an hour. */
+  /** The default of `extendForMs`: one hour. */
   extendForMsDefault: 3_600_000,
-  /** How often the client looks for what is late. No message has a timer of its own. */
+  /** How often the client checks for timeouts. Messages do not have individual timers. */
   sweepIntervalMs: 100,
-  /** A connection that owes an answer for so long is suspect: the client asks others who leads. */
+  /** After this long without a pending response, the client asks other nodes for the leader. */
   stallMs: 400,
-  /** The same for one request that has no answer while the connection is alive. */
+  /** The same, for a single overdue request on a connection that is otherwise responsive. */
   overdueMs: 1_000,
   /**
-   * A client that has nothing to ask for asks for the map when it is so old: all nodes that it knows may go one day. Not
-   * more often, as that wakes a cluster at rest.
+   * An idle client refreshes the cluster map at this age, because every node that it knows may
+   * eventually be replaced. Refreshing more often would wake a quiesced cluster.
    */
   mapAgeMsMax: 300_000,
-  /** If a node does not tell the map within this time, the client asks another one as well. */
+  /** If a node does not return the map within this time, the client also asks another node. */
   mapPatienceMs: 200,
-  /** The client stops waiting for the map after this time, and starts over: nodes may be back by then. */
+  /** After this time the client restarts its map lookup, because nodes may have recovered. */
   mapRoundMs: 500,
   /** If attaching a session takes longer, the client tries another node. */
   attachTimeoutMs: 5_000,
-  /** How long to wait for a dial before asking again who leads; the dial goes on. */
+  /** How long to wait for a dial before looking up the leader again. The dial continues. */
   dialPatienceMs: 200,
-  /** A dial, hello included, that takes longer has failed. */
+  /** The timeout for a dial, including the hello. */
   dialTimeoutMs: 2_000,
-  /** An address that let a dial wait in vain, or a cluster that refused the login, is not asked again for so long. */
+  /**
+   * How long to avoid an address whose dial timed out, or a cluster that rejected authentication.
+   */
   hopelessMs: 5_000,
-  /** The pauses before trying again. They grow slowly, so that the client is back soon after an outage. */
+  /** The retry backoff. It grows slowly, so that the client recovers quickly after an outage. */
   backoff: { msMin: 10, msMax: 500, factor: 1.15 },
-  /** A batch of this size is sent at once, before the turn of the event loop ends. */
+  /** A batch of this size is sent immediately, before the end of the event loop turn. */
   batchBytesSoft: 128 * 1024,
-  /** The same in messages. */
+  /** The same threshold, as a message count. */
   batchCountSoft: 4_096,
-  /** The messages of one `publishBatch()` stay in one batch up to this size, which is well below that of a frame. */
+  /**
+   * One `publishBatch()` stays in one batch up to this size, which is well below the frame limit.
+   */
   batchBytesMax: 8 * 1024 * 1024,
-  /** Unconfirmed batches per partition. Beyond that, messages gather. The broker remembers far more batches. */
+  /**
+   * Unconfirmed batches per partition. Beyond that, messages are buffered. The broker deduplicates
+   * far more batches.
+   */
   batchesInFlightMax: 32,
-  /** A publisher that was idle for so long is removed. */
+  /** A publisher is removed after this much idle time. */
   publisherIdleMs: 60_000,
-  /** How long a consumer waits for a new queue after its own was deleted: people delete queues to make them anew. */
+  /** How long a consumer waits for its deleted queue to be re-created. */
   removedPatienceMs: 2_000,
   /** Messages in one settle frame. */
   settleCountSoft: 4_096,
@@ -127,11 +141,11 @@ export const clientLimits = {
 /**
  * Fills in the defaults.
  *
- * @throws {TypeError} when the name is not text, or an option is misspelt.
- * @throws {RangeError} when one is out of range.
+ * @throws {TypeError} when the name is not a string, or an option is misspelled.
+ * @throws {RangeError} when an option is out of range.
  */
 export function resolveOptions(options: ConnectOptions): ClientSettings {
-  // Without these, a client would tell others what it has to say.
+  // Ignoring a misspelling of these two could expose the client's data.
   checkOptionNames("connect", options, connectOptionNames, ["tls", "token"]);
   const name = options.name ?? "flowmq-client";
   if (typeof name !== "string") {
@@ -148,7 +162,7 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
   }
   return {
     name: name.toWellFormed(),
-    // Read from a file, it ends with the end of a line.
+    // A token read from a file usually ends with a newline.
     token: token?.trim(),
     connectTimeoutMs: positiveMs("connectTimeoutMs", options.connectTimeoutMs ?? 10_000),
     requestTimeoutMs: positiveMs("requestTimeoutMs", options.requestTimeoutMs ?? 30_000),
@@ -165,9 +179,9 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
 }
 
 /**
- * Checks a setting that has to be a whole number of 1 or more.
+ * Validates that a setting is a positive integer.
  *
- * @throws {RangeError} when it is something else.
+ * @throws {RangeError} when it is not.
  */
 export function positive(name: string, value: number): number {
   if (!Number.isSafeInteger(value) || value < 1) {
@@ -180,12 +194,12 @@ export function positive(name: string, value: number): number {
   return value;
 }
 
-/** The same for a time, of which parts of a millisecond are rounded up. */
+/** Like `positive`, for a duration. Rounds fractions of a millisecond up. */
 export function positiveMs(name: string, value: number): number {
   return positive(name, wholeMs(value));
 }
 
-/** Rounds parts of a millisecond up: the rest of a deadline has some, and so has a pause that is spread by chance. */
+/** Rounds up to whole milliseconds. Remaining time and jittered delays are often fractional. */
 export function wholeMs<T extends number | undefined>(ms: T): T {
   return typeof ms === "number" ? Math.ceil(ms) as T : ms;
 }

@@ -1,10 +1,10 @@
 /**
- * Names for what people gave none.
+ * Generated ids for objects that the user did not name.
  *
  * @module
  */
 
-/** Makes a short name that nothing else in the same queue has. */
+/** Returns a short random id, long enough to be unique within a queue. */
 export function randomId(random: () => number): string {
   return Array.from({ length: 8 }, () => Math.floor(random() * 36).toString(36)).join("");
 }

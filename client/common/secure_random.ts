@@ -1,17 +1,17 @@
 /**
- * Bytes that nobody can guess.
+ * Cryptographically secure random values.
  *
  * @module
  */
 
 import type { ClientRuntime } from "../../runtime/runtime.ts";
 
-/** The source of this process, where a runtime has none of its own. */
+/** The default for a runtime without `secureRandom`. */
 export function processRandom(length: number): Uint8Array {
   return crypto.getRandomValues(new Uint8Array(length));
 }
 
-/** Makes a secret of hexadecimal digits. */
+/** Generates a hex-encoded secret. */
 export function secretDigits(
   { secureRandom = processRandom }: Pick<ClientRuntime, "secureRandom">,
   bytes: number,

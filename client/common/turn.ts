@@ -1,18 +1,17 @@
 /**
- * The end of a turn of the event loop, found without a timer: runs a callback when nothing more is being
- * added.
+ * Detects the end of an event loop turn without a timer, to flush a batch once it stops growing.
  *
- * A promise that resolves wakes its waiters one microtask after the other, some only after several. A
- * callback in the next microtask would run in the middle of them. So `look` checks in each microtask whether
- * more has come, and runs the callback after a few microtasks that brought nothing. One microtask checks for
- * all callers, because a consumer's loop takes one message a microtask, which makes many of them.
+ * A resolved promise resumes its waiters over several microtasks, so a flush in the next microtask
+ * would run in the middle of them. Instead, `look` checks in each microtask whether the batch has
+ * grown, and flushes after a few microtasks without growth. One microtask checks for all callers,
+ * because a consumer loop takes one message per microtask and so causes many checks.
  *
  * @module
  */
 
 import { soon } from "../../runtime/soon.ts";
 
-/** A batch that grows until its turn is over. */
+/** A batch that grows until the end of its turn. */
 interface Gathering {
   readonly size: () => number;
   readonly flush: () => void;
@@ -20,10 +19,9 @@ interface Gathering {
   quietMicrotasks: number;
 }
 
-/** From one publish to the next, a call through a few `async` functions takes a few microtasks. */
+/** A call through a few `async` functions takes a few microtasks between two publishes. */
 const quietMicrotasksMin = 4;
 
-/** All that wait for the end of the turn. */
 const gatherings: Gathering[] = [];
 
 /** Runs `flush` once, in a microtask after `size()` has stopped growing. */

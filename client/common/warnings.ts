@@ -1,17 +1,17 @@
 /**
- * Warnings for whoever writes the program: something is ignored, and the program goes on.
+ * Console warnings for application developers, about input that the client ignores.
  *
  * @module
  */
 
-/** More kinds than this are not told, whatever a program does. */
+/** Bounds the number of distinct warnings per process. */
 const kindsMax = 100;
 
 const told = new Set<string>();
 
 /**
- * Says on the console what FlowMQ does with something that it cannot use, once for each kind of warning. `text`
- * follows the name "FlowMQ", and must have no value that may be a secret.
+ * Logs a warning once per `kind`. `text` is prefixed with "FlowMQ", and must not contain values
+ * that may be secret.
  */
 export function warnOnce(kind: string, text: string): void {
   if (told.has(kind) || told.size >= kindsMax) return;

@@ -1,5 +1,5 @@
 /**
- * Answers to requests: messages that are published with the ack of another one.
+ * Replies to requests. A reply is published atomically with the ack of its request.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { type ReceivedMessage, textOrBytesOf, valueOf } from "./received_message
 const BYTES_TYPE = "application/octet-stream";
 const JSON_TYPE = /^application\/([^;]+\+)?json\s*(;|$)/i;
 
-/** An answer on its way to a reply queue. */
+/** A reply, addressed to a reply queue. */
 export interface Answer {
   readonly queue: string;
   readonly body: string | Uint8Array;
@@ -19,11 +19,12 @@ export interface Answer {
 }
 
 /**
- * Makes the answer to a message.
+ * Builds the reply to a message.
  *
- * @param result Text and bytes are sent as they are, `undefined` as an empty answer, anything else as JSON.
- * @returns Nothing if the message is no request. Then the result is not looked at.
- * @throws {TypeError} when JSON cannot hold the result.
+ * @param result Strings and bytes are sent unchanged, `undefined` as an empty reply, anything else
+ *   as JSON.
+ * @returns `undefined` if the message is not a request, in which case `result` is ignored.
+ * @throws {TypeError} when the result is not JSON-serializable.
  */
 export function answerTo(
   message: { readonly id: string; readonly headers: MessageHeaders },

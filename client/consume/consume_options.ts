@@ -1,5 +1,5 @@
 /**
- * The options of a consumer, and their checks.
+ * Consumer options and their validation.
  *
  * @module
  */
@@ -10,36 +10,40 @@ import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, wholeMs } from "../common/options.ts";
 
-/** Settings of `consume()`. */
+/** Options for `consume()`. */
 export interface ConsumeOptions {
-  /** How many messages the consumer may hold at once, all partitions together. @default {100} */
+  /**
+   * The maximum number of unsettled messages that the consumer leases, across all
+   * partitions. @default {100}
+   */
   readonly prefetch?: number | undefined;
   /**
-   * The numbers of the partitions to take from, each once.
-   * @default {all partitions, also those that the queue gets later}
+   * The partition numbers to consume from, without duplicates.
+   * @default {all partitions, including those added later}
    */
   readonly partitions?: readonly number[] | undefined;
   /**
-   * How long a message stays with the consumer unless the lease is extended: 100 ms to a day.
+   * The lease duration (visibility timeout), from 100 ms to one day.
    * @default {the queue's leaseMs}
    */
   readonly leaseMs?: number | undefined;
   /**
-   * How long the client extends the lease of a message that is not settled; this includes messages that the
-   * loop has not taken yet. Set it higher than your longest job: after this time another consumer gets the
-   * message as well. With 0 the client extends nothing, and `extendLease()` is up to you.
+   * How long the client automatically extends the lease of an unsettled message, including a
+   * prefetched one that the loop has not reached. Set it higher than your longest job: after this
+   * time the message is redelivered to another consumer. With 0, you must call `extendLease()`
+   * yourself.
    * @default {3_600_000}
    */
   readonly extendForMs?: number | undefined;
-  /** Ends the iteration with the signal's reason as an error. `close()` ends it without one. */
+  /** Ends the iteration by throwing the signal's reason. `close()` ends it without an error. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Whether the iteration ends when no message is ready. You can still settle messages after that; the
-   * consumer detaches when all of them are settled.
+   * Ends the iteration when no message is ready. You can still settle messages afterward, and the
+   * consumer detaches when all are settled.
    * @default {false}
    */
   readonly drain?: boolean | undefined;
-  /** Whether a queue that does not exist is created, with the default settings. @default {false} */
+  /** Creates the queue with the default settings if it does not exist. @default {false} */
   readonly create?: boolean | undefined;
 }
 
@@ -53,14 +57,14 @@ const consumeOptionNames: OptionNames<ConsumeOptions> = [
   "create",
 ];
 
-/** The options of a consumer, checked, with the defaults filled in. */
+/** Validated consumer options, with defaults. */
 export type CheckedConsumeOptions = ReturnType<typeof checkConsumeOptions>;
 
 /**
- * Checks the options of a consumer.
+ * Validates consumer options.
  *
- * @throws {TypeError} when an option has the wrong type, or is misspelt.
- * @throws {RangeError} when an option is out of its range.
+ * @throws {TypeError} when an option has the wrong type or is misspelled.
+ * @throws {RangeError} when an option is out of range.
  */
 export function checkConsumeOptions(options: ConsumeOptions) {
   checkOptionNames("consume", options, consumeOptionNames);

@@ -1,5 +1,5 @@
 /**
- * A consumer of a queue: the messages of all its partitions, one after the other.
+ * A queue consumer, which merges the messages of all partitions into one iterator.
  *
  * @module
  */
@@ -39,23 +39,24 @@ const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
 const CLOSED: LeaseEnd = { detail: "its consumer was closed" };
 const LEFT: LeaseEnd = { detail: "a loop of its consumer was left, which closes the consumer" };
 
-/** Somebody who takes one message after the other: a loop, or who calls `next()`. */
+/** The state of one loop, or of direct calls to `next()`. */
 interface Taker {
-  /** The message that was taken last. */
+  /** The message that it took last. */
   atHand?: Delivery | undefined;
 }
 
 /**
- * Takes messages from a queue, as an async iterator. Several loops may share it: each message goes to one.
+ * Consumes messages from a queue, as an async iterator. Several loops can share a consumer, and
+ * each message goes to one of them.
  *
- * Leaving a loop closes the consumer. Nobody can tell an error from a `break`, so the message that the loop was
- * at counts as failed, unless it is settled: it comes again after the queue's back-off, and goes to the dead
- * letters after the last of `maxDeliveries`, but never on its first delivery.
- * All other messages that were delivered go to other consumers at once.
- * After {@linkcode stop} or {@linkcode close}, none counts as failed.
+ * Leaving a loop closes the consumer. An iterator cannot distinguish an error from a `break`, so
+ * the current message counts as a failed attempt unless it is settled. It is retried with the
+ * queue's backoff and dead-lettered after `maxDeliveries` attempts, but never on its first
+ * delivery. All other leased messages are released immediately. After {@linkcode stop} or
+ * {@linkcode close}, no message counts as failed.
  *
- * If the queue is deleted, the consumer goes on with the next queue of the name, if that is created within
- * two seconds.
+ * If the queue is deleted and re-created within two seconds, the consumer continues with the new
+ * queue.
  *
  * @example Usage
  * ```ts ignore
@@ -67,7 +68,7 @@ interface Taker {
  */
 export class Consumer<Value = unknown>
   implements AsyncIterableIterator<Delivery<Value>, undefined>, AsyncDisposable {
-  /** The queue's name. */
+  /** The queue name. */
   readonly queue: string;
   readonly #core: ClientCore;
   readonly #options: CheckedConsumeOptions;
@@ -102,13 +103,12 @@ export class Consumer<Value = unknown>
   #notDrained = new Set<PartitionConsumer>();
   /** The consumers whose partition was deleted. */
   readonly #lost = new Set<PartitionConsumer>();
-  /** Who calls `next()` of the consumer itself. */
+  /** The taker for direct calls to `next()`. */
   readonly #caller: Taker = {};
-  /** The number of the queue in the cluster. */
   #queueId = 0;
-  /** After so many failures a message of the queue dies; 0 for never. */
+  /** The queue's `maxDeliveries`; 0 means unlimited. */
   #maxDeliveries = 0;
-  /** How many partitions the queue has, as far as the client knows. */
+  /** The last known partition count. */
   #partitionCount = 0;
   #isAttached = false;
   #isEnded = false;
@@ -118,7 +118,7 @@ export class Consumer<Value = unknown>
   #closing: Promise<void> | undefined;
 
   /**
-   * Consumers are made by `Queue.consume()`.
+   * Use `Queue.consume()` to create a consumer.
    *
    * @ignore
    */
@@ -143,9 +143,11 @@ export class Consumer<Value = unknown>
   /**
    * Waits for the next message.
    *
-   * @returns The message, or the end: after `close()`, or when a draining consumer has got all messages.
-   * @throws {QueueNotFoundError} when there is no such queue, or it was deleted and not created again soon.
-   * @throws {FlowMQError} when the queue does not have the partitions that you asked for.
+   * @returns The message, or `done` after `close()` or when a draining consumer has received all
+   *   messages.
+   * @throws {QueueNotFoundError} when the queue does not exist, or was deleted and not re-created
+   *   in time.
+   * @throws {FlowMQError} when a requested partition does not exist.
    * @throws The signal's reason when the signal is aborted.
    */
   next(): Promise<IteratorResult<Delivery<Value>, undefined>> {
@@ -186,14 +188,15 @@ export class Consumer<Value = unknown>
   }
 
   /**
-   * Takes several messages at a time, which costs the client much less per message. A batch has the messages
-   * that have come by then; it waits only if there are none. Leaving the loop closes the consumer, and each
-   * message of the batch that is not settled counts as failed. So that a bad one does not take others along, a
-   * message that may die of its next failure comes alone.
+   * Consumes messages in batches, which costs much less per message. A batch contains the messages
+   * that have already arrived, and the iterator waits only if there are none. Leaving the loop
+   * closes the consumer, and each unsettled message of the batch counts as a failed attempt. A
+   * message on its last attempt is delivered alone, so that a poison message does not get others
+   * dead-lettered.
    *
-   * @param countMax The most messages in a batch. A batch never has more than the prefetch.
-   * @returns Batches of one message or more, until the consumer ends as {@linkcode next} tells.
-   * @throws {RangeError} when `countMax` is not a whole number of 1 or more.
+   * @param countMax The maximum batch size. A batch never exceeds the prefetch.
+   * @returns Non-empty batches, until the consumer ends as described for {@linkcode next}.
+   * @throws {RangeError} when `countMax` is not a positive integer.
    *
    * @example Usage
    * ```ts ignore
@@ -238,7 +241,7 @@ export class Consumer<Value = unknown>
         atHand = undefined;
       }
     } finally {
-      // After the end of a drain, the application keeps the messages that it has taken.
+      // After a drain ends, the application keeps the messages that it has taken.
       if (isLeft) await this.#leave(atHand);
     }
   }
@@ -248,16 +251,19 @@ export class Consumer<Value = unknown>
     return deliveries.filter((_delivery, at) => fits[at]);
   }
 
-  /** Whether a message stays out of the dead letters if it fails now. With a single delivery, none does. */
+  /**
+   * Whether a message can share a batch: it is not on its last attempt, or the queue allows only
+   * one.
+   */
   readonly #isSafe = ({ deliveryCount }: Delivery): boolean =>
     this.#maxDeliveries <= 1 || deliveryCount < this.#maxDeliveries;
 
-  /** Closes the consumer as a loop does that is left; see {@linkcode Consumer}. */
+  /** Closes the consumer, like leaving a loop; see {@linkcode Consumer}. */
   return(): Promise<IteratorResult<Delivery<Value>, undefined>> {
     return this.#leave(this.#caller.atHand);
   }
 
-  /** Begins a loop. Each loop knows which message it is at. */
+  /** Returns an iterator for one loop. Each loop tracks its own current message. */
   [Symbol.asyncIterator](): AsyncIterableIterator<Delivery<Value>, undefined> {
     const taker: Taker = {};
     const loop: AsyncIterableIterator<Delivery<Value>, undefined> = {
@@ -268,7 +274,7 @@ export class Consumer<Value = unknown>
     return loop;
   }
 
-  /** A loop was left at a message, or at a batch of them. */
+  /** Handles a loop that exited while processing a message or a batch. */
   async #leave(
     atHand: Delivery | ConsumerBatch | undefined,
   ): Promise<IteratorResult<Delivery<Value>, undefined>> {
@@ -278,11 +284,11 @@ export class Consumer<Value = unknown>
   }
 
   /**
-   * Takes no more messages: loops end when they ask for the next one. The application keeps the messages that
-   * it has taken until it settles them; then the consumer closes by itself, and the messages that nobody has
-   * taken go to others.
+   * Stops the consumer gracefully: loops end at their next iteration. The application keeps the
+   * messages that it has taken until it settles them. The consumer then closes and releases its
+   * prefetched messages.
    *
-   * @example Finish the current message when the process is told to end
+   * @example Finish the current message on SIGTERM
    * ```ts ignore
    * const consumer = client.queue("orders").consume();
    * Deno.addSignalListener("SIGTERM", () => consumer.stop());
@@ -311,11 +317,11 @@ export class Consumer<Value = unknown>
   }
 
   /**
-   * Stops consuming. It waits for the answers to acks and the like; all other messages that were delivered go
-   * to others at once.
+   * Closes the consumer. It waits for pending acks, nacks and rejects, and releases all other
+   * leased messages immediately.
    *
-   * @returns When the cluster has done it, or after the client's `requestTimeoutMs`. The client then does the
-   *   rest when it can reach the cluster again.
+   * @returns Resolves when the cluster has confirmed, or after the client's `requestTimeoutMs`. In
+   *   that case the client finishes closing when the cluster is reachable again.
    */
   close(): Promise<void> {
     return this.#closeFor(CLOSED);
@@ -327,12 +333,12 @@ export class Consumer<Value = unknown>
     return this.#core.keepAlive.during(() => this.#closing!);
   }
 
-  /** Closes the consumer at the end of an `await using` block, which is left as a loop is. */
+  /** Closes the consumer at the end of an `await using` block, like leaving a loop. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return();
   }
 
-  /** Ends the consumer without telling the cluster: the client is being closed. */
+  /** Ends the consumer without notifying the cluster, because the client is closing. */
   #abandon(): void {
     for (const partition of this.#partitions) partition.abandon();
     this.#end(this.#isEnded ? undefined : new ClientClosedError(), CLOSED);
@@ -357,11 +363,11 @@ export class Consumer<Value = unknown>
     this.#core.queues.forget(this.queue);
     if (!(error instanceof QueueNotFoundError)) return this.#fail(error);
     this.#lost.add(partition);
-    // When a queue is deleted, all its partitions go, one soon after the other.
+    // The partitions of a deleted queue disappear in quick succession.
     if (this.#lost.size === this.#partitions.length) void this.#follow(error);
   }
 
-  /** The queue was deleted: goes on with the next one of the name. */
+  /** Waits for a deleted queue to be re-created, and attaches to the new one. */
   async #follow(error: QueueNotFoundError): Promise<void> {
     this.#isAttached = false;
     this.#partitions = [];
@@ -377,7 +383,7 @@ export class Consumer<Value = unknown>
       } catch (thrown) {
         const isMissing = thrown instanceof QueueNotFoundError;
         if (isMissing && this.#core.nowMs >= untilMs) return this.#fail(error);
-        // A time-out may pass. Any other error ends the consumer.
+        // Timeouts are retried. Any other error ends the consumer.
         if (!isMissing && !(thrown instanceof RequestTimeoutError)) return this.#fail(thrown);
       }
       await sleep(clock, backoff.msMax / 2, closed).catch(() => {});
@@ -407,7 +413,7 @@ export class Consumer<Value = unknown>
     }
   }
 
-  /** The queue has grown: consumes from the new partitions, too. */
+  /** Attaches to partitions that were added to the queue. */
   async #grow(partitionCount: number): Promise<void> {
     if (this.#options.partitions !== undefined || partitionCount <= this.#partitionCount) return;
     this.#partitionCount = partitionCount;
@@ -418,7 +424,7 @@ export class Consumer<Value = unknown>
         if (info.id !== this.#queueId) return;
         if (!this.#isEnded) this.#consumePartitions(info);
       } catch (error) {
-        // If the queue was deleted, the partitions say so as well. Any other error may pass.
+        // The partitions report a deleted queue themselves. Other errors are retried.
         if (error instanceof QueueNotFoundError) return;
       }
       if (this.#partitions.length >= partitionCount) return;
@@ -426,7 +432,7 @@ export class Consumer<Value = unknown>
     }
   }
 
-  /** Attaches to the partitions that it is not attached to, and divides the prefetch among all. */
+  /** Attaches to any new partitions, and divides the prefetch among all of them. */
   #consumePartitions(info: QueueInfo): void {
     const { extendForMs, drain, partitions: wanted } = this.#options;
     const { leaseMs = info.settings.leaseMs } = this.#options;
@@ -444,7 +450,8 @@ export class Consumer<Value = unknown>
     for (const { id, number, shard } of partitions.slice(known)) {
       const partition = { queue: this.queue, partitionId: id, number, shard };
       const keeper = new LeaseKeeper(leaseMs, extendForMs);
-      // A consumer that extends leases does so in time for the present leaseMs, so it must keep that one.
+      // Extensions are timed for the current `leaseMs`, so a consumer that extends leases pins that
+      // value.
       const isOwn = extendForMs > 0 || this.#options.leaseMs !== undefined;
       const options = { share, drain, leaseMs: isOwn ? leaseMs : undefined, keeper };
       const consumer = new PartitionConsumer(this.#core, partition, options, this.#events);
@@ -466,7 +473,7 @@ export class Consumer<Value = unknown>
     this.#end(error, { detail: "its consumer has ended", cause: error });
   }
 
-  /** Ends the iteration, and closes. */
+  /** Ends the iteration and closes the consumer. */
   #end(reason: unknown, end: LeaseEnd): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -487,7 +494,8 @@ export class Consumer<Value = unknown>
     const { runtime: { clock }, settings: { requestTimeoutMs } } = this.#core;
     const closing = Promise.all(this.#partitions.map((partition) => partition.close(end)))
       .then(() => this.#forget());
-    // If the cluster is away, closing goes on in the background: otherwise messages would still be sent here.
+    // In an outage, closing continues in the background. Otherwise the cluster would keep
+    // delivering here.
     await inTime(closing, clock, requestTimeoutMs, undefined);
   }
 

@@ -1,5 +1,5 @@
 /**
- * Several messages that a consumer holds, and settles together.
+ * A batch of deliveries that are settled together.
  *
  * @module
  */
@@ -15,10 +15,10 @@ export class BatchSettleError extends FlowMQError {
   readonly failures: ReadonlyMap<Delivery, FlowMQError>;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param failures At least one message, with its error.
-   * @param count How many messages the batch has.
+   * @param failures The messages that failed, with their errors. Must not be empty.
+   * @param count The size of the batch.
    */
   constructor(failures: ReadonlyMap<Delivery, FlowMQError>, count: number) {
     const [first] = failures.values();
@@ -37,10 +37,10 @@ export class BatchSettleError extends FlowMQError {
 }
 
 /**
- * Messages that came from `Consumer.batches()`: one or more, in the order in which they came.
+ * A non-empty batch of messages from `Consumer.batches()`, in delivery order.
  *
- * Settling the batch leaves out the messages that you have acked, nacked or rejected one by one. So you can
- * reject a bad message, and ack the others together.
+ * Settling the batch skips messages that you have already settled individually, so you can reject
+ * one bad message and ack the rest together.
  *
  * @example Usage
  * ```ts ignore
@@ -58,7 +58,7 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
   #isSpokenFor = false;
 
   /**
-   * Batches are made by consumers.
+   * Use `Consumer.batches()` to get batches.
    *
    * @ignore
    */
@@ -66,7 +66,7 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
     this.deliveries = deliveries;
   }
 
-  /** How many messages it has. */
+  /** The number of messages. */
   get length(): number {
     return this.deliveries.length;
   }
@@ -77,22 +77,22 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
   }
 
   /**
-   * Acks the messages: once this has resolved, nobody gets them again.
+   * Acks the messages. Once this resolves, they are never redelivered.
    *
-   * @returns When all acks are stored.
-   * @throws {BatchSettleError} when some messages could not be acked. The error has them with the reasons;
-   *   the others are acked.
+   * @returns Resolves when all acks are committed.
+   * @throws {BatchSettleError} when some messages could not be acked. The error lists them; the
+   *   others are acked.
    */
   async ack(): Promise<void> {
     this.#throwFor(await this.#settle(SettleOperation.ack, plainSettle));
   }
 
   /**
-   * Gives the messages back; see `Delivery.nack()`. This never throws: where a lease is lost or the cluster does
-   * not answer, the message is delivered again anyway. {@linkcode notReturned} tells.
+   * Nacks the messages; see `Delivery.nack()`. Never throws: if a lease is lost or the cluster does
+   * not respond, the message is redelivered anyway, and {@linkcode notReturned} lists it.
    *
-   * @param options How long they wait, and why.
-   * @returns When the cluster has stored it, as far as that is possible.
+   * @param options The retry delay and the reason.
+   * @returns Resolves when each nack is committed or has failed.
    */
   async nack(options: NackOptions = {}): Promise<void> {
     this.#notReturned = await this.#settle(
@@ -102,11 +102,11 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
   }
 
   /**
-   * Gives the messages back although nothing was wrong with them; see `Delivery.release()`. This never throws;
-   * {@linkcode notReturned} tells which could not be given back.
+   * Requeues the messages without counting a failure; see `Delivery.release()`. Never throws:
+   * {@linkcode notReturned} lists the messages that could not be released.
    *
-   * @param options How long they wait, and why.
-   * @returns When the cluster has stored it, as far as that is possible.
+   * @param options The redelivery delay and the reason.
+   * @returns Resolves when each release is committed or has failed.
    */
   async release(options: ReleaseOptions = {}): Promise<void> {
     this.#notReturned = await this.#settle(
@@ -115,24 +115,24 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
     );
   }
 
-  /** The messages that {@linkcode nack} or {@linkcode release} could not give back, each with the reason. */
+  /** The messages for which {@linkcode nack} or {@linkcode release} failed, each with its error. */
   get notReturned(): ReadonlyMap<Delivery<Value>, FlowMQError> {
     return this.#notReturned;
   }
 
   /**
-   * Rejects the messages: they go to the dead letters. See `Delivery.reject()`.
+   * Rejects the messages, which dead-letters them; see `Delivery.reject()`.
    *
-   * @param reason Why, for people: a text, or what was thrown.
-   * @returns When all rejections are stored.
-   * @throws {BatchSettleError} when some messages could not be rejected; the others are.
+   * @param reason A string or an error that explains the rejection.
+   * @returns Resolves when all rejections are committed.
+   * @throws {BatchSettleError} when some messages could not be rejected. The others are rejected.
    */
   async reject(reason?: unknown): Promise<void> {
     this.#throwFor(await this.#settle(SettleOperation.reject, withReason(reason)));
   }
 
   /**
-   * The application has left its loop at this batch; see `Delivery.leave()`.
+   * Called when the application leaves its loop during this batch; see `Delivery.leave()`.
    *
    * @ignore
    */
@@ -145,7 +145,7 @@ export class ConsumerBatch<Value = unknown> implements Iterable<Delivery<Value>>
     if (failures.size > 0) throw new BatchSettleError(failures, this.length);
   }
 
-  /** Settles all of them that were not settled one by one, and returns those that failed. */
+  /** Settles the messages that were not settled individually, and returns those that failed. */
   async #settle(
     operation: SettleOperation,
     options: SettleOptions,

@@ -1,5 +1,5 @@
 /**
- * A message that a consumer holds.
+ * A message that is leased to a consumer.
  *
  * @module
  */
@@ -22,67 +22,71 @@ import {
   withReason,
 } from "./settle_batch.ts";
 
-/** Settings of `nack()`. */
+/** Options for `nack()`. */
 export interface NackOptions {
   /**
-   * How long the message waits before it is delivered again; 0 is not at all. Parts of a millisecond are rounded up.
-   * @default {the queue's back-off}
+   * The delay before the message is redelivered; 0 redelivers it immediately. Rounded up to whole
+   * milliseconds.
+   * @default {the queue's backoff}
    */
   readonly delayMs?: number | undefined;
-  /** Why, for people: a text, or what was thrown. It is cut off after 1,024 bytes of UTF-8. */
+  /** A string or an error that explains the failure. Truncated to 1,024 bytes of UTF-8. */
   readonly reason?: unknown;
 }
 
-/** Settings of `release()`. */
+/** Options for `release()`. */
 export interface ReleaseOptions {
   /**
-   * How long the message waits before it is delivered again. Parts of a millisecond are rounded up.
-   * @default {0: whoever is free gets it at once}
+   * The delay before the message is redelivered. Rounded up to whole milliseconds.
+   * @default {0}
    */
   readonly delayMs?: number | undefined;
-  /** Why, for people: a text, or what was thrown. It is cut off after 1,024 bytes of UTF-8. */
+  /** A string or an error that explains the release. Truncated to 1,024 bytes of UTF-8. */
   readonly reason?: unknown;
 }
 
-/** A message that is published together with an ack. */
+/** A message that is published atomically with an ack. */
 export interface MessageToQueue<Body = string | Uint8Array> extends OutgoingMessage<Body> {
   /** The queue to publish to. */
   readonly queue: string;
-  /** Whether a queue that does not exist is created, with the default settings. @default {true} */
+  /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
 }
 
-/** Settings of `ack()`. */
+/** Options for `ack()`. */
 export interface AckOptions {
-  /** Messages to publish if the message is acked, and only then: up to 1,024, 8 MiB. */
+  /** Messages to publish atomically with the ack: up to 1,024 messages and 8 MiB. */
   readonly publish?: readonly MessageToQueue<MessageBody>[] | undefined;
   /**
-   * The answer, if the message is a request of `Queue.request()`; of others it is ignored. Text and bytes are sent as they
-   * are, `undefined` as an empty answer, anything else as JSON. Without `answer`, who has asked waits in vain.
+   * The reply, if the message is a request from `Queue.request()`; ignored otherwise. Strings and
+   * bytes are sent unchanged, `undefined` as an empty reply, anything else as JSON. If `answer` is
+   * omitted, the requester times out.
    */
   readonly answer?: unknown;
 }
 
-/** Where the cluster has stored a nack or a release, or why it has not. */
+/** The log position of a nack or a release, or the reason that it failed. */
 export interface NackResult extends AckResult {
   /**
-   * Why the cluster has not stored it, if it has not, as when the lease was over; `term` and `index`
-   * are 0 then. The message is delivered again all the same: another consumer has it already, or gets it when
-   * the lease ends.
+   * Set if the nack or release was not committed, for example because the lease had expired. `term`
+   * and `index` are then 0. The message is redelivered anyway, at the latest when its lease
+   * expires.
    */
   readonly failure?: FlowMQError;
 }
 
-/** Deliveries that are next to each other in one batch. */
+/** Consecutive deliveries in one settle batch. */
 export interface SettlePart {
   readonly deliveries: readonly Delivery[];
-  /** The position of the first one. */
+  /** The position of the first delivery in the batch. */
   readonly position: number;
-  /** The outcome of the batch. */
   readonly outcome: Promise<SettleOutcome>;
 }
 
-/** What a delivery needs of the consumer that has received it, in the life that the consumer was in then. */
+/**
+ * The consumer behind a delivery. `life` identifies the consumer's incarnation at the time of
+ * delivery.
+ */
 export interface DeliverySource {
   readonly partition: PartitionPlace;
   isCurrent(life: number): boolean;
@@ -116,29 +120,35 @@ const LEFT: SettleOptions = {
   reason: "its loop was left before it was settled, probably by an error",
 };
 
-/** A message that is leased to this consumer. Nobody else gets it until it is acked or nacked, or the lease expires. */
+/**
+ * A message that is leased to a consumer. It is not delivered to another consumer until it is
+ * nacked or released, or the lease expires.
+ */
 export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
-  /** Its place in the partition. */
+  /** The offset in the partition. */
   readonly offset: number;
-  /** Which delivery of the message this is: 1 for the first. */
+  /** The delivery attempt, starting at 1. */
   readonly deliveryCount: number;
   /** Term of the log entry that holds the message. */
   readonly term: number;
   /** Index of the log entry that holds the message. */
   readonly index: number;
-  /** When the message was published, by the clock of the leader, in milliseconds since the epoch. */
+  /** The publish time on the leader's clock, in milliseconds since the epoch. */
   readonly publishedAtMs: number;
   readonly #source: DeliverySource;
-  /** The life of the consumer in which it was delivered: see `PartitionConsumer`. */
+  /** The consumer's incarnation at the time of delivery; see `PartitionConsumer`. */
   readonly #life: number;
   /** Which of `ack()`, `nack()`, `release()` and `reject()` was called last, whatever the result. */
   #said: SettleOperation | undefined;
-  /** Whether that was an ack that publishes and has failed, for instance as a message to publish was too large. */
+  /**
+   * Whether that call was an ack with `publish` that failed, for example because a message was too
+   * large.
+   */
   #hasFailed = false;
   #observer: SettleObserver | undefined;
 
   /**
-   * Deliveries are made by consumers.
+   * Consumers create deliveries.
    *
    * @ignore
    */
@@ -164,7 +174,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     this.publishedAtMs = publishedAtMs;
   }
 
-  /** The queue's name. */
+  /** The queue name. */
   get queue(): string {
     return this.#source.partition.queue;
   }
@@ -175,23 +185,23 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Acks the message: once this has resolved, nobody gets it again.
+   * Acks the message. Once this resolves, the message is never redelivered.
    *
-   * You can publish messages with the ack. The cluster does both in one step, so they are published if and
-   * only if the message is acked, even if the connection breaks meanwhile. They arrive in their queues soon
-   * after this resolves.
+   * You can publish messages atomically with the ack: they are published if and only if the message
+   * is acked, even if the connection fails. They arrive in their queues shortly after this
+   * resolves.
    *
-   * @param options The messages to publish with the ack, and the answer to a request.
-   * @returns Where the ack is stored.
-   * @throws {TypeError} when `publish` is no array, or a message in it has a value of the wrong type, or JSON cannot hold
-   *   the answer.
-   * @throws {LeaseExpiredError} when the lease was over: the message goes to another consumer, and nothing
+   * @param options The messages to publish with the ack, and the reply to a request.
+   * @returns The log position of the ack.
+   * @throws {TypeError} when `publish` is not an array, one of its messages has a field of the
+   *   wrong type, or the reply is not JSON-serializable.
+   * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered, and nothing
    *   was published.
-   * @throws {RequestTimeoutError} when no answer comes in time; the message may be acked all the same.
-   * @throws {MessageTooLargeError} when a message to publish is over the broker's limit.
-   * @throws {QueueNotFoundError} when a queue to publish to does not exist, and `create` is false.
+   * @throws {RequestTimeoutError} when the request times out. The message may have been acked.
+   * @throws {MessageTooLargeError} when a message to publish exceeds the size limit.
+   * @throws {QueueNotFoundError} when a target queue does not exist and `create` is false.
    *
-   * @example Pass a result on
+   * @example Publish a result atomically with the ack
    * ```ts ignore
    * for await (const delivery of client.queue("orders").consume()) {
    *   await delivery.ack({ publish: [{ queue: "invoices", body: invoiceFor(delivery.json()) }] });
@@ -239,15 +249,16 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Gives the message back because it could not be handled now. After a pause it is delivered again, with a
-   * higher delivery count. The queue's settings say how long the pause is; it grows with each failure. After
-   * the last of `maxDeliveries` the message goes to the dead letters.
+   * Reports a failed attempt. The message is retried with a higher delivery count after the queue's
+   * backoff, which grows with each failure. After `maxDeliveries` failed attempts, it is
+   * dead-lettered.
    *
-   * This never throws, so you can call it in a `catch` block. When the lease is over or the cluster does not
-   * answer, the message is delivered again anyway. A delay that cannot be is left to the queue.
+   * This never throws, so it is safe in a `catch` block. If the lease has expired or the cluster
+   * does not respond, the message is redelivered anyway. An invalid delay falls back to the queue's
+   * backoff.
    *
-   * @param options How long the pause is, and why.
-   * @returns Where the nack is stored, or why it is not.
+   * @param options The retry delay and the reason.
+   * @returns The log position of the nack, or its `failure`.
    *
    * @example Usage
    * ```ts ignore
@@ -264,17 +275,17 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Gives the message back although nothing was wrong with it, for instance because a service has had too many
-   * requests. It is delivered again after the delay that you name. That is no failure: the message does not come
-   * nearer to the dead letters, and its next failure waits no longer. Its delivery count and its time to live go on. In
-   * a queue with `order: "key"`, the other messages of its key wait, too.
+   * Requeues the message without counting a failure, for example because a downstream service is
+   * rate limiting you. It is redelivered after the given delay. A release does not count toward
+   * `maxDeliveries` or increase the backoff, but the delivery count still increases and the TTL
+   * keeps running. In a queue with `order: "key"`, the other messages with the same key also wait.
    *
-   * Like `nack()`, this never throws. When the lease is over, the message has failed already, and is delivered again
-   * as after any lost lease: the delay does not count then, and `failure` in the result says so. While a node of the
-   * cluster is older than 0.3.0, a release counts as a failure.
+   * Like `nack()`, this never throws. If the lease has expired, the attempt has already failed: the
+   * delay is ignored, the message is retried as after any expired lease, and the result has a
+   * `failure`. While any node is older than 0.3.0, a release counts as a failure.
    *
-   * @param options How long the message waits, and why.
-   * @returns Where the release is stored, or why it is not.
+   * @param options The redelivery delay and the reason.
+   * @returns The log position of the release, or its `failure`.
    *
    * @example Usage
    * ```ts ignore
@@ -305,12 +316,14 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Gives the message up because nobody will ever be able to handle it: it goes to the dead letters at once.
+   * Dead-letters the message immediately, without retries. Use it for permanent failures. In a
+   * dead-letter queue, a rejected message is dropped.
    *
-   * @param reason Why, for people: a text, or what was thrown. It is cut off after 1,024 bytes of UTF-8.
-   * @returns Where the rejection is stored.
-   * @throws {LeaseExpiredError} when the lease was over already.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @param reason A string or an error that explains the rejection. Truncated to 1,024 bytes of
+   *   UTF-8.
+   * @returns The log position of the rejection.
+   * @throws {LeaseExpiredError} when the lease has expired.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   reject(reason?: unknown): Promise<AckResult> {
     return this.#observed(SettleOperation.reject, this.#reject(reason));
@@ -322,12 +335,12 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * Starts the lease again, with its full length. The client does this by itself while you hold a message;
-   * see `ConsumeOptions.extendForMs`.
+   * Renews the lease for its full duration. The client does this automatically for unsettled
+   * messages; see `ConsumeOptions.extendForMs`.
    *
-   * @returns Where the extension is stored.
-   * @throws {LeaseExpiredError} when the lease was over: the message goes to another consumer.
-   * @throws {RequestTimeoutError} when no answer comes in time.
+   * @returns The log position of the extension.
+   * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered.
+   * @throws {RequestTimeoutError} when the request times out.
    */
   extendLease(): Promise<AckResult> {
     return this.#source.settle(SettleOperation.extend, this, this.#life);
@@ -352,8 +365,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * What the application wants to become of the message; `undefined` if it has not said so, or could not publish with
-   * its ack.
+   * The settle operation that the application requested. `undefined` if there was none, or if its
+   * ack with `publish` failed.
    *
    * @ignore
    */
@@ -380,7 +393,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * The application will not handle this delivery: it goes back when the consumer detaches.
+   * Marks a delivery that the application will not handle. It is released when the consumer
+   * detaches.
    *
    * @ignore
    */
@@ -389,7 +403,8 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
-   * The application has left its loop at this message: that counts as a failure, unless the message is settled.
+   * Called when the application leaves its loop during this message. Counts as a failure unless the
+   * message is settled.
    *
    * @ignore
    */
@@ -403,12 +418,14 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
           "Ack or nack it, or call consumer.stop(), before leaving the loop.",
       );
     }
-    // Not by `nack()`: a batch that is acked later must not take this for the word of the application.
+    // Bypasses `nack()`, so that a later ack of the batch does not treat this as the application's
+    // own decision.
     this.#source.settle(SettleOperation.nack, this, this.#life, LEFT).catch(() => {});
   }
 
   /**
-   * Settles all deliveries that were not settled one by one. They may be of several partitions.
+   * Settles all deliveries that were not settled individually. They may belong to several
+   * partitions.
    *
    * @ignore
    */
@@ -417,7 +434,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     operation: SettleOperation,
     options: SettleOptions,
   ): SettlePart[] {
-    // Nearly always all are of one partition, and none was settled one by one.
+    // Fast path: all are from one partition, and none was settled individually.
     const [first] = deliveries;
     const isOfFirst = (one: Delivery) => one.#source === first!.#source && one.#said === undefined;
     if (first !== undefined && deliveries.every(isOfFirst)) {

@@ -1,29 +1,31 @@
 /**
- * Messages that have come, and that nobody has taken yet.
+ * Prefetched messages that the application has not taken yet.
  *
  * @module
  */
 
 import type { Delivery } from "./delivery.ts";
 
-/** Messages that were taken are dropped in runs of this length. */
+/** The array is compacted after this many messages were taken. */
 const takenMax = 1_024;
 
-/** See the module comment. */
 export class DeliveryBuffer {
   /**
-   * The place of a message that was taken is emptied. An old array keeps what it refers to alive until V8 searches the whole
-   * heap, even if nobody needs the array any more: V8 would copy each message several times.
+   * Taken slots are cleared. An array in the old generation keeps its elements alive until a full
+   * GC, even if the array is unreachable, so V8 would copy each message several times.
    */
   #deliveries: (Delivery | undefined)[] = [];
-  /** The index of the next one to be taken. */
+  /** The index of the next message to take. */
   #first = 0;
 
   push(delivery: Delivery): void {
     this.#deliveries.push(delivery);
   }
 
-  /** Takes the oldest message that is still leased, unless it is not wanted. Drops those whose leases are over. */
+  /**
+   * Takes the oldest message that is still leased, unless `isWanted` rejects it. Drops messages
+   * whose leases have ended.
+   */
   take(isWanted?: (delivery: Delivery) => boolean): Delivery | undefined {
     while (this.#first < this.#deliveries.length) {
       const delivery = this.#deliveries[this.#first]!;

@@ -1,24 +1,26 @@
 /**
- * Makes a text of whatever was thrown, for those who look at a message that failed.
+ * Converts any thrown value into the reason string of a failed message.
  *
- * A handler gives a message back where something else has just gone wrong. If that threw an error of its own,
- * the first one would be lost, and the worker with it. So each value has a text.
+ * This runs while the application is handling an error. Throwing here would hide that error and
+ * crash the worker, so every value must convert.
  *
  * @module
  */
 
 import { reasonBytesMax, utf8Length } from "../../wire/mod.ts";
 
-/** An error may have others behind it, and those too. */
+/** The maximum depth of nested causes. */
 const depthMax = 5;
 
-/** The text for a value, cut off where it is too long; `undefined` if there is no value. */
+/**
+ * Returns the reason for a value, truncated if necessary; `undefined` for `null` or `undefined`.
+ */
 export function reasonOf(value: unknown): string | undefined {
   if (value === undefined || value === null) return undefined;
   try {
     return cut(textOf(value, 0));
   } catch {
-    // It has a toString() that fails, or the like.
+    // For example, `toString()` threw.
     return "an error that has no text";
   }
 }
@@ -67,12 +69,12 @@ function textOf(value: unknown, depth: number): string {
       (_name, part) => hasMessage(part) ? textOf(part, depth + 1) : part,
     );
   } catch {
-    // It has a bigint, or goes in circles.
+    // The value contains a bigint or a cycle.
     return String(value);
   }
 }
 
-/** Whether it tells what went wrong, as each error does, whichever realm and class it is of. */
+/** Whether a value looks like an error, whatever its realm or class. */
 export function hasMessage(value: unknown): value is Error {
   return typeof value === "object" && value !== null && "message" in value &&
     typeof value.message === "string";
@@ -80,7 +82,7 @@ export function hasMessage(value: unknown): value is Error {
 
 function textOfError(error: Error, depth: number): string {
   const { message, name, cause } = error;
-  // Node tells so that it could reach none of the addresses of a host: without a message.
+  // Node throws an `AggregateError` without a message when all addresses of a host fail.
   const { errors } = error as Partial<AggregateError>;
   const isLast = depth >= depthMax;
   const parts = message === "" && Array.isArray(errors) && !isLast
@@ -94,7 +96,7 @@ function textOfError(error: Error, depth: number): string {
   return text.includes(behind) ? text : `${text}: ${behind}`;
 }
 
-/** The beginning of a reason, as far as it fits. */
+/** Truncates a reason to `reasonBytesMax`. */
 function cut(reason: string): string {
   const text = reason.toWellFormed();
   if (utf8Length(text) <= reasonBytesMax) return text;

@@ -1,5 +1,5 @@
 /**
- * Checks messages that have come by the schema of their queue.
+ * Validates received messages against their queue's schema.
  *
  * @module
  */
@@ -10,16 +10,17 @@ import { MessageInvalidError, type MessageSchema } from "../typed/message_schema
 import type { Delivery } from "./delivery.ts";
 import type { ReceivedMessage } from "./received_message.ts";
 
-/** What becomes of a message that nobody gets to see, and why. */
+/** How to settle a message that failed validation, and why. */
 export interface Refusal {
   readonly operation: "reject" | "nack";
   readonly reason: unknown;
 }
 
 /**
- * Checks a message that a consumer holds, and sets its value.
+ * Validates a delivery and sets its value.
  *
- * @returns Whether it fits. If it does not, it is settled, and the application must not see it.
+ * @returns Whether it is valid. An invalid delivery is settled here, and must not reach the
+ *   application.
  */
 export async function fits<Value>(
   core: ClientCore,
@@ -30,17 +31,17 @@ export async function fits<Value>(
   if (refusal === undefined) return true;
   const { operation, reason } = refusal;
   const settling = operation === "nack" ? delivery.nack({ reason }) : delivery.reject(reason);
-  // If that fails, the message comes again, and is checked again.
+  // If settling fails, the message is redelivered and validated again.
   settling.catch(() => {});
   return false;
 }
 
 /**
- * Checks a message, and sets its value if it fits.
+ * Validates a message, and sets its value if it is valid.
  *
- * @returns Why it does not fit, if so. A message that is wrong stays so: it goes to the dead letters. But if the schema
- *   itself has failed, as one may that asks a database, the message comes again. So it does in a queue for dead letters,
- *   which drops what is rejected.
+ * @returns How to settle a message that failed. An invalid message is rejected, since a retry
+ *   cannot help. It is nacked instead if the schema itself threw (it may query a database), or if
+ *   this is a dead-letter queue, where a reject drops the message.
  */
 export async function refusalOf<Value>(
   core: ClientCore,
@@ -62,7 +63,7 @@ async function settingsOf(core: ClientCore, queue: string) {
   try {
     return (await core.queues.find(queue)).settings;
   } catch {
-    // Rather once too often than gone.
+    // When in doubt, redeliver rather than risk dropping the message.
     return { forDeadLetters: true };
   }
 }

@@ -1,38 +1,41 @@
 /**
- * The messages that a consumer of a partition holds, as far as it knows: their offsets, and the delivery count of each.
+ * The messages that a partition consumer believes it has leased: offsets and delivery counts.
  *
- * A message may be held, lost and held again, with another delivery count. So whoever lets one go says which delivery is
- * over.
+ * A message can be leased, lost and leased again with a higher delivery count, so removal must name
+ * the delivery.
  *
- * Each delivery has a row, in the order of arrival. Mostly offsets rise, and messages are taken and settled in that order.
- * Then each row is found without a search. A `Map` would take a tenth of a fast consumer's time, so there is one only for
- * the other cases.
+ * Each delivery has a row, in arrival order. Offsets usually increase, and messages are usually
+ * taken and settled in that order, so rows are found without a search. A `Map` would cost a fast
+ * consumer 10% of its time, so it is only the fallback.
  *
  * @module
  */
 
-/** No row; and the offset in a row whose delivery is over. */
+/** Means "no row", and marks the offset of a removed row. */
 const NONE = -1;
 
-/** So many rows are tried before a search: a message for which somebody waits is taken without a look at its row. */
+/**
+ * The number of rows to probe before searching. A message handed straight to a waiter skips its row
+ * lookup.
+ */
 const NEAR = 4;
 
-/** There may always be this many rows of deliveries that are over. */
+/** The number of removed rows that never triggers compaction. */
 const OVER_MIN = 64;
 
-/** Delivery counts by offset. What came first is the first. */
+/** Delivery counts by offset, in arrival order. */
 export class HeldMessages implements Iterable<[offset: number, deliveryCount: number]> {
   readonly #offsets: number[] = [];
   readonly #deliveryCounts: number[] = [];
-  /** How many rows there are; the arrays may be longer. */
+  /** The number of rows in use. The arrays may be longer. */
   #end = 0;
   #size = 0;
   #highestOffset = NONE;
   /** The row of the oldest message, which is likely to be settled next. */
   #oldest = 0;
-  /** The row behind the one that was found last, which is likely to be taken next. */
+  /** The row after the last one found, which is likely to be taken next. */
   #next = 0;
-  /** By offset: the newest of the rows before `#indexed`. */
+  /** Maps an offset to its newest row before `#indexed`. */
   #rows: Map<number, number> | undefined;
   #indexed = 0;
 
@@ -40,13 +43,13 @@ export class HeldMessages implements Iterable<[offset: number, deliveryCount: nu
     return this.#size;
   }
 
-  /** The delivery count of a message, `undefined` where it is not held. */
+  /** Returns the delivery count of a message, or `undefined` if it is not leased. */
   get(offset: number): number | undefined {
     const row = this.#find(offset);
     return row === NONE ? undefined : this.#deliveryCounts[row];
   }
 
-  /** Notes a delivery that has come. Gives `false` if it is held already. */
+  /** Records a delivery. Returns `false` for a duplicate. */
   receive(offset: number, deliveryCount: number): boolean {
     if (offset > this.#highestOffset) this.#highestOffset = offset;
     else {
@@ -60,13 +63,13 @@ export class HeldMessages implements Iterable<[offset: number, deliveryCount: nu
     return true;
   }
 
-  /** A delivery is over. The message may be held again already. */
+  /** Removes a delivery, unless a newer delivery of the message has replaced it. */
   letGo(offset: number, deliveryCount: number): void {
     const row = this.#find(offset);
     if (row !== NONE && this.#deliveryCounts[row] === deliveryCount) this.#remove(row);
   }
 
-  /** Forgets the oldest, where there are more than so many. */
+  /** Drops the oldest deliveries until at most `countMax` remain. */
   dropOldest(countMax: number): void {
     while (this.#size > countMax) this.#remove(this.#oldest);
   }
@@ -75,7 +78,7 @@ export class HeldMessages implements Iterable<[offset: number, deliveryCount: nu
     this.dropOldest(0);
   }
 
-  /** Goes over the messages, the oldest first. None may be let go meanwhile. */
+  /** Iterates oldest first. Do not remove messages during the iteration. */
   *[Symbol.iterator](): Generator<[offset: number, deliveryCount: number]> {
     for (let row = this.#oldest; row < this.#end; row++) {
       const offset = this.#offsets[row]!;
@@ -115,7 +118,7 @@ export class HeldMessages implements Iterable<[offset: number, deliveryCount: nu
     if (this.#end > 4 * this.#size + OVER_MIN) this.#compact();
   }
 
-  /** Forgets the rows of deliveries that are over. */
+  /** Discards removed rows. */
   #compact(): void {
     const offsets = this.#offsets;
     let kept = 0;

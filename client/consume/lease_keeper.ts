@@ -1,23 +1,22 @@
 /**
- * Extends the leases of messages that take long.
+ * Extends the leases of long-running messages.
  *
- * Every third of a lease there is a round. It extends the leases of the messages that the round before had
- * seen, too. Messages that are new since then have two thirds of their lease left, and are nearly always
- * settled by the next round. So a consumer that keeps up sends nothing but acks.
+ * A round runs every third of a lease, and extends the messages that the previous round also saw.
+ * Newer messages have two thirds of their lease left and are nearly always settled before the next
+ * round, so a consumer that keeps up sends only acks.
  *
  * @module
  */
 
 import type { HeldMessages } from "./held_messages.ts";
 
-/** A message as a round has seen it. */
 interface Aged {
   readonly deliveryCount: number;
   /** How many rounds have seen it. */
   readonly rounds: number;
 }
 
-/** For how many messages the keeper remembers that it has stopped extending them. */
+/** The maximum size of `#tooOld`. */
 const tooOldMax = 1_000;
 
 /** Decides which leases to extend, and when. */
@@ -26,19 +25,19 @@ export class LeaseKeeper {
   readonly #roundsMax: number;
   readonly #extendForMs: number;
   #nextMs = 0;
-  /** The newest messages that were held for too long: offset to delivery count. */
+  /** The most recent messages that outlived `extendForMs`: offset to delivery count. */
   readonly #tooOld = new Map<number, number>();
-  /** The messages that the last round has seen. */
+  /** The messages seen by the last round. */
   #aged = new Map<number, Aged>();
 
-  /** `extendForMs` is about how long the lease of one message is extended. */
+  /** `extendForMs` is approximately how long one message's lease is extended. */
   constructor(leaseMs: number, extendForMs: number) {
     this.#extendForMs = extendForMs;
     this.#intervalMs = leaseMs / 3;
     this.#roundsMax = extendForMs / this.#intervalMs;
   }
 
-  /** Holds a round if it is time for one, and returns the offsets of the leases to extend. */
+  /** Runs a round if one is due, and returns the offsets of the leases to extend. */
   due(nowMs: number, held: HeldMessages): number[] {
     if (nowMs < this.#nextMs || held.size === 0) return [];
     this.#nextMs = nowMs + this.#intervalMs;
@@ -55,7 +54,7 @@ export class LeaseKeeper {
     return due;
   }
 
-  /** Why a lease is over, if the reason is that the client has stopped extending it. */
+  /** Explains an expired lease, if it expired because the client stopped extending it. */
   whyOver(offset: number, deliveryCount: number): string | undefined {
     if (this.#tooOld.get(offset) !== deliveryCount) return undefined;
     return `the consumer extends leases for ${this.#extendForMs} ms, and extendForMs sets that`;

@@ -24,15 +24,14 @@ import type { MessageBody } from "../typed/message_body.ts";
 
 const messageNames: OptionNames<MessageToQueue> = ["queue", "create", "body", ...propertyNames];
 
-/** After this time the client asks again which partitions a queue has, in milliseconds. */
+/** The maximum age of a cached partition list. */
 const placeAgeMsMax = 1_000;
 
 /**
- * Prepares messages. It chooses the partitions once, so that a message goes to the same one however often it
- * is sent.
+ * Chooses each partition once, so that a retry sends the message to the same partition.
  *
- * @throws {RangeError} when there are too many, or a key is too long.
- * @throws {MessageTooLargeError} when one is over the limit of the broker or of its queue.
+ * @throws {RangeError} when there are too many messages, or a key is too long.
+ * @throws {MessageTooLargeError} when a message exceeds the size limit of the broker or its queue.
  * @throws {QueueNotFoundError} when a queue does not exist, and `create` is false.
  */
 export async function prepareMessages(
@@ -60,11 +59,12 @@ export async function prepareMessages(
   const targets: TransferTarget[] = [];
   for (const [i, { queue, create = true }] of outgoing.entries()) {
     if (isReplyQueue(queue)) {
-      // It has one partition. If nobody waits for the answer any more, it is gone: the ack counts all the same.
+      // A reply queue has one partition. If the requester has left, the queue is deleted, and the
+      // ack still succeeds.
       targets.push({ queue, partition: 0 });
       continue;
     }
-    // Older info may be from before the queue grew, or was deleted.
+    // Older info may predate new partitions or a deletion.
     core.queues.forget(queue, placeAgeMsMax);
     const { partitions, settings: { messageBytesMax } } = create
       ? await core.queues.findOrCreate(queue)

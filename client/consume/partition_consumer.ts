@@ -1,17 +1,16 @@
 /**
- * A consumer of one partition: attaches, receives messages, and settles them.
+ * Consumes one partition: attaches, receives messages and settles them.
  *
- * The cluster knows which messages this consumer holds, and the consumer knows it, too. After a lost
- * connection it attaches again and tells what it holds; the cluster then sends only what is missing. A
- * message that comes twice all the same is recognised by its offset and delivery count, and dropped. Acks
- * without an answer are sent again: acking twice does no harm.
+ * Both the cluster and the consumer track the leased messages. After a reconnect, the consumer
+ * reattaches with its list, and the cluster sends only what is missing. Duplicates are detected by
+ * offset and delivery count, and dropped. Unconfirmed acks are resent, because acks are idempotent.
  *
- * If the cluster has forgotten the session, all leases are lost. Then a new life of this consumer begins.
- * Deliveries of an earlier life cannot be settled any more, and those that the application has not taken yet
- * are dropped.
+ * If the session has expired, all leases are lost and the consumer starts a new incarnation
+ * (`life`). Deliveries from an earlier incarnation can no longer be settled, and buffered ones are
+ * dropped.
  *
- * When the partition moves to another shard, the answer to the next attach says so. The consumer then goes on
- * there, and keeps what it holds.
+ * When the partition moves to another shard, the next attach response reports it. The consumer
+ * continues there and keeps its leases.
  *
  * @module
  */
@@ -55,21 +54,20 @@ import {
 } from "./settle_batch.ts";
 import { Settler, type SettlerEvents } from "./settler.ts";
 
-/** What a consumer of a partition tells the consumer of the queue. */
+/** Callbacks from a partition consumer to the queue consumer. */
 export interface PartitionConsumerEvents {
-  /** A message has come. */
   received(delivery: Delivery): void;
-  /** Nothing more is ready in this partition. */
+  /** The partition has no more ready messages. */
   drained(consumer: PartitionConsumer): void;
-  /** The messages that it held are ready again, so the partition is not drained, whatever was said before. */
+  /** The consumer's leased messages are ready again, which cancels an earlier `drained`. */
   returned(consumer: PartitionConsumer): void;
-  /** The partition cannot be consumed any more. */
+  /** The partition can no longer be consumed. */
   failed(consumer: PartitionConsumer, error: FlowMQError): void;
-  /** The queue has this many partitions now. */
+  /** The queue has gained partitions. */
   grown(partitionCount: number): void;
 }
 
-/** Why a consumer gives back what it holds; for the error of an ack that comes after that. */
+/** Why a consumer released its leases. Appears in the error of a later ack. */
 export interface LeaseEnd {
   readonly detail: string;
   readonly cause?: unknown;
@@ -77,55 +75,55 @@ export interface LeaseEnd {
 
 /** The part of the queue consumer's prefetch that one partition gets. */
 export interface ConsumerShare {
-  /** How many messages it may hold at once. */
   readonly prefetch: number;
-  /** How many partitions the queue has, as far as the client knows. */
+  /** The last known partition count of the queue. */
   readonly partitionCount: number;
 }
 
-/** Settings of a consumer of a partition. */
 export interface PartitionConsumerOptions {
-  /** How many messages it may hold at once. */
   readonly share: ConsumerShare;
-  /** Whether the cluster says when nothing is ready. */
+  /** Whether the cluster reports when no message is ready. */
   readonly drain: boolean;
-  /** How long a lease lasts; `undefined` to follow the queue's settings. */
+  /** The lease duration, or `undefined` to follow the queue's setting. */
   readonly leaseMs: number | undefined;
-  /** Decides which leases to extend. */
   readonly keeper: LeaseKeeper;
 }
 
-/** See the module comment. */
 export class PartitionConsumer implements SessionMember, PushTarget, SettlerEvents {
-  /** The partition that it consumes. */
   partition: PartitionPlace;
   readonly #core: ClientCore;
   #session: Session;
   readonly #options: PartitionConsumerOptions;
   readonly #events: PartitionConsumerEvents;
   readonly #held = new HeldMessages();
-  /** While it lingers: delivery counts by offset of the leased messages that the application will never get. */
+  /**
+   * While lingering: delivery counts by offset of leased messages that will never reach the
+   * application.
+   */
   #surplus: Map<number, number> | undefined;
   #share: ConsumerShare;
   #consumerId: number;
   #life = 1;
   readonly #settler: Settler;
-  /** How many acks that publish are still being prepared, and so are not in a batch yet. */
+  /** The number of acks with `publish` that are being prepared and are not in a batch yet. */
   #preparing = 0;
-  /** Whether it is just asking if the partition still exists. */
+  /** Set while checking whether the partition still exists. */
   #isInQuestion = false;
   #state: "open" | "lingering" | "closing" | "closed" = "open";
-  /** Why it was closed, if the application has closed it. */
+  /** Why the application closed the consumer, if it did. */
   #end: LeaseEnd | undefined;
-  /** While it lingers: the connection on which nothing more can come that was sent before it said so. */
+  /**
+   * While lingering: the connection on which all deliveries sent under the old prefetch have
+   * arrived.
+   */
   #quietOn: Connection | undefined;
-  /** The connection on which it has asked to be detached. */
+  /** The connection on which the detach request was sent. */
   #detachingOn: Connection | undefined;
-  /** The shard that the partition lives in, as far as it knows. */
+  /** The partition's last known shard. */
   #home: number;
   #onClosed: (() => void)[] = [];
 
-  /** Makes a consumer; it attaches as soon as its session is ready. */
+  /** The consumer attaches as soon as its session is ready. */
   constructor(
     core: ClientCore,
     partition: PartitionPlace,
@@ -144,33 +142,36 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#session.add(this);
   }
 
-  /** Whether an ack or the like waits for its answer. */
+  /** Whether a settle is awaiting its response. */
   get isSettling(): boolean {
     return this.#settler.isBusy || this.#preparing > 0;
   }
 
-  /** Whether messages can come: not while there is no leader, or no way to it. */
+  /** False while the shard has no leader or the leader is unreachable. */
   get isConnected(): boolean {
     return this.#session.connection !== undefined;
   }
 
-  /** Whether a delivery of this life can still be settled. */
+  /** Whether deliveries from this incarnation can still be settled. */
   isCurrent(life: number): boolean {
     return life === this.#life && (this.#state === "open" || this.#state === "lingering");
   }
 
-  /** Whether a delivery of this life is still leased, as far as the client knows. */
+  /** Whether a delivery is still leased, as far as the client knows. */
   holds(life: number, { offset, deliveryCount }: Delivery): boolean {
     return this.isCurrent(life) && this.#held.get(offset) === deliveryCount;
   }
 
-  /** The application will not get this delivery: it goes back when the consumer detaches. */
+  /**
+   * Marks a delivery that will not reach the application. It is released when the consumer
+   * detaches.
+   */
   letGo({ offset, deliveryCount }: Delivery): void {
     this.#held.letGo(offset, deliveryCount);
     if (this.#state === "lingering" && this.#held.size === 0) void this.close();
   }
 
-  /** Acks a delivery, nacks it, and so on; see `Delivery`. */
+  /** Settles or extends a delivery; see `Delivery`. */
   settle(
     operation: SettleOperation,
     delivery: Delivery,
@@ -206,12 +207,11 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     return parts;
   }
 
-  /** Whether deliveries of this life cannot be settled any more. */
   #isTooLate(life: number): boolean {
     return this.#core.isClosed || !this.isCurrent(life);
   }
 
-  /** Why a delivery cannot be settled any more. */
+  /** The error for a delivery that can no longer be settled. */
   #tooLate({ offset }: Delivery): FlowMQError {
     if (this.#core.isClosed) return new ClientClosedError();
     return new LeaseExpiredError(this.partition.queue, this.partition.number, offset, this.#end);
@@ -227,7 +227,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     return batch.result(batch.add(offset, deliveryCount));
   }
 
-  /** Acks a delivery and publishes messages in one step; see `Delivery`. */
+  /** Acks a delivery and publishes messages atomically; see `Delivery`. */
   async ackAndPublish(
     delivery: Delivery,
     life: number,
@@ -238,7 +238,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#preparing++;
     try {
       const prepared = await prepareMessages(this.#core, messages);
-      // If the consumer is closing, `close()` waits for this ack: it was begun before.
+      // If the consumer is closing, `close()` waits for this ack, because it started earlier.
       const isOver = life !== this.#life || this.#state === "closed";
       if (this.#core.isClosed || isOver) throw this.#tooLate(delivery);
       result = this.#settler.ackAndPublish(delivery, prepared, this.#consumerId);
@@ -249,7 +249,10 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     return await result;
   }
 
-  /** Waits for the answers to all acks, then detaches. Resolves when the cluster has done it, or forgot the session. */
+  /**
+   * Waits for all pending acks, then detaches. Resolves when the cluster confirms or the session
+   * expires.
+   */
   close(end?: LeaseEnd): Promise<void> {
     if (this.#state === "closed") return Promise.resolve();
     this.#end ??= end;
@@ -262,12 +265,15 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     return closed;
   }
 
-  /** Takes no more messages, and closes when all that it holds are settled. Resolves then. */
+  /**
+   * Stops receiving messages, and closes once all leased messages are settled. Resolves when
+   * closed.
+   */
   linger(): Promise<void> {
     if (this.#state === "open") {
       this.#state = "lingering";
       if (this.#held.size === 0) return this.close();
-      // Attached with a prefetch of 1, it gets nothing more as long as it holds a message.
+      // With a prefetch of 1, nothing more is delivered while the consumer has a lease.
       const connection = this.#session.connection;
       if (connection !== undefined) void this.#attach(connection);
     }
@@ -275,13 +281,13 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     return new Promise((resolve) => this.#onClosed.push(resolve));
   }
 
-  /** Ends the consumer without telling the cluster: the client is being closed. */
+  /** Ends the consumer without notifying the cluster, because the client is closing. */
   abandon(): void {
     this.#settler.fail((_offset, maybeApplied) => new ClientClosedError({ maybeApplied }));
     this.#finish();
   }
 
-  /** Extends leases, and fails acks that are late; runs ten times a second. */
+  /** Extends leases and times out acks. Runs ten times per second. */
   sweep(nowMs: number): void {
     this.#extendLeases(nowMs);
     this.#settler.sweep(nowMs);
@@ -305,7 +311,10 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#lessToSettle();
   }
 
-  /** The application is done with these messages. Extending their leases would only keep them from others. */
+  /**
+   * The application is done with these messages, so extending their leases would only delay
+   * redelivery.
+   */
   #letLeasesEnd({ offsets, deliveryCounts }: SettleBatch): void {
     for (const [i, offset] of offsets.entries()) {
       this.#options.keeper.letEnd(offset, deliveryCounts[i]!);
@@ -339,19 +348,20 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   }
 
   attaching(): void {
-    // Deliveries come over a connection only once the session is attached there.
+    // Deliveries arrive on a connection only after the session is attached there.
   }
 
   ready(): void {
     const connection = this.#session.connection!;
     if (this.#state === "open" || this.#state === "lingering") void this.#attach(connection);
-    // Settling works by the leases in the log: it does not have to wait for the answer to the attach.
+    // Settles are checked against the leases in the log, so they need not wait for the attach
+    // response.
     this.#settler.sendAgain(connection);
     this.#detachWhenSettled();
   }
 
   down(): void {
-    // Unanswered batches are sent again when the session is ready.
+    // Unconfirmed batches are resent when the session is ready.
   }
 
   forgotten(error: FlowMQError): void {
@@ -361,8 +371,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   }
 
   /**
-   * Attaches again once the partition is known to exist. A cluster that has forgotten the session may be a
-   * new one, in which the partition's number belongs to another queue.
+   * Reattaches after confirming that the partition exists. A cluster that does not know the session
+   * may be a new cluster, where the same partition id belongs to another queue.
    */
   async #look(): Promise<void> {
     const { queue, partitionId } = this.partition;
@@ -390,14 +400,14 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   }
 
   delivered(connection: Connection, payload: Uint8Array): void {
-    // The session has moved to another connection: the messages come there once more, and may be acked by
-    // now.
+    // The session has moved to another connection. These messages are resent there, and may already
+    // be acked.
     if (this.#session.connection !== connection) return;
-    // An old leader, paused and deposed meanwhile, does not know what was acked since then.
+    // A leader that was paused and deposed does not know about later acks.
     if (isFromFormerLeader(payload, this.#session.term)) return;
-    // It got this message with a prefetch of 1, so the cluster knows that it holds nothing any more: close
-    // now, which gives the message back. Messages sent before the prefetch changed do not prove that. They go
-    // back later.
+    // A delivery under a prefetch of 1 proves that the consumer has no other lease, so close now,
+    // which releases the message. Messages sent before the prefetch changed prove nothing, and are
+    // released later.
     if (this.#state === "lingering" && this.#quietOn === connection) void this.close();
     if (this.#state === "lingering") {
       visitDeliveries(payload, (offset, deliveryCount) => {
@@ -424,9 +434,9 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
         ),
       );
     });
-    // A consumer that never settles gets the same messages again and again, and others in between. It cannot hold
-    // messages that are older than several times its prefetch, so forget them. The first prefetch counts: when the queue
-    // grows the share becomes smaller, but the consumer keeps what it holds.
+    // A consumer that never settles keeps receiving messages, so this list must be bounded. Entries
+    // older than several times the prefetch cannot still be leased. Use the initial prefetch: the
+    // share shrinks when partitions are added, but existing leases remain.
     this.#held.dropOldest(Math.max(1_000, 4 * this.#options.share.prefetch));
   }
 
@@ -440,7 +450,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     if (partitionId === this.partition.partitionId) this.#events.grown(partitionCount);
   }
 
-  /** Attaches again with another share of the prefetch. */
+  /** Reattaches with a new share of the prefetch. */
   shareAnew(share: ConsumerShare): void {
     this.#share = share;
     const connection = this.#session.connection;
@@ -502,7 +512,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
       );
       this.#goHome();
       if (!isLingering || this.partition.shard !== shard) return;
-      // Messages sent under the old prefetch come before the answer to the next request. So ask anything.
+      // Use any request as a barrier: messages sent under the old prefetch arrive before its
+      // response.
       await connection.request({ kind: "queueStats", partitionIds: [] }, shard);
       this.#quietOn = connection;
     } catch (thrown) {
@@ -515,17 +526,17 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     }
   }
 
-  /** An ack or the like waits no longer for its answer. */
+  /** Called when a settle is no longer pending. */
   #lessToSettle(): void {
     this.#goHome();
     this.#detachWhenSettled();
   }
 
-  /** If the partition has moved, goes on in its new shard, with all that it holds. */
+  /** Follows a moved partition to its new shard, keeping all leases. */
   #goHome(): void {
     const { queue, shard } = this.partition;
     if (this.#home === shard || this.#state === "closed") return;
-    // Otherwise the next attach tells again where the partition is.
+    // If that is not possible now, the next attach reports the new shard again.
     if (this.#session.connection === undefined || !this.#settler.isRepeatable) return;
     this.#core.queues.forget(queue);
     this.#session.remove(this);
@@ -535,7 +546,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#session.add(this);
   }
 
-  /** The partition cannot be consumed any more. */
+  /** Handles a permanent failure of the partition. */
   #fail(error: FlowMQError): void {
     if (this.#state === "closed") return;
     const isEndedByUser = this.#state === "closing";
@@ -563,7 +574,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     } catch (thrown) {
       const error = asFlowMQError(thrown);
       if (needsAttach(error)) {
-        // Try again when the session is ready. Otherwise the cluster would go on sending messages here.
+        // Retry when the session is ready. Otherwise the cluster would keep delivering here.
         this.#detachingOn = undefined;
         this.#session.disturb(connection, error);
         return;
@@ -572,7 +583,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#finish();
   }
 
-  /** Ends the consumer: it is not attached any more. */
+  /** Cleans up once the consumer is no longer attached. */
   #finish(): void {
     if (this.#state === "closed") return;
     this.#state = "closed";
@@ -583,7 +594,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     for (const resolve of this.#onClosed.splice(0)) resolve();
   }
 
-  /** Begins a new life: other consumers get the messages that it held. */
+  /** Starts a new incarnation. The messages that were leased are redelivered. */
   #loseLeases(cause: FlowMQError): void {
     this.#settler.seal();
     this.#life++;

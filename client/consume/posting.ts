@@ -1,8 +1,8 @@
 /**
- * Acks that publish messages, on their way in one command.
+ * A group of acks with `publish`, sent as one command.
  *
- * The cluster carries out all of them or none. If it has refused, only one of them may be to blame: its lease is lost, or
- * it publishes to a queue that it may not use. So each is sent once more by itself then.
+ * The cluster applies all of them or none. A rejection may be caused by just one (a lost lease, or
+ * a missing permission for its target queue), so each is then resent individually.
  *
  * @module
  */
@@ -10,19 +10,20 @@
 import { PublishArena, PublishBatch, type TransferTarget } from "../../wire/mod.ts";
 import { clientLimits } from "../common/options.ts";
 
-/** Encoded messages, and where each of them goes. */
+/** Encoded messages and their targets. */
 export interface PreparedMessages {
   readonly targets: readonly TransferTarget[];
   readonly messages: PublishBatch;
 }
 
-/** Where these messages are encoded. With an arena for each ack, the garbage collector would have much to do. */
+/** Shared by all acks, because an arena per ack would cause heavy garbage collection. */
 export const postingArena: PublishArena = new PublishArena(64 * 1024);
 
-/** How many messages go along with each other: more would find no room in an outbox that is nearly full. */
+/**
+ * The maximum number of messages in a shared command. More might not fit into a nearly full outbox.
+ */
 const countSoft = 256;
 
-/** See the module comment. */
 export class Posting {
   /** The messages of each ack. */
   readonly parts: PreparedMessages[] = [];
@@ -30,11 +31,10 @@ export class Posting {
   #bytes = 0;
 
   constructor(
-    /** The number of the command in its session; see `SettleNumbers`. */
+    /** The command's sequence number in its session; see `SettleNumbers`. */
     readonly sequence: number,
   ) {}
 
-  /** Whether another ack can join. */
   hasRoomFor({ targets, messages }: PreparedMessages): boolean {
     return this.#count + targets.length <= countSoft &&
       this.#bytes + messages.bytes <= clientLimits.batchBytesMax;

@@ -1,5 +1,5 @@
 /**
- * A message that came from a broker.
+ * The base class of received messages.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import {
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 
-/** Stands for a value that has not been decoded yet. */
+/** A placeholder for a value that has not been decoded yet. */
 class UnreadValue {
   constructor(readonly read: (message: ReceivedMessage) => unknown) {}
 }
@@ -56,12 +56,12 @@ export function decodeText(message: { readonly id: string }, body: Uint8Array): 
   }
 }
 
-/** A message that came from a broker. It is decoded when you ask for its parts. */
+/** A message received from the broker. Its fields are decoded on first access. */
 export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   abstract readonly queue: string;
   abstract readonly partition: number;
   abstract readonly offset: number;
-  /** When the message was published, by the clock of the leader, in milliseconds since the epoch. */
+  /** The publish time on the leader's clock, in milliseconds since the epoch. */
   abstract readonly publishedAtMs: number;
   readonly #memory: MessageMemory;
   readonly #start: number;
@@ -71,7 +71,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   #value: unknown = unread;
 
   /**
-   * Messages come from consumers and from `Queue.peek()`.
+   * Consumers and `Queue.peek()` create received messages.
    *
    * @ignore
    */
@@ -81,40 +81,41 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
     this.#end = end;
   }
 
-  /** Its id, as in `orders/0/17`. */
+  /** The message id, such as `orders/0/17`. */
   get id(): string {
     return formatMessageId(this);
   }
 
-  /** When the message was published, by the clock of the leader. */
+  /** The publish time on the leader's clock. */
   get publishedAt(): Date {
     return new Date(this.publishedAtMs);
   }
 
-  /** The key that it was published with, if any. */
+  /** The message key, if any. */
   get key(): string | undefined {
     return this.#decoded.key;
   }
 
-  /** The headers that it was published with; empty if there were none. */
+  /** The message headers. Empty if there are none. */
   get headers(): MessageHeaders {
     return this.#decoded.headers;
   }
 
   /**
-   * The options that it was published with: delay, time, time to live, priority and `unique`, as far as it
-   * has them.
+   * The options that the message was published with: delay, due time, TTL, priority and
+   * deduplication key (`unique`).
    */
   get options(): MessageOptions {
     return this.#decoded.options;
   }
 
   /**
-   * The body. It may share its memory with the bodies of messages that came at the same time: copy it with `slice()`
-   * before you transfer it to another thread while you hold others, or keep it for long.
+   * The raw body. It may share its buffer with other messages that arrived together. Copy it with
+   * `slice()` before you keep it for long, or transfer it to another thread while you still use
+   * other bodies.
    */
   get body(): Uint8Array {
-    // One that was transferred is empty.
+    // A transferred buffer has length 0.
     if (this.#body === undefined || this.#body.length === 0) {
       this.#body = this.#memory.handOut(this.#bodyStart, this.#end);
     }
@@ -122,10 +123,10 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   }
 
   /**
-   * What the message says. If the queue was given a schema, this is what the schema has made of the message. Otherwise it is
-   * the value that the body stands for as JSON, or its text if it is no JSON, or its bytes if it is no text either. So the
-   * text `42` is the number 42: {@linkcode text} gives the text in any case. The reply to a request keeps the type that
-   * the worker returned.
+   * The decoded body. With a schema, this is the schema's output. Otherwise it is the parsed JSON,
+   * or a string if the body is not JSON, or bytes if it is not UTF-8. The string `42` therefore
+   * becomes the number 42: use {@linkcode text} to always get a string. The reply to a request
+   * keeps the type that the worker returned.
    */
   get value(): Value {
     if (this.#value instanceof UnreadValue) this.#value = this.#value.read(this);
@@ -133,7 +134,7 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   }
 
   /**
-   * Sets what the schema of the queue has made of the message.
+   * Stores the schema's output as the value.
    *
    * @ignore
    */
@@ -155,22 +156,22 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   }
 
   /**
-   * The body as text.
+   * Decodes the body as UTF-8.
    *
    * @returns The text.
    * @throws {TypeError} when the body is not UTF-8.
    */
   text(): string {
-    // Reading text costs no copy, unless the application has the body: it may have changed it.
+    // Avoid a copy, unless the application has accessed `body` and may have modified it.
     const isApart = this.#body === undefined;
     const { records } = this.#memory;
     return decodeText(this, isApart ? records.subarray(this.#bodyStart, this.#end) : this.body);
   }
 
   /**
-   * The body as JSON.
+   * Parses the body as JSON.
    *
-   * @returns The value that the JSON stands for.
+   * @returns The parsed value.
    * @throws {TypeError} when the body is not UTF-8.
    * @throws {SyntaxError} when the text is not JSON.
    */

@@ -21,17 +21,17 @@ import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
 import type { PartitionPlace } from "../cluster/partitions.ts";
 import { warnOnce } from "../common/warnings.ts";
 
-/** What a nack, a release or a rejection says besides. */
+/** The optional fields of a nack, release or rejection. */
 export type SettleOptions = Pick<SettleCommand, "delayMs" | "reason" | "stack">;
 
 const settleOptionNames: OptionNames<Omit<SettleOptions, "stack">> = ["delayMs", "reason"];
 
-/** For an ack or an extension, and a nack that says nothing more. */
+/** For acks, extensions, and nacks without options. */
 export const plainSettle: SettleOptions = {};
 
 /**
- * Reads the options of a nack or a release. This never throws: it runs where an error is being handled, and
- * the message would be lost to the worker, and the worker to the queue.
+ * Parses the options of a nack or a release. Never throws: it runs during error handling, where an
+ * exception would leave the message unsettled and crash the worker.
  */
 export function readSettleOptions(what: "nack" | "release", given: unknown): SettleOptions {
   if (given === undefined || given === null) return plainSettle;
@@ -51,10 +51,12 @@ export function withReason(value: unknown): SettleOptions {
   return stack === undefined ? { reason } : { reason, stack };
 }
 
-/** How long a message waits that was released with a delay that cannot be. At once, it would come again and again. */
+/**
+ * The fallback for a release with an invalid delay. No delay would cause a busy redelivery loop.
+ */
 const oddReleaseMs = 1_000;
 
-/** A delay as a whole number. One that has passed is none; one that cannot be leaves it to the queue's back-off. */
+/** Rounds a delay up. A negative delay becomes 0, and an invalid one falls back to a default. */
 function usableDelay(what: "nack" | "release", delayMs: unknown): number | undefined {
   const wholeMs = typeof delayMs === "number" ? Math.max(0, Math.ceil(delayMs)) : NaN;
   if (wholeMs <= messageTimeMsMax) return wholeMs;
@@ -68,7 +70,7 @@ function usableDelay(what: "nack" | "release", delayMs: unknown): number | undef
   return what === "nack" ? undefined : oddReleaseMs;
 }
 
-/** Where the cluster has stored an ack, nack, rejection, extension or release. */
+/** The log position at which an ack, nack, rejection, extension or release was committed. */
 export interface AckResult {
   /** The partition, from 0. */
   readonly partition: number;
@@ -80,17 +82,17 @@ export interface AckResult {
   readonly index: number;
 }
 
-/** What became of a batch. A position is the place of a message in the batch. */
+/** The outcome of a batch. A position is the index of a message in the batch. */
 export interface SettleOutcome {
-  /** Whether all of them are settled. */
+  /** Whether every message was settled. */
   readonly isComplete: boolean;
-  /** Why a message is not settled; `undefined` where it is. */
+  /** The error for a message, or `undefined` if it was settled. */
   readonly errorOf: (position: number) => FlowMQError | undefined;
-  /** Where the ack of a message is stored; throws if it is not. */
+  /** The result for a message. Throws if it was not settled. */
   readonly resultOf: (position: number) => AckResult;
 }
 
-/** The outcome of a batch of which no message is settled. */
+/** The outcome of a batch in which no message was settled. */
 export function unsettled(errorOf: (position: number) => FlowMQError): SettleOutcome {
   const resultOf = (position: number) => {
     throw errorOf(position);
@@ -103,43 +105,39 @@ export function isIdempotent(operation: SettleOperation): boolean {
   return operation === SettleOperation.ack || operation === SettleOperation.extend;
 }
 
-/** A batch of acks, of nacks, of rejections, of extensions or of releases. */
+/** A batch of settles that share one operation. */
 export class SettleBatch {
-  /** The messages. */
   readonly offsets: number[] = [];
-  /** The delivery count of each: only that delivery is settled. */
+  /** Identifies the delivery of each message. Only that delivery is settled. */
   readonly deliveryCounts: number[] = [];
-  /** How many attempts to send it may have been carried out: those that were not surely refused. */
+  /** The number of send attempts that may have taken effect. */
   attemptsInDoubt = 0;
-  /** Whether the broker had no room for it: the next sweep sends it again. */
+  /** Set after a temporary rejection, such as overload. The next sweep resends the batch. */
   isPutOff = false;
-  /** Releases are sent as nacks: the cluster has nodes that know no release. */
+  /** Set when releases must be sent as nacks, because some nodes do not support releases. */
   isForOlder = false;
-  /** The error when the broker last had no room for it. */
+  /** The last overload or disk-full error. */
   refusal: FlowMQError | undefined;
   /** One promise for the whole batch is much cheaper than one for each message. */
   readonly #outcome = withResolvers<SettleOutcome>();
 
-  /** Makes an empty batch. */
   constructor(
-    /** Whether these are acks, nacks, rejections, extensions or releases. */
     readonly operation: SettleOperation,
-    /** The same for all messages in it. */
+    /** Shared by all messages in the batch. */
     readonly options: SettleOptions,
-    /** The number of the consumer when the batch was made. */
+    /** The consumer id at the time that the batch was created. */
     readonly consumerId: number,
-    /** When its time is up, by the monotonic clock. */
+    /** On the monotonic clock. */
     readonly deadlineMs: number,
     /** The messages that are published with it, if any. */
     readonly posting?: Posting,
   ) {}
 
-  /** How many messages are in it. */
   get count(): number {
     return this.offsets.length;
   }
 
-  /** Whether a message that is settled like this may join the batch. */
+  /** Whether a settle with this operation and these options can join the batch. */
   isFor(operation: SettleOperation, options: SettleOptions): boolean {
     return this.posting === undefined && this.operation === operation &&
       this.options.delayMs === options.delayMs &&
@@ -157,15 +155,15 @@ export class SettleBatch {
     return this.offsets.push(offset) - 1;
   }
 
-  /** Where the ack of one message is stored; rejects if it is not. */
+  /** The result for one message. Rejects if it was not settled. */
   result(position: number): Promise<AckResult> {
     return this.#outcome.promise.then(({ resultOf }) => resultOf(position));
   }
 
   /**
-   * The broker has answered.
+   * Resolves the batch from the broker's response.
    *
-   * @param whyOver Says why the lease of a delivery is over, if the client knows.
+   * @param whyOver Explains an expired lease, if the client knows the reason.
    */
   complete(
     { number, queue }: PartitionPlace,
@@ -189,7 +187,7 @@ export class SettleBatch {
     this.#outcome.resolve({ isComplete: statuses.every(isSettled), errorOf, resultOf });
   }
 
-  /** Each of its messages is settled by a batch of its own. */
+  /** Takes the outcome from `batches`, which settle one message each. */
   splitInto(batches: readonly SettleBatch[]): void {
     void Promise.all(batches.map(({ outcome }) => outcome)).then((outcomes) =>
       this.#outcome.resolve({
@@ -200,7 +198,7 @@ export class SettleBatch {
     );
   }
 
-  /** No message of the batch is settled. */
+  /** Fails every message in the batch. */
   fail(errorOf: (offset: number) => FlowMQError): void {
     this.#outcome.resolve(unsettled((position) => errorOf(this.offsets[position]!)));
   }

@@ -1,8 +1,9 @@
 /**
- * Sends what a consumer of a partition says of its deliveries, until the cluster has answered.
+ * Sends a partition consumer's settles, and retries them until the cluster responds.
  *
- * Acks, nacks, rejections, extensions and releases of one turn travel in one batch, and so do acks that publish. Batches
- * stay in order, and those without an answer are sent again when the session is attached again: acking twice does no harm.
+ * Acks, nacks, rejections, extensions and releases from one event loop turn are batched, as are
+ * acks with `publish`. Batches stay in order. Unconfirmed batches are resent when the session
+ * reattaches, which is safe because acks are idempotent.
  *
  * @module
  */
@@ -39,15 +40,15 @@ import {
 } from "./settle_batch.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 
-/** What a settler tells its consumer. */
+/** Callbacks from a settler to its consumer. */
 export interface SettlerEvents {
-  /** The cluster has carried out a batch, which is not complete yet. */
+  /** The cluster applied a batch. The consumer must complete it. */
   settled(batch: SettleBatch, settled: Settled): void;
-  /** The cluster refuses a batch for good, which has not failed yet. */
+  /** The cluster permanently rejected a batch. The consumer must fail it. */
   refused(batch: SettleBatch, error: FlowMQError): void;
-  /** The cluster does not know the consumer any more. */
+  /** The cluster no longer knows the consumer. */
   consumerLost(error: FlowMQError): void;
-  /** The time of a batch is up: it has not failed yet. */
+  /** A batch timed out. The consumer must fail it. */
   late(batch: SettleBatch): void;
 }
 
@@ -78,7 +79,6 @@ class Attempt implements ReplyHandler {
   }
 }
 
-/** See the module comment. */
 export class Settler {
   readonly #core: ClientCore;
   #session: Session;
@@ -86,7 +86,7 @@ export class Settler {
   readonly #events: SettlerEvents;
   /** The batch that is being filled in this turn. */
   #open: SettleBatch | undefined;
-  /** Closed and not answered, in order. */
+  /** Sealed batches that await a response, in order. */
   #batches: SettleBatch[] = [];
   #isFlushing = false;
   readonly #gathered = () => this.#open?.count ?? 0;
@@ -107,31 +107,34 @@ export class Settler {
     this.#events = events;
   }
 
-  /** Whether a batch waits for its answer. */
+  /** Whether any batch is unconfirmed. */
   get isBusy(): boolean {
     return this.#open !== undefined || this.#batches.length > 0;
   }
 
-  /** Whether all batches are answered. Extensions do not count: the messages are given back anyway. */
+  /**
+   * Whether all batches are confirmed. Extensions do not count, because the detach releases those
+   * messages anyway.
+   */
   get isDone(): boolean {
     return this.#open === undefined &&
       !this.#batches.some(({ operation }) => operation !== SettleOperation.extend);
   }
 
-  /** Whether all that is not answered may be said twice. A message that was given back twice seems to be lost. */
+  /** Whether all unconfirmed batches are idempotent. A repeated nack would report a lost lease. */
   get isRepeatable(): boolean {
     return this.#batches.every(({ operation }) => isIdempotent(operation));
   }
 
-  /** Goes on in another shard, where `session` holds the same messages. */
+  /** Switches to the session of another shard, which has the same leases. */
   follow(session: Session): void {
     this.#session = session;
   }
 
-  /** The batch that the next ack or the like goes into; it is sent at the end of the turn. */
+  /** Returns the batch for the next settle. It is sent at the end of the turn. */
   batchFor(operation: SettleOperation, options: SettleOptions, consumerId: number): SettleBatch {
     const isFull = (this.#open?.count ?? 0) >= clientLimits.settleCountSoft;
-    // What was said about one message must stay in order.
+    // Operations on the same message must stay in order.
     if (isFull || this.#open?.isFor(operation, options) !== true) this.seal();
     this.#flushSoon();
     return this.#open ??= this.#newBatch(operation, options, consumerId);
@@ -151,7 +154,7 @@ export class Settler {
     consumerId: number,
   ): Promise<AckResult> {
     const { offsets, posting } = this.#open ?? {};
-    // What was said about one message must stay in order.
+    // Operations on the same message must stay in order.
     if (posting?.hasRoomFor(messages) !== true || offsets!.includes(offset)) this.seal();
     this.#flushSoon();
     const batch = this.#open ??= this.#newPosting(consumerId);
@@ -164,7 +167,7 @@ export class Settler {
     return this.#newBatch(SettleOperation.ack, plainSettle, consumerId, posting, deadlineMs);
   }
 
-  /** None of several acks that publish was carried out: sends each by itself. */
+  /** Resends each ack of a rejected shared batch individually. */
   #split(batch: SettleBatch): void {
     const { offsets, deliveryCounts, consumerId, deadlineMs, posting } = batch;
     const singles = posting!.parts.map((part, position) => {
@@ -185,12 +188,12 @@ export class Settler {
     this.#close(batch);
   }
 
-  /** Sends all batches that are not answered: the session is attached again. */
+  /** Resends all unconfirmed batches after the session has reattached. */
   sendAgain(connection: Connection): void {
     for (const batch of this.#batches) this.#send(batch, connection);
   }
 
-  /** Fails batches whose time is up, and sends those again that the broker had no room for. */
+  /** Fails batches that have timed out, and resends those that were temporarily rejected. */
   sweep(nowMs: number): void {
     if (this.#batches.some((batch) => batch.deadlineMs <= nowMs)) {
       const late = this.#batches.filter((batch) => batch.deadlineMs <= nowMs);
@@ -205,7 +208,6 @@ export class Settler {
     for (const batch of this.#batches) if (batch.isPutOff) this.#send(batch, connection);
   }
 
-  /** Fails all batches. */
   fail(errorOf: (offset: number, maybeApplied: boolean) => FlowMQError): void {
     this.seal();
     for (const batch of this.#batches.splice(0)) {
@@ -215,7 +217,7 @@ export class Settler {
     }
   }
 
-  /** The broker has carried out a batch. */
+  /** Handles a successful response. */
   answered(batch: SettleBatch, settled: Settled): void {
     if (!this.#remove(batch)) return;
     const isRefused = () => settled.statuses.some((status) => status !== SettleStatus.ok);
@@ -223,13 +225,13 @@ export class Settler {
     else this.#events.settled(batch, settled);
   }
 
-  /** The broker has refused a batch, or the connection was lost. */
+  /** Handles an error response or a lost connection. */
   refused({ batch, connection }: Attempt, error: FlowMQError): void {
     if (!error.maybeApplied) batch.attemptsInDoubt--;
     const isAttached = this.#session.connection === connection;
     if (error.code === ErrorCode.overloaded || error.code === ErrorCode.diskFull) {
-      // Keep the session: attaching it again would only add to the load.
-      // A late answer from another connection says nothing of the attempt on this one.
+      // Keep the session, because reattaching would add load. A late response from another
+      // connection says nothing about the attempt on this one.
       if (isAttached) batch.isPutOff = true;
       batch.refusal = error;
     } else if (needsAttach(error)) {
@@ -275,7 +277,7 @@ export class Settler {
       connection.send(frameOf(command, batch.isForOlder, shard, correlationId));
       return;
     }
-    // Their offsets have to rise. All of them get the same answer.
+    // The command requires ascending offsets. Reordering is safe, because all get the same status.
     const order = offsets.map((_, position) => position).sort((a, b) => offsets[a]! - offsets[b]!);
     const acks = {
       offsets: order.map((position) => offsets[position]!),
@@ -299,23 +301,26 @@ export class Settler {
     return true;
   }
 
-  /** Nobody waits for the answer to this batch any more. */
+  /** Frees the batch's sequence number once its response is no longer awaited. */
   #forget({ posting }: SettleBatch): void {
     if (posting !== undefined) this.#session.settles.answered(posting.sequence);
   }
 }
 
-/** Whether several acks that publish are in a batch. */
+/** Whether a batch contains several acks with `publish`. */
 function isShared({ posting, count }: SettleBatch): boolean {
   return posting !== undefined && count > 1;
 }
 
-/** Whether a node refuses a batch as it, or another one, knows no releases. */
+/** Whether a batch was rejected because some node does not support releases. */
 function isForNewer({ operation, isForOlder }: SettleBatch, { code }: FlowMQError): boolean {
   return code === ErrorCode.unknownRequest && operation === SettleOperation.return && !isForOlder;
 }
 
-/** Makes the frame of a settle. For older nodes, a release is a nack: that counts a failure, and waits as long. */
+/**
+ * Encodes a settle. For older nodes, a release becomes a nack with the same delay, which counts as
+ * a failure.
+ */
 function frameOf(
   command: SettleCommand,
   isForOlder: boolean,

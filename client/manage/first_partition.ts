@@ -14,7 +14,7 @@ import type { WaitOptions } from "../common/options.ts";
  *
  * @param what What is asked for, for the error: "Cannot {what} within 500 ms".
  * @param request Makes the request, by the id of that partition and the number of all.
- * @throws {QueueNotFoundError} when there is no such queue.
+ * @throws {QueueNotFoundError} when the queue does not exist.
  */
 export async function askFirstPartition<K extends RequestKind>(
   core: ClientCore,

@@ -25,7 +25,7 @@ const moveOptionNames: OptionNames<MoveOptions> = ["shards", ...waitOptionNames]
 
 /** A partition that has moved. */
 export interface MovedPartition {
-  /** The queue's name. */
+  /** The queue name. */
   readonly queue: string;
   /** Its number in the queue, from 0. */
   readonly partition: number;

@@ -54,7 +54,7 @@ export const peekOptionNames: OptionNames<PeekOptions> = [
 
 /** A message as it was when a node looked at it. */
 export class PeekedMessage extends ReceivedMessage {
-  /** The queue's name. */
+  /** The queue name. */
   readonly queue: string;
   /** The partition, from 0. */
   readonly partition: number;

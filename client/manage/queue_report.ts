@@ -45,7 +45,7 @@ export interface PartitionStorageReport extends PartitionStorage {
 
 /** What `Queue.info()` tells. The counts of the queue are the sums over its partitions. */
 export interface QueueReport {
-  /** The queue's name. */
+  /** The queue name. */
   readonly name: string;
   /** Its number in the cluster. */
   readonly id: number;

@@ -109,7 +109,7 @@ const encoder = new TextEncoder();
  * Checks the options of a schedule.
  *
  * @throws {TypeError} when a value has the wrong type, or there is neither `cron` nor `everyMs`, or both.
- * @throws {RangeError} when a value is out of its range.
+ * @throws {RangeError} when a value is out of range.
  */
 export function checkSchedule(
   options: ScheduleOptions<MessageBody> & MessageProperties,

@@ -77,9 +77,9 @@ export class Schedules<Body = string | Uint8Array> {
    * @returns The schedule.
    * @throws {TypeError} when there is neither `cron` nor `everyMs`, or both, or an option that only single
    *   messages have: `at` or `uniqueForMs`.
-   * @throws {RangeError} when a value is out of its range, or when there is a key, the queue has several partitions
+   * @throws {RangeError} when a value is out of range, or when there is a key, the queue has several partitions
    *   and a node is older than 0.4.0.
-   * @throws {QueueNotFoundError} when there is no such queue.
+   * @throws {QueueNotFoundError} when the queue does not exist.
    * @throws {FlowMQError} with code `scheduleExists` when another schedule has this id, with
    *   `invalidArgument` when the cluster cannot use an option.
    *
@@ -111,7 +111,7 @@ export class Schedules<Body = string | Uint8Array> {
    * @returns The schedule.
    * @throws {TypeError} as {@linkcode add} does.
    * @throws {RangeError} as {@linkcode add} does.
-   * @throws {QueueNotFoundError} when there is no such queue, and `create` is false.
+   * @throws {QueueNotFoundError} when the queue does not exist and `create` is false.
    * @throws {FlowMQError} with code `unknownRequest` when a node has not FlowMQ 0.3.0 yet, with `invalidArgument` when
    *   the cluster cannot use an option.
    *
@@ -188,9 +188,9 @@ export class Schedules<Body = string | Uint8Array> {
   /**
    * Lists the schedules of the queue.
    *
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns All schedules, in the order in which they were added.
-   * @throws {QueueNotFoundError} when there is no such queue.
+   * @throws {QueueNotFoundError} when the queue does not exist.
    */
   async list(options: WaitOptions = {}): Promise<readonly ScheduleInfo[]> {
     return (await this.#list(options)).schedules;
@@ -208,7 +208,7 @@ export class Schedules<Body = string | Uint8Array> {
    * Removes a schedule. The messages that it has published stay.
    *
    * @param id The schedule's id.
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @throws {FlowMQError} with code `scheduleNotFound` when there is none.
    */
   async remove(id: string, options: WaitOptions = {}): Promise<void> {
@@ -224,7 +224,7 @@ export class Schedules<Body = string | Uint8Array> {
    * Pauses a schedule. The messages that are due meanwhile are never published.
    *
    * @param id The schedule's id.
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns The schedule.
    * @throws {FlowMQError} with code `scheduleNotFound` when there is none.
    */
@@ -236,7 +236,7 @@ export class Schedules<Body = string | Uint8Array> {
    * Lets a paused schedule go on, with the next time that is due. One with `everyMs` starts from now.
    *
    * @param id The schedule's id.
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns The schedule.
    * @throws {FlowMQError} with code `scheduleNotFound` when there is none.
    */

@@ -64,7 +64,7 @@ export class Users {
    * @param name 1 to 100 letters, digits, dots, dashes, underscores and @.
    * @param allow What the user may do, such as `["publish=orders.*", "monitor"]`. The verbs are `publish`,
    *   `consume`, `manage`, `monitor` and `admin`.
-   * @param options What the token is for, how long it counts, and how long to wait.
+   * @param options What the token is for, how long it counts, timeout and abort signal.
    * @returns The user and the token.
    * @throws {FlowMQError} with code `userExists` when there is a user of this name.
    *
@@ -86,7 +86,7 @@ export class Users {
    *
    * @param name The user.
    * @param allow All that the user may do from now on.
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns The user.
    * @throws {FlowMQError} with code `userNotFound` when there is none.
    */
@@ -109,7 +109,7 @@ export class Users {
    * Removes a user and its tokens. The cluster closes the user's connections.
    *
    * @param name The user.
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @throws {FlowMQError} with code `userNotFound` when there was none.
    */
   async remove(name: string, options: WaitOptions = {}): Promise<void> {
@@ -121,7 +121,7 @@ export class Users {
   /**
    * Lists the users.
    *
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @returns All users, sorted by name; none in an open cluster.
    */
   async list(options: WaitOptions = {}): Promise<readonly UserRecord[]> {
@@ -132,7 +132,7 @@ export class Users {
    * Gives a user one more token. To replace a token, add the new one, use it, and remove the old one.
    *
    * @param name The user.
-   * @param options What the token is for, how long it counts, and how long to wait.
+   * @param options What the token is for, how long it counts, timeout and abort signal.
    * @returns The user and the token.
    * @throws {FlowMQError} with code `userNotFound` when there is no such user.
    */
@@ -146,7 +146,7 @@ export class Users {
    * @param name The user.
    * @param id The `hash` of the token, or as many of its first digits as tell it from the user's others. The token
    *   itself will do, too.
-   * @param options How long to wait.
+   * @param options Timeout and abort signal.
    * @throws {FlowMQError} with code `tokenNotFound` when the user has no such token, or several.
    * @throws {TypeError} when `id` is given and is not a string.
    */

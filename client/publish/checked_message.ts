@@ -39,7 +39,7 @@ export interface CheckedMessage {
  *
  * @param request Makes the message a request.
  * @throws {TypeError} when a value has the wrong type.
- * @throws {RangeError} when a value is out of its range.
+ * @throws {RangeError} when a value is out of range.
  * @throws {MessageTooLargeError} when the message is over the broker's limit.
  */
 export function checkMessage(

@@ -89,7 +89,7 @@ export const propertyNames: OptionNames<MessageProperties> = [
  *
  * @returns The bytes for `PublishBatch.add`; `undefined` if the message has no options.
  * @throws {TypeError} when a value has the wrong type, or two exclude each other.
- * @throws {RangeError} when a value is out of its range.
+ * @throws {RangeError} when a value is out of range.
  */
 export function encodeProperties(
   properties: MessageProperties,
@@ -125,7 +125,7 @@ export function encodeProperties(
  * Checks for how long a message is unique.
  *
  * @throws {TypeError} when a value has the wrong type, or there is nothing that it could be about.
- * @throws {RangeError} when a value is out of its range.
+ * @throws {RangeError} when a value is out of range.
  */
 export function uniqueTimeOf(
   { unique, uniqueForMs: forMs, uniqueUntil, uniqueDigest }: MessageProperties,

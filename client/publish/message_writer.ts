@@ -21,7 +21,7 @@ export class ChunkError extends FlowMQError {
   readonly chunk: unknown;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
    * @param index Which chunk it was, from 0.
    * @param chunk The chunk.

@@ -28,7 +28,7 @@ export type LeasedPlace =
  * `leaseId` settles it, by `Queue.settle()` of any client of the cluster.
  */
 export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
-  /** The queue's name. */
+  /** The queue name. */
   readonly queue: string;
   /** The partition, from 0. */
   readonly partition: number;

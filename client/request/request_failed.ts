@@ -19,7 +19,7 @@ export class RequestFailedError extends FlowMQError {
   readonly deliveryCount: number;
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
    * @param death What the dead letter says.
    */

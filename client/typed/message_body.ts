@@ -1,5 +1,5 @@
 /**
- * What can be published: text, bytes, and whatever JSON can hold.
+ * Message bodies: strings, bytes and JSON values.
  *
  * @module
  */
@@ -8,8 +8,8 @@ import { isBytes, isDate, typeNameOf } from "../../runtime/realms.ts";
 import { mayInspect, warnOnce } from "../common/warnings.ts";
 
 /**
- * What can be published: text and a `Uint8Array` are sent as they are, anything else as JSON. A promise is none: wait for
- * its value.
+ * A message body. A string or a `Uint8Array` is sent unchanged, anything else as JSON. A promise is
+ * not a valid body: await it first.
  */
 export type MessageBody =
   | string
@@ -17,24 +17,24 @@ export type MessageBody =
   | number
   | boolean
   | null
-  // Only with `any` it takes objects whose type is an interface.
+  // Only `any` accepts objects whose type is an interface.
   // deno-lint-ignore no-explicit-any
   | { readonly [name: string]: any; readonly then?: never };
 
 /**
- * Makes text or bytes of a body.
+ * Encodes a body as a string or bytes.
  *
- * @throws {TypeError} when JSON cannot hold it.
+ * @throws {TypeError} when the body is not JSON-serializable.
  */
 export function encodeBody(body: unknown): string | Uint8Array {
   return typeof body === "string" || isBytes(body) ? body : toJson(body);
 }
 
 /**
- * Makes JSON of a value. Warns if JSON loses a value inside it.
+ * Serializes a value as JSON. Warns if a nested value is lost.
  *
- * @throws {TypeError} when JSON cannot hold it. `JSON.stringify()` makes `{}` of a `Map` or a promise, and the message
- *   would be lost.
+ * @throws {TypeError} when the value is not JSON-serializable. That includes a `Map` or a promise,
+ *   which `JSON.stringify()` would silently turn into `{}`.
  */
 export function toJson(value: unknown): string {
   let text: string | undefined;
@@ -61,7 +61,7 @@ export function toJson(value: unknown): string {
 
 /** A value inside a body that does not survive JSON. */
 interface Loss {
-  /** What it is, what JSON makes of it, and the fix. */
+  /** Describes the value, what JSON turns it into, and the fix. */
   readonly kind: string;
   readonly path: readonly (string | number)[];
 }

@@ -1,8 +1,9 @@
 /**
- * Checks the values of messages, before they are published and when they have come.
+ * Validates messages against a schema, on publish and on delivery.
  *
- * A schema reads the JSON of a message. So what is checked before a publish is that JSON too, and not the value itself:
- * what passes there passes at the consumer, and a schema that wants a `Date` says at once that JSON has none.
+ * Consumers validate a message's JSON, so the publisher validates the JSON too, not the original
+ * value. A message that passes on publish then passes on delivery, and a schema that expects a
+ * `Date` fails early.
  *
  * @module
  */
@@ -13,16 +14,16 @@ import { withResolvers } from "../common/node_20.ts";
 import { toJson } from "./message_body.ts";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "./standard_schema.ts";
 
-/** A message does not fit the schema of its queue, and was not published. */
+/** A message does not match its queue's schema, and was not published. */
 export class MessageInvalidError extends FlowMQError {
-  /** All that is wrong with it, as the schema tells it. */
+  /** All validation issues that the schema reported. */
   readonly issues: readonly SchemaIssue[];
 
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param what What cannot be done.
-   * @param issues What is wrong.
+   * @param what The start of the error message.
+   * @param issues The validation issues.
    */
   constructor(what: string, issues: readonly SchemaIssue[]) {
     super(`${what}: ${textOf(issues)}`, { code: ErrorCode.invalidArgument });
@@ -31,17 +32,18 @@ export class MessageInvalidError extends FlowMQError {
   }
 }
 
-/** A message whose body has become text. */
 type MessageWithText<Message> = Omit<Message, "body"> & { readonly body: string };
 
-/** The schema of a queue; see the module comment. */
 export class MessageSchema<Value> {
   readonly #queue: string;
   readonly #validate: StandardSchema<unknown, Value>["~standard"]["validate"];
-  /** Ends when all that was given to {@linkcode send} by now has been sent; `undefined` if nothing waits. */
+  /**
+   * Resolves when all earlier {@linkcode send} calls have been sent. `undefined` if none is
+   * waiting.
+   */
   #sending: Promise<void> | undefined;
 
-  /** @throws {TypeError} when it is no schema. */
+  /** @throws {TypeError} when `schema` is not a Standard Schema. */
   constructor(queue: string, schema: StandardSchema<unknown, Value>) {
     const standard = schema?.["~standard"];
     if (typeof standard?.validate !== "function") {
@@ -55,11 +57,11 @@ export class MessageSchema<Value> {
   }
 
   /**
-   * Makes JSON of the body of a message; a promise if the schema takes its time.
+   * Serializes and validates a body. Returns a promise if the schema is asynchronous.
    *
-   * @param what Which message it is, for the error.
-   * @throws {MessageInvalidError} when it does not fit.
-   * @throws {TypeError} when JSON cannot hold it.
+   * @param what Describes the message in errors.
+   * @throws {MessageInvalidError} when validation fails.
+   * @throws {TypeError} when the body is not JSON-serializable.
    */
   encode(body: unknown, what = "a message"): string | Promise<string> {
     const text = toJson(body);
@@ -69,7 +71,7 @@ export class MessageSchema<Value> {
     return checked instanceof Promise ? checked.then(() => text) : text;
   }
 
-  /** Does so with several messages; see {@linkcode encode}. */
+  /** Applies {@linkcode encode} to several messages. */
   encodeAll<Message extends { readonly body: unknown }>(
     messages: readonly Message[],
   ): MessageWithText<Message>[] | Promise<MessageWithText<Message>[]> {
@@ -81,10 +83,10 @@ export class MessageSchema<Value> {
   }
 
   /**
-   * Checks a value.
+   * Validates a value.
    *
-   * @returns What the schema makes of it; a promise if that takes its time.
-   * @throws {MessageInvalidError} when it does not fit.
+   * @returns The schema's output, or a promise if the schema is asynchronous.
+   * @throws {MessageInvalidError} when validation fails.
    */
   check(value: unknown, refusal: string): Value | Promise<Value> {
     const read = (result: SchemaResult<Value>): Value => {
@@ -96,8 +98,8 @@ export class MessageSchema<Value> {
   }
 
   /**
-   * Sends what was checked. Calls that do not wait for each other are sent in their order, even if some of the checks take
-   * longer than others.
+   * Validates, then sends. Concurrent calls are sent in call order, even if their validations
+   * finish out of order.
    */
   async send<Checked, Sent>(
     check: () => Checked | Promise<Checked>,
@@ -111,7 +113,7 @@ export class MessageSchema<Value> {
     const [checked] = await Promise.allSettled([checking, before]);
     try {
       if (checked.status === "rejected") throw checked.reason;
-      // Without `await`: the next one need not wait for the answer.
+      // No `await`: the next call need not wait for the response.
       return send(checked.value);
     } finally {
       if (this.#sending === promise) this.#sending = undefined;
@@ -120,14 +122,14 @@ export class MessageSchema<Value> {
   }
 }
 
-/** So many issues are told in a message. */
+/** The maximum number of issues in an error message. */
 const toldMax = 5;
 
 function textOf(issues: readonly SchemaIssue[]): string {
   const told = issues.slice(0, toldMax).map(({ message, path = [] }) => {
     const place = path.map((part) => nameOf(typeof part === "object" ? part.key : part)).join("")
       .replace(/^\./, "");
-    // Some libraries begin their messages with the place.
+    // Some libraries already start their messages with the path.
     return place === "" || message.startsWith(place) ? message : `${place}: ${message}`;
   });
   if (issues.length > toldMax) told.push(`and ${issues.length - toldMax} more`);

@@ -1,34 +1,34 @@
 /**
- * What the schemas of zod, valibot, arktype and others have in common; see https://standardschema.dev.
+ * The interface that zod, valibot, arktype and others implement; see https://standardschema.dev.
  *
- * The client describes it itself, so that programs that import the client by URL need no package for its types.
+ * It is declared here so that programs that import the client by URL need no package for its types.
  *
  * @module
  */
 
-/** A schema, as zod (from 3.24), valibot (from 1.0), arktype (from 2.0) and others make them. */
+/** A Standard Schema, as implemented by zod (3.24+), valibot (1.0+), arktype (2.0+) and others. */
 export interface StandardSchema<Input = unknown, Output = Input> {
-  /** What the schema can do. */
+  /** The Standard Schema properties. */
   readonly "~standard": {
     readonly version: 1;
-    /** The library that has made it. */
+    /** The name of the schema library. */
     readonly vendor: string;
-    /** Checks a value, and gives back what the schema makes of it. */
+    /** Validates a value, and returns the output or the issues. */
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>;
-    /** What it takes and what it gives: there is nothing here when a program runs. */
+    /** The input and output types. Not present at runtime. */
     readonly types?: { readonly input: Input; readonly output: Output } | undefined;
   };
 }
 
-/** What a schema says of a value: what it has made of it, or what is wrong. */
+/** The result of a validation: the output value, or the issues. */
 export type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] };
 
-/** One thing that is wrong with a value. */
+/** A validation issue. */
 export interface SchemaIssue {
-  /** What is wrong. */
+  /** The error message. */
   readonly message: string;
-  /** Where in the value: names of fields and positions in lists, from the outside in. */
+  /** The path to the invalid value: property names and array indexes, outermost first. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
 }

@@ -1,5 +1,5 @@
 /**
- * A job: a message, and the handler that works on it.
+ * A job: one message and the handler call that processes it.
  *
  * @module
  */
@@ -11,13 +11,13 @@ import { warnOnce } from "../common/warnings.ts";
 import { isUnrecoverable } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkReport } from "./work_options.ts";
 
-/** How long a handler may still run when its signal was aborted. After that, nobody waits for it. */
+/** How long a handler may keep running after its signal is aborted. After that, it is abandoned. */
 export const unwindMs = 5_000;
 
 /** Why the signal of a job was aborted. */
 export type JobEnd = "leaseLost" | "timeUp" | "workerEnds";
 
-/** What has come of a handler. */
+/** How a handler ended. */
 type Outcome =
   | { readonly has: "returned"; readonly value: unknown }
   | { readonly has: "failed"; readonly error: unknown };
@@ -40,19 +40,18 @@ interface SettleAttempt {
 
 const ACKED: JobResult = { count: "acked" };
 
-/** What a job needs of its worker. */
 export interface JobHost {
-  /** Whether the worker ends without waiting for the cluster any longer. */
+  /** Set when the worker has stopped waiting for the cluster. */
   readonly isOver: boolean;
-  /** The handler has ended, or nobody waits for it any longer. */
+  /** The handler has ended or was abandoned. */
   handled(): void;
-  /** The message is settled, or others get it. */
+  /** The message is settled, or will be redelivered. */
   ended(job: Job, result: JobResult): void;
 }
 
 export class Job implements SettleObserver {
   readonly delivery: Delivery;
-  /** The id of the partition that it came from. */
+  /** The partition id, not its number. */
   readonly partition: number;
   readonly aborter: AbortController;
   readonly #host: JobHost;
@@ -77,12 +76,11 @@ export class Job implements SettleObserver {
     this.#startedMs = nowMs;
   }
 
-  /** Whether its signal was aborted. */
   get isAborted(): boolean {
     return this.#end !== undefined;
   }
 
-  /** Runs the handler, and settles the message, unless the handler has done so. It never throws. */
+  /** Runs the handler, then settles the message unless the handler has. Never throws. */
   run(handler: JobHandler): void {
     const failed = (error: unknown) => this.#finish({ has: "failed", error });
     this.delivery.observe(this);
@@ -101,7 +99,7 @@ export class Job implements SettleObserver {
     (this.#attempts ??= []).push(result.then(({ failure }) => attempt(failure), attempt));
   }
 
-  /** Aborts the signal if it is time for that; gives up a handler that goes on all the same. */
+  /** Aborts the signal on timeout or lease loss, and abandons a handler that ignores the abort. */
   sweep(nowMs: number, timeoutMs: number): void {
     if (this.#isSettling) return;
     if (nowMs >= this.#endedMs + unwindMs) return this.giveUp();
@@ -116,7 +114,7 @@ export class Job implements SettleObserver {
     }
   }
 
-  /** Aborts the signal, unless that has happened. */
+  /** Aborts the signal, at most once. */
   end(end: JobEnd, reason: unknown, nowMs: number): void {
     if (this.#end !== undefined || this.#isSettling) return;
     this.#end = end;
@@ -124,7 +122,7 @@ export class Job implements SettleObserver {
     this.aborter.abort(reason);
   }
 
-  /** Waits for the handler no longer. */
+  /** Abandons the handler. */
   giveUp(): void {
     const { reason } = this.aborter.signal;
     const error = new Error(`The job still ran ${unwindMs} ms after its signal was aborted`, {
@@ -137,7 +135,7 @@ export class Job implements SettleObserver {
     if (this.#isSettling || this.#attempts !== undefined || this.#end !== undefined) {
       return this.#finish({ has: "returned", value });
     }
-    // Nearly all jobs end here: the fewer promises the better.
+    // Fast path for nearly all jobs, with as few promises as possible.
     this.#isSettling = true;
     this.#host.handled();
     this.delivery.ack({ answer: value }).then(
@@ -147,7 +145,7 @@ export class Job implements SettleObserver {
   }
 
   #finish(outcome: Outcome): void {
-    // Nobody waits for a handler that was given up.
+    // Ignore the late result of an abandoned handler.
     if (this.#isSettling) return;
     this.#isSettling = true;
     this.#host.handled();
@@ -168,7 +166,10 @@ export class Job implements SettleObserver {
     return await this.#fail(outcome.has === "failed" ? outcome.error : this.aborter.signal.reason);
   }
 
-  /** The first attempt that succeeded decides. If none did, the message is not acked without what the ack was to publish. */
+  /**
+   * The first successful attempt decides. If none succeeded, never fall back to an ack that omits
+   * the messages to publish.
+   */
   async #settledByHandler(
     attempts: readonly SettleAttempt[],
     outcome: Outcome,
@@ -210,7 +211,7 @@ export class Job implements SettleObserver {
     if (this.#end === "workerEnds") return { count: "returned", awaitsDetach: true };
     if (!delivery.isHeld) return { count: "lost", error: thrown };
     const { reason } = this.aborter.signal;
-    // "The operation was aborted" alone says nothing.
+    // "The operation was aborted" alone is not a useful reason.
     const error = this.#end === "timeUp" && thrown !== reason
       ? new Error(reason.message, { cause: thrown })
       : thrown;
@@ -221,7 +222,10 @@ export class Job implements SettleObserver {
     return { ...await this.#try(nack, "nacked"), error };
   }
 
-  /** Settles the message. While the cluster is away, nobody else can get it: so this goes on until there is an answer. */
+  /**
+   * Settles the message, retrying on timeouts. During an outage, no other consumer can receive it
+   * anyway.
+   */
   async #try(settle: () => Promise<unknown>, count: keyof WorkReport): Promise<JobResult> {
     for (;;) {
       try {
@@ -245,7 +249,7 @@ export class Job implements SettleObserver {
       const isReplyInvalid = error instanceof TypeError || error instanceof MessageTooLargeError;
       return await (isReplyInvalid ? this.#reject(error) : this.#fail(error));
     }
-    // Its lease has to end, or nobody would get it again.
+    // Let the lease expire, or the message would never be redelivered.
     this.delivery.letGo();
     return { count: "lost", error };
   }

@@ -1,12 +1,12 @@
 /**
- * Brings a worker the messages of all partitions of its queue, and no more than it has slots.
+ * Supplies a worker with messages from all partitions of its queue, up to its number of slots.
  *
- * Each partition that has slots has a consumer, with as many of them as its prefetch: so the leases are those of a
- * session, and outlive connections and leaders. `slots.ts` decides how many slots each partition has. For partitions
- * that need some, the source waits for messages that no consumer takes; that leases nothing.
+ * Each partition with slots has a consumer whose prefetch equals its slots. The leases therefore
+ * belong to a session, and survive reconnects and failovers. `slots.ts` allocates the slots. For
+ * partitions that need slots, the source long-polls for unclaimed messages, without leasing them.
  *
- * If the queue is deleted, the source waits for the next one of that name. It does not create that one, which would
- * undo the deletion and lose settings such as the order and the rate limit.
+ * If the queue is deleted, the source waits for it to be re-created. It does not create the queue
+ * itself, which would undo the deletion and lose settings such as the order and the rate limit.
  *
  * @module
  */
@@ -36,13 +36,16 @@ import { awaitMessages } from "../receive/await_messages.ts";
 import { Slots } from "./slots.ts";
 import type { CheckedWorkOptions } from "./work_options.ts";
 
-/** How long to wait for messages before asking again. */
+/** The long-poll duration. */
 const WATCH_MS = 60_000;
 
-/** How long all shards have to say what they have. If one has no leader, the others are asked without it. */
+/**
+ * How long to wait for all shards to respond. If one has no leader, the others are polled without
+ * it.
+ */
 const ROUND_MS = 250;
 
-/** The pause after a question that has failed, or has changed nothing. */
+/** The delay after a poll that failed or changed nothing. */
 const PAUSE_MS = 500;
 
 /**
@@ -51,11 +54,11 @@ const PAUSE_MS = 500;
  */
 const REFILL_MS = 1;
 
-/** What a source tells its worker. */
+/** Callbacks from a source to its worker. */
 export interface JobSourceEvents {
-  /** A message has come. Call `ended()` when the worker does not hold it any more. */
+  /** A message has arrived. Call `ended()` when the worker no longer has it leased. */
   received(delivery: Delivery, partition: number): void;
-  /** Nothing can be consumed, and that will not pass. */
+  /** Consuming has failed permanently. */
   failed(error: unknown): void;
 }
 
@@ -69,18 +72,18 @@ export class JobSource {
   #info: QueueInfo | undefined;
   /** By id. */
   #partitions: ReadonlyMap<number, PartitionInfo> = new Map();
-  /** By the id of the partition. */
+  /** By partition id. */
   readonly #consumers = new Map<number, PartitionConsumer>();
-  /** Consumers that take no more messages, and those of `#consumers`. */
+  /** `#consumers`, plus retired consumers that have not closed yet. */
   readonly #all = new Set<PartitionConsumer>();
   #isLooking = false;
-  /** The question that is open about partitions that need slots. */
+  /** The pending long poll for partitions that need slots. */
   #watch: { readonly partitions: ReadonlySet<number>; readonly over: AbortController } | undefined;
   #watchAgainMs = 0;
   /** Partitions that have sent no message since a job of theirs ended. */
   readonly #unfilled = new Set<number>();
   #refillTimer: TimerId | undefined;
-  /** How many consumers have been told to take no more messages. */
+  /** The total number of consumers that have been retired. */
   #retiredCount = 0;
 
   constructor(
@@ -96,12 +99,12 @@ export class JobSource {
     this.#slots = new Slots(options.concurrency);
   }
 
-  /** Whether an ack or the like waits for its answer. */
+  /** Whether a settle is awaiting its response. */
   get isSettling(): boolean {
     return [...this.#all].some((consumer) => consumer.isSettling);
   }
 
-  /** Finds the queue, and begins to take messages. It is called again when something about the queue has changed. */
+  /** Looks up the queue and starts consuming. Called again when the queue changes. */
   async look(): Promise<void> {
     if (this.#isLooking) return;
     this.#isLooking = true;
@@ -145,14 +148,14 @@ export class JobSource {
         shards.ask(what, { kind: "queueStats", partitionIds: own.map(({ id }) => id) }, wait, shard)
       ),
     );
-    // A partition that is moving is in no reply.
+    // A partition that is moving appears in no response.
     const empty = replies.flatMap(({ partitions }) => partitions).filter(({ ready }) =>
       ready === 0
     );
     return empty.length === info.partitions.length && this.#retiredCount === retiredCount;
   }
 
-  /** The worker does not hold a message any more. */
+  /** Frees the slot of a finished job. */
   ended(partition: number): void {
     if (this.#slots.ended(partition)) return this.#deal();
     if (this.#partitions.size < 2 || this.#ending.signal.aborted) return;
@@ -170,14 +173,14 @@ export class JobSource {
     return this.#consumers.get(partition)?.isConnected === true;
   }
 
-  /** Extends leases, and moves slots to where they are needed; runs ten times a second. */
+  /** Extends leases and rebalances slots. Runs ten times per second. */
   sweep(nowMs: number): void {
     for (const consumer of this.#all) consumer.sweep(nowMs);
     this.#slots.tick((id) => this.#isConnected(id));
     this.#deal();
   }
 
-  /** Takes no more messages. Each consumer closes when all that it holds are settled. */
+  /** Stops receiving messages. Each consumer closes once its leased messages are settled. */
   end(): void {
     if (this.#ending.signal.aborted) return;
     this.#ending.abort(ENOUGH);
@@ -186,7 +189,7 @@ export class JobSource {
     for (const id of this.#consumers.keys()) this.#retire(id);
   }
 
-  /** Has the consumer of a partition take no more messages, and close when its jobs have ended. */
+  /** Stops a partition's consumer, which closes when its jobs have ended. */
   #retire(partition: number): void {
     const consumer = this.#consumers.get(partition);
     if (consumer === undefined) return;
@@ -195,13 +198,13 @@ export class JobSource {
     void consumer.linger().then(() => this.#all.delete(consumer));
   }
 
-  /** Gives back all messages that are not settled. Resolves when the cluster has done it. */
+  /** Releases all unsettled messages. Resolves when the cluster confirms. */
   async close(end: LeaseEnd): Promise<void> {
     this.end();
     await Promise.all([...this.#all].map((consumer) => consumer.close(end)));
   }
 
-  /** Ends without telling the cluster: the client is being closed. */
+  /** Ends without notifying the cluster, because the client is closing. */
   abandon(): void {
     this.end();
     for (const consumer of this.#all) consumer.abandon();
@@ -211,7 +214,7 @@ export class JobSource {
     const { queues, runtime: { clock } } = this.#core;
     const { signal } = this.#ending;
     const wait = { signal };
-    // People delete queues to make them anew, with other settings.
+    // A deleted queue is often re-created right away with other settings.
     const patienceMs = this.#info === undefined ? 0 : clientLimits.removedPatienceMs;
     const untilMs = this.#core.nowMs + patienceMs;
     for (;;) {
@@ -233,7 +236,7 @@ export class JobSource {
     }
   }
 
-  /** Consumes from all partitions that have slots, also from new ones. */
+  /** Consumes from all partitions that have slots, including new partitions. */
   #consume(info: QueueInfo): void {
     if (info.id !== this.#info?.id) {
       for (const id of this.#consumers.keys()) this.#retire(id);
@@ -241,7 +244,7 @@ export class JobSource {
     }
     const known = info.id === this.#info?.id ? this.#info.partitions.length : 0;
     const ids = info.partitions.slice(known).map(({ id }) => id);
-    // Not all workers begin with the same partitions.
+    // Start at a random partition, to spread workers out.
     const first = Math.floor(this.#core.runtime.random() * ids.length);
     if (ids.length > 0) {
       this.#slots.add([...ids.slice(first), ...ids.slice(0, first)], this.#core.nowMs);
@@ -252,7 +255,7 @@ export class JobSource {
     this.#deal();
   }
 
-  /** Has the consumer of a partition take as many messages as there are slots. */
+  /** Sets a partition consumer's prefetch to its number of slots. */
   #follow({ id, number, shard }: PartitionInfo): void {
     const prefetch = this.#slots.of(id);
     const consumer = this.#consumers.get(id);
@@ -261,7 +264,7 @@ export class JobSource {
     if (prefetch === 0) return this.#retire(id);
     if (consumer !== undefined) return consumer.shareAnew(share);
     const { leaseMs = this.#info!.settings.leaseMs } = this.#options;
-    // As long as a job runs, its lease is extended.
+    // A lease is extended for as long as its job runs.
     const keeper = new LeaseKeeper(leaseMs, Number.MAX_VALUE);
     const made = new PartitionConsumer(
       this.#core,
@@ -304,11 +307,14 @@ export class JobSource {
     const isDeleted = error instanceof QueueNotFoundError;
     if (!isDeleted && !mayPass(error)) return this.#events.failed(error);
     const { runtime: { clock } } = this.#core;
-    // The other partitions of a deleted queue go at the same time.
+    // The other partitions of a deleted queue disappear at the same time.
     sleep(clock, PAUSE_MS, this.#ending.signal).then(() => this.look(), () => {});
   }
 
-  /** Asks which partitions have messages for slots that can move, unless it is being asked. */
+  /**
+   * Starts a poll for partitions that could use a movable slot, unless the pending poll covers
+   * them.
+   */
   #deal(): void {
     if (this.#ending.signal.aborted) return;
     const nowMs = this.#core.nowMs;
@@ -322,7 +328,7 @@ export class JobSource {
     void this.#give(seekers, this.#watch.over.signal);
   }
 
-  /** Waits until one of these partitions has messages that nobody takes, and gives it slots. */
+  /** Waits until one of these partitions has unclaimed messages, and gives it slots. */
   async #give(seekers: readonly number[], signal: AbortSignal): Promise<void> {
     let full: readonly number[];
     let pauseMs = 0;
@@ -332,7 +338,7 @@ export class JobSource {
       if (signal.aborted) return;
       const error = asFlowMQError(thrown);
       pauseMs = PAUSE_MS;
-      // Nodes of an older version cannot tell: so each partition has its turn.
+      // Older nodes do not support the poll, so every partition gets a turn.
       full = error.code === ErrorCode.unknownRequest ? seekers : [];
       // A partition has moved, or the queue was deleted.
       if (error.code === ErrorCode.partitionNotFound) void this.look();
@@ -342,7 +348,8 @@ export class JobSource {
     const nowMs = this.#core.nowMs;
     const changed = this.#slots.give(full, nowMs);
     if (changed.length === 0 && full.length > 0) {
-      // The same question would get the same answer. But usually a job has taken the slot in the meantime.
+      // Polling again would return the same result, unless a job has taken the slot in the
+      // meantime, which is usual.
       const still = new Set(this.#slots.seekers(nowMs));
       if (seekers.every((id) => still.has(id))) pauseMs = PAUSE_MS;
     }
@@ -355,7 +362,7 @@ export class JobSource {
     const partitions = seekers.map((id) => this.#partitions.get(id)!);
     const ask = (waitMs: number, timeoutMs: number) =>
       awaitMessages(this.#core, this.#queue, partitions, waitMs, { signal, timeoutMs });
-    // All shards answer, so that each partition has its turn.
+    // First collect a response from every shard, so that each partition gets its turn.
     const full = await ask(0, ROUND_MS).catch((error) => {
       if (hasCode(error, ErrorCode.requestTimeout)) return [];
       throw error;
@@ -364,7 +371,7 @@ export class JobSource {
   }
 }
 
-/** Errors that only pass when somebody changes something, besides missing permissions. */
+/** Errors that a retry cannot fix, in addition to authorization errors. */
 const LASTING: readonly number[] = [
   ErrorCode.clientClosed,
   ErrorCode.unknownRequest,
@@ -374,7 +381,7 @@ const LASTING: readonly number[] = [
   ErrorCode.invalidArgument,
 ];
 
-/** Whether it makes sense to try again after an error. */
+/** Whether an error is transient. */
 export function mayPass(error: unknown): boolean {
   return !isForbidden(error) && error instanceof FlowMQError && !LASTING.includes(error.code);
 }

@@ -1,57 +1,57 @@
 /**
- * Decides how many messages a worker may hold of each partition of its queue.
+ * Allocates a worker's concurrency among the partitions of its queue.
  *
- * A worker has as many slots as it does jobs at a time, and each slot holds one message. The slots of a partition are the
- * prefetch of the worker's consumer there. Slots travel, so that they all can serve one busy partition, and that a
- * single one serves all partitions in turn. This file decides where to. It knows how many messages are at hand, and is
- * told which partitions have messages that nobody takes; whoever uses it carries out what it decides.
+ * A worker has one slot per concurrent job, and each slot holds one message. A partition's slots
+ * are the prefetch of the worker's consumer there. Slots move, so that all of them can serve one
+ * busy partition, or a single slot can serve all partitions in turn. This class only decides, from
+ * the number of leased messages and the partitions with unclaimed messages. The caller applies its
+ * decisions.
  *
- * 1. Slots that are free, or idle, go to partitions that need some.
- * 2. If all are at work, a partition that has more than its share gives up slots to one that has less. It keeps each of
- *    them until the job in it is done.
- * 3. If there are more partitions than slots, a partition has its slot only for a while when others wait.
+ * 1. Free or idle slots go to partitions that need them.
+ * 2. If all slots are busy, a partition above its fair share yields slots to one below it. Each
+ *    slot moves when its job finishes.
+ * 3. With more partitions than slots, a partition keeps its slot for one time slice while others
+ *    wait.
  *
  * @module
  */
 
-/** How long a partition keeps its slot while others have none. */
+/** The time slice: how long a partition keeps its slot while others have none. */
 const TURN_MS = 500;
 
-/** A partition, as the worker serves it. */
+/** The slot state of one partition. */
 interface Place {
   readonly id: number;
-  /** How many messages the worker may hold. */
   slots: number;
-  /** How many it holds. It holds more while it gives up slots. */
+  /** The number of leased messages. Exceeds `slots` while the partition is yielding slots. */
   busy: number;
-  /** Since when it has had some slots, or none. */
+  /** When `slots` last changed between zero and nonzero. */
   sinceMs: number;
-  /** How many slots were free in all of the time since the last tick. */
+  /** The minimum number of free slots since the last tick. */
   freeSinceTick: number;
-  /** How many slots nobody has needed for a whole round. */
+  /** The number of slots that were unused for a whole tick. */
   idle: number;
-  /** The partition had nothing to deliver, and no message has come since. */
+  /** The partition had nothing to deliver, and no message has arrived since. */
   isDrained: boolean;
 }
 
-/** See the module comment. */
 export class Slots {
   readonly #count: number;
   readonly #places = new Map<number, Place>();
-  /** When a partition has last given up a slot with a job in it. */
+  /** When a partition last yielded a busy slot. */
   #givenUpMs = -Infinity;
 
-  /** @param count How many messages the worker may hold at a time. */
+  /** @param count The worker's concurrency. */
   constructor(count: number) {
     this.#count = count;
   }
 
-  /** How many messages the worker may hold of a partition. */
+  /** Returns a partition's number of slots. */
   of(partition: number): number {
     return this.#places.get(partition)?.slots ?? 0;
   }
 
-  /** Adds partitions, and shares out the free slots among them. */
+  /** Adds partitions, and divides the free slots among them. */
   add(partitions: readonly number[], nowMs: number): void {
     let free = this.#free;
     for (const [i, id] of partitions.entries()) {
@@ -62,7 +62,7 @@ export class Slots {
     }
   }
 
-  /** A message has come. */
+  /** Records that a message has arrived. */
   began(partition: number): void {
     const place = this.#places.get(partition);
     if (place === undefined) return;
@@ -71,7 +71,10 @@ export class Slots {
     place.freeSinceTick = Math.min(place.freeSinceTick, place.slots - place.busy);
   }
 
-  /** The worker does not hold a message any more. @returns Whether its slot may go to another partition at once. */
+  /**
+   * Records that a job has ended. Returns whether its slot can move to another partition
+   * immediately.
+   */
   ended(partition: number): boolean {
     const place = this.#places.get(partition);
     if (place === undefined) return false;
@@ -79,15 +82,15 @@ export class Slots {
     return place.busy >= place.slots || place.isDrained;
   }
 
-  /** A partition has nothing to deliver now. */
+  /** Records that a partition has nothing to deliver now. */
   drained(partition: number): void {
     const place = this.#places.get(partition);
     if (place !== undefined) place.isDrained = true;
   }
 
   /**
-   * Looks which slots nobody has needed since the last tick. Where nothing can come, as after the death of a leader, that
-   * says nothing: messages may have gathered meanwhile.
+   * Finds slots that were unused since the last tick. A disconnected partition, such as one in a
+   * failover, is not idle: it may have a backlog.
    */
   tick(isConnected: (partition: number) => boolean): void {
     for (const place of this.#places.values()) {
@@ -100,8 +103,8 @@ export class Slots {
   }
 
   /**
-   * The partitions that would get a slot now if they had messages that nobody takes, in the order of their turns; none
-   * if no slot can move.
+   * Returns the partitions that would get a slot now if they had unclaimed messages, in priority
+   * order. Empty if no slot can move.
    */
   seekers(nowMs: number): number[] {
     if (this.#places.size < 2) return [];
@@ -118,9 +121,9 @@ export class Slots {
   }
 
   /**
-   * Moves slots to partitions that have messages which nobody takes.
+   * Moves slots to partitions that have unclaimed messages.
    *
-   * @returns The partitions that have more or fewer slots now. Those that give some up come first.
+   * @returns The partitions whose slot count changed. Those that lost slots come first.
    */
   give(partitions: readonly number[], nowMs: number): number[] {
     const full = new Set(partitions);
@@ -129,7 +132,7 @@ export class Slots {
     for (const id of this.seekers(nowMs)) {
       if (!full.has(id)) continue;
       const taker = this.#places.get(id)!;
-      // Nobody says how many messages there are. So a busy partition gets twice as many slots, and again.
+      // The backlog size is unknown, so a busy partition doubles its slots each time.
       const wanted = Math.max(1, taker.slots);
       let given = Math.min(wanted, this.#free);
       while (given < wanted) {
@@ -147,7 +150,7 @@ export class Slots {
       }
       const giver = this.#giver(nowMs);
       if (giver === undefined || taker.slots >= this.#share) continue;
-      // The slot is free once the job in it is done.
+      // The slot becomes free when its job finishes.
       this.#change(giver, -1, nowMs);
       this.#givenUpMs = nowMs;
       givers.add(giver.id);
@@ -156,19 +159,19 @@ export class Slots {
     return [...givers, ...takers];
   }
 
-  /** How many slots no partition has. */
+  /** The number of unallocated slots. */
   get #free(): number {
     let free = this.#count;
     for (const { slots, busy } of this.#places.values()) free -= Math.max(slots, busy);
     return Math.max(0, free);
   }
 
-  /** How many slots each partition may keep while others need some. */
+  /** The fair share: how many slots a partition may keep while others need some. */
   get #share(): number {
     return Math.max(1, Math.floor(this.#count / this.#places.size));
   }
 
-  /** The partition with the most slots that are idle. */
+  /** The partition with the most idle slots. */
   get #idlest(): Place | undefined {
     let idlest: Place | undefined;
     for (const place of this.#places.values()) {
@@ -177,10 +180,11 @@ export class Slots {
     return idlest;
   }
 
-  /** The partition that has to give up a slot with a job in it, if one has to now. */
+  /** The partition that must yield a busy slot now, if any. */
   #giver(nowMs: number): Place | undefined {
     const places = [...this.#places.values()];
-    // One after the other: it may be that the partition which needs it has a single message. But jobs can take hours.
+    // Move one slot at a time, since the partition in need may have only one message. Do not wait
+    // indefinitely, since jobs can take hours.
     const isUnderWay = places.some(({ slots, busy }) => busy > slots);
     if (isUnderWay && nowMs < this.#givenUpMs + TURN_MS) return undefined;
     const share = this.#share;
@@ -195,19 +199,18 @@ export class Slots {
     const had = place.slots;
     place.slots += by;
     if (had === 0 || place.slots === 0) place.sinceMs = nowMs;
-    // Whether it needs the new ones is not known yet.
+    // New slots do not count as idle yet.
     place.idle = Math.max(0, by < 0 ? place.idle + by : 0);
     place.freeSinceTick = by < 0 ? place.freeSinceTick + by : 0;
     if (by > 0) place.isDrained = false;
   }
 }
 
-/** Whether a partition could use more slots. While it gives up its last one, it gets none. */
+/** Whether a partition could use more slots. It gets none while it is yielding its last one. */
 function needsSlots({ slots, busy }: Place): boolean {
   return busy >= slots && (slots > 0 || busy === 0);
 }
 
-/** How many slots of a partition nobody needs. */
 function idleSlots({ slots, busy, idle, isDrained }: Place): number {
   return Math.max(0, isDrained ? slots - busy : Math.min(idle, slots - busy));
 }

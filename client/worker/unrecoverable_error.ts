@@ -1,12 +1,12 @@
 /**
- * The error for a job that nobody will ever be able to do.
+ * The error for a job that must not be retried.
  *
  * @module
  */
 
 /**
- * Thrown by a handler of {@linkcode Queue.work}: the message goes to the dead letters at once, as no later attempt would
- * do any better.
+ * Throw this from a {@linkcode Queue.work} handler to dead-letter the message immediately, without
+ * retries.
  *
  * @example Usage
  * ```ts ignore
@@ -19,10 +19,10 @@
  */
 export class UnrecoverableError extends Error {
   /**
-   * Makes the error.
+   * Creates the error.
    *
-   * @param message Why, for people: the dead letter says it.
-   * @param options The error behind this one.
+   * @param message The reason, which is stored with the dead letter.
+   * @param options The cause.
    */
   constructor(message?: string, options?: ErrorOptions) {
     super(message, options);
@@ -31,8 +31,8 @@ export class UnrecoverableError extends Error {
 }
 
 /**
- * Whether somebody has thrown an {@linkcode UnrecoverableError}. It may be one of another copy of this module, or of
- * another queue's client.
+ * Whether a value is an {@linkcode UnrecoverableError}. Compares by name, because it may come from
+ * another copy of this module or from another queue library.
  */
 export function isUnrecoverable(thrown: unknown): boolean {
   return typeof thrown === "object" && thrown !== null && "name" in thrown &&

@@ -1,5 +1,5 @@
 /**
- * The options of a worker, their checks, and what it reports.
+ * Worker options, their validation, and the worker's report.
  *
  * @module
  */
@@ -21,10 +21,11 @@ import { positiveMs, wholeMs } from "../common/options.ts";
  */
 export type JobHandler<Value = unknown> = (job: Delivery<Value>, signal: AbortSignal) => unknown;
 
-/** Settings of `work()`. */
+/** Options for `work()`. */
 export interface WorkOptions<Value = unknown> {
   /**
-   * How many jobs run at a time. The worker holds no other messages, however many partitions the queue has.
+   * The number of jobs that run concurrently. The worker leases no more messages than this,
+   * whatever the number of partitions.
    * @default {1}
    */
   readonly concurrency?: number | undefined;
@@ -41,8 +42,8 @@ export interface WorkOptions<Value = unknown> {
   /** Stops the worker after this many jobs. The last ones run to completion: `graceMs` does not apply. @default {Infinity} */
   readonly maxJobs?: number | undefined;
   /**
-   * How soon others get the messages of this worker if its process dies or stands still: 100 ms to a day. As long as it
-   * lives, it keeps them.
+   * The lease duration, from 100 ms to one day: how soon this worker's jobs are redelivered if its
+   * process crashes or stalls. A live worker extends its leases automatically.
    * @default {the queue's leaseMs}
    */
   readonly leaseMs?: number | undefined;
@@ -52,7 +53,10 @@ export interface WorkOptions<Value = unknown> {
    * @default {false}
    */
   readonly drain?: boolean | undefined;
-  /** Whether a queue that does not exist at the start is created, with the default settings. @default {true} */
+  /**
+   * Creates the queue with the default settings if it does not exist when the worker
+   * starts. @default {true}
+   */
   readonly create?: boolean | undefined;
   /**
    * Called for each job that throws, times out, loses its lease or fails the queue's schema, for logging. It may be
@@ -75,28 +79,34 @@ const workOptionNames: OptionNames<WorkOptions> = [
   "onFailure",
 ];
 
-/** How many jobs a worker has had, by what became of their messages. */
+/** The number of jobs that a worker has run, by outcome. */
 export interface WorkReport {
-  /** Done. */
+  /** Completed. */
   readonly acked: number;
-  /** Failed: the messages come again, until they have failed too often. */
+  /** Failed. These messages are retried, up to `maxDeliveries`. */
   readonly nacked: number;
-  /** Failed for good: the messages went to the dead letters at once. */
+  /** Failed permanently. These messages were dead-lettered immediately. */
   readonly rejected: number;
-  /** Given back without a failure: by `release()`, or unfinished when the worker had to end. */
+  /**
+   * Requeued without a failure, by `release()` or because the worker shut down before they
+   * finished.
+   */
   readonly returned: number;
-  /** Others get the messages again: the worker had lost their leases, or no node has confirmed an ack before it ended. */
+  /**
+   * Will be redelivered, because the worker lost their leases or ended before their acks were
+   * confirmed.
+   */
   readonly lost: number;
 }
 
-/** The options of a worker, checked, with the defaults filled in. */
+/** Validated worker options, with defaults. */
 export type CheckedWorkOptions = ReturnType<typeof checkWorkOptions>;
 
 /**
- * Checks the options of a worker.
+ * Validates worker options.
  *
- * @throws {TypeError} when an option has the wrong type, or is misspelt.
- * @throws {RangeError} when an option is out of its range.
+ * @throws {TypeError} when an option has the wrong type or is misspelled.
+ * @throws {RangeError} when an option is out of range.
  */
 export function checkWorkOptions(options: WorkOptions) {
   checkOptionNames("work", options, workOptionNames, workOptionNames);

@@ -38,7 +38,7 @@ import {
   type WorkReport,
 } from "./work_options.ts";
 
-/** Works on the jobs of a queue until the signal is aborted; see `Queue.work()`. */
+/** Runs a worker until it stops; see `Queue.work()`. */
 export async function work<Value>(
   core: ClientCore,
   queue: string,
@@ -110,10 +110,10 @@ class CapturedContext {
 /** The most time that a `close()` with a timeout reserves for aborting jobs and releasing their messages. */
 const RELEASE_MS_MAX = 2_000;
 
-/** How long a message may be on its way when the cluster says that no other is ready. */
+/** How long to wait for a message in transit after the cluster reports that none is ready. */
 const DRAIN_MS = 100;
 
-/** A message that has come while all jobs were running. */
+/** A message that arrived while the worker was at full concurrency. */
 interface WaitingMessage {
   readonly delivery: Delivery;
   readonly partition: number;
@@ -126,7 +126,7 @@ class Worker implements ClientPart, JobHost {
   readonly #options: CheckedWorkOptions;
   readonly #source: JobSource;
   readonly #context = new CapturedContext();
-  /** Messages that wait for a job to end, the oldest first. Nearly always, there are none. */
+  /** Messages that wait for a job to end, oldest first. Nearly always empty. */
   #waiting: WaitingMessage[] = [];
   readonly #jobs = new Set<Job>();
   readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0 };
@@ -147,16 +147,19 @@ class Worker implements ClientPart, JobHost {
   #isStopping = false;
   #isAbandoned = false;
   isOver = false;
-  /** When the last sweep was. Asking the clock for each message would cost more. */
+  /** The time of the last sweep. Cheaper than reading the clock for each message. */
   #sweptMs: number;
   #isStarting = false;
-  /** Whether it is just asking if anything is ready. */
+  /** Set while checking whether the queue is empty. */
   #isDraining = false;
-  /** How many handlers run. Their jobs also include those that wait for their acks. */
+  /** The number of running handlers. `#jobs` also includes jobs that await their acks. */
   #running = 0;
-  /** How many jobs have begun. */
+  /** The total number of jobs started. */
   #begun = 0;
-  /** Whether the handler takes no signal. In Node.js, making one costs more than all else of a quick job. */
+  /**
+   * Set if the handler takes no signal, so signals can be reused. In Node.js, creating one costs
+   * more than the rest of a quick job.
+   */
   sharesSignals = false;
   readonly #unusedAborters: AbortController[] = [];
   readonly #startJobs = () => {
@@ -213,7 +216,8 @@ class Worker implements ClientPart, JobHost {
     this.#source.sweep(nowMs);
     for (const job of this.#jobs) job.sweep(nowMs, this.#options.timeoutMs);
     while (this.#waiting.length > 0 && nowMs >= this.#waiting[0]!.sinceMs + unwindMs) {
-      // It came while its slot went to another partition, where a long job has taken it.
+      // The message arrived while its slot was moving to another partition, where a long job now
+      // occupies it.
       const { delivery, partition } = this.#waiting.shift()!;
       void delivery.release({ reason: "its worker has other jobs" });
       this.#source.ended(partition);
@@ -294,7 +298,7 @@ class Worker implements ClientPart, JobHost {
     return this.#jobs.size === 0 && this.#running === 0 && this.#waiting.length === 0;
   }
 
-  /** Ends the worker if nothing is ready, and nothing was on its way. */
+  /** Stops the worker if no message is ready or in transit. */
   async #drain(): Promise<void> {
     this.#isDraining = true;
     const begun = this.#begun;
@@ -303,7 +307,7 @@ class Worker implements ClientPart, JobHost {
       await sleep(this.#core.runtime.clock, DRAIN_MS);
       if (isEmpty && this.#isIdle && this.#begun === begun) this.#stop();
     } catch (error) {
-      // The queue may be moving, or the cluster away.
+      // The queue may be moving, or the cluster unreachable.
       if (!mayPass(error)) this.#fail(error);
     }
     this.#isDraining = false;
