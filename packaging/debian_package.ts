@@ -67,7 +67,7 @@ async function fill(folder: string, contents: DebianPackage): Promise<void> {
   );
 
   const documents = "usr/share/doc/flowmq";
-  for (const page of ["INSTALL.md", "SECURITY.md"]) {
+  for (const page of ["DEPLOYMENT.md", "INSTALL.md", "SECURITY.md", "UPGRADES.md"]) {
     await put(`${documents}/${page}`, await own(`docs/${page}`));
   }
   await put(

@@ -1,5 +1,5 @@
 # A FlowMQ cluster that grows and shrinks with its replica count. Requires Kubernetes 1.27 or later.
-# See "Kubernetes" in docs/OPERATING.md. For the first start:
+# See "Kubernetes" in docs/DEPLOYMENT.md. For the first start:
 #
 #   kubectl create configmap flowmq-bootstrap --from-literal allow=true
 #   kubectl apply -f flowmq.yaml
@@ -161,7 +161,7 @@ spec:
             matchLabels: { app: flowmq }
       containers:
         - name: flowmq
-          # The image of a release: docs/INSTALL.md, "A container".
+          # The image of a release: docs/INSTALL.md, "Docker".
           image: ghcr.io/OWNER/NAME:0.4.0
           command: [sh, /scripts/start.sh]
           env:

@@ -39,7 +39,7 @@ async function stopByNpx(shell: Shell): Promise<void> {
   assertMatch(stderr, /stopped node=1/);
 }
 
-/** As README.md has it. */
+/** Runs the global npm install of docs/INSTALL.md. */
 async function installFromRelease(shell: Shell, home: string): Promise<void> {
   const file = await Deno.readFile(
     `${home}/${(await shell.output("ls flowmq-flowmq-*.tgz")).trim()}`,
