@@ -1,8 +1,8 @@
 /**
  * Copies the users of shard 0 to all other shards.
  *
- * Each shard tells by its answers which revision of the users it has, and gets what has changed since. A new leader first
- * asks: it offers each shard nothing more than its own revision.
+ * Each shard's response reports its user revision, and the shard then receives the changes since. A
+ * new leader first probes each shard with an empty change set at its own revision.
  *
  * @module
  */
@@ -10,12 +10,15 @@
 import type { LogFields } from "../common/logger.ts";
 import { Keeper, type Waiter } from "./keeper.ts";
 
-/** The keeper of the copies, beside shard 0. A task is the number of a shard. */
+/** Runs on the leader of shard 0. A task is a shard ID. */
 export class AccessKeeper extends Keeper<number> {
   protected override readonly failure = "Could not copy the users yet";
-  /** By shard: the revision that it has, if it has told. */
+  /** By shard: its last reported revision. */
   readonly #revisions = new Map<number, number>();
-  /** How many shards have to have the users. New ones count when somebody waits for that: before, they may not work. */
+  /**
+   * The number of shards that need the users. New shards count only once a caller waits for them,
+   * since they may not be running before.
+   */
   #shardCount = 0;
 
   override lead(leading: boolean): void {
@@ -24,7 +27,7 @@ export class AccessKeeper extends Keeper<number> {
     super.lead(leading);
   }
 
-  /** Calls back when all shards have the users as they are now. */
+  /** Calls back when all shards have the current users. */
   whenCopied(tell: Waiter): void {
     const { access: { revision }, shardNumbers } = this.shard.machine;
     this.#shardCount = shardNumbers!.coming;
@@ -46,11 +49,11 @@ export class AccessKeeper extends Keeper<number> {
     return { shard };
   }
 
-  /** The shards that do not have the users of a revision yet. */
+  /** The shards that are behind `revision`. */
   *#behind(revision: number): Generator<number, void> {
     const shardCount = this.host.shardCount();
     for (let shard = 1; shard < Math.max(shardCount, this.#shardCount); shard++) {
-      // A new shard has to say so even where there are no users: it shows that it works.
+      // A new shard must respond even if there are no users, to show that it is running.
       const has = this.#revisions.get(shard) ?? (shard < shardCount ? 0 : -1);
       if (has < revision) yield shard;
     }

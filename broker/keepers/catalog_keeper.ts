@@ -1,9 +1,9 @@
 /**
- * Carries out what the catalog decides.
+ * Applies catalog changes to the partitions.
  *
- * The catalog, in shard 0, only notes that a queue's partitions are to be made, changed or deleted. The keeper
- * proposes each change in the partition's own shard, wherever that is led, and notes it in the catalog once it is
- * committed.
+ * The catalog in shard 0 only records that a queue's partitions must be created, updated or
+ * deleted. The keeper proposes each change in the partition's own shard, and marks it as done in
+ * the catalog once it is committed.
  *
  * @module
  */
@@ -14,16 +14,16 @@ import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { Keeper, type Waiter } from "./keeper.ts";
 
-/** Partitions that are being made, changed or deleted at a time. */
+/** The maximum number of concurrent partition changes. */
 const TASKS_MAX = 256;
 
-/** The keeper of the catalog, beside shard 0. */
+/** Runs on the leader of shard 0. */
 export class CatalogKeeper extends Keeper<PartitionTask> {
   protected override readonly failure = "Could not bring a partition up to date yet";
   protected override readonly tasksMax = TASKS_MAX;
   readonly #unused: { watch(queue: string): void };
 
-  /** @param unused Told of queues that end when they are unused. */
+  /** @param unused Notified of queues that expire when idle. */
   constructor(shard: RunningShard, host: ShardHost, unused: { watch(queue: string): void }) {
     super(shard, host);
     this.#unused = unused;
@@ -33,12 +33,12 @@ export class CatalogKeeper extends Keeper<PartitionTask> {
     return this.shard.machine.catalog!;
   }
 
-  /** Calls back when the queue is neither being made nor being deleted. */
+  /** Calls back when the queue is neither being created nor being deleted. */
   whenReady(name: string, tell: Waiter): void {
     this.when(() => (this.#catalog.find(name)?.state ?? "ready") === "ready", tell);
   }
 
-  /** Calls back when every partition of the queue is as the catalog has it. */
+  /** Calls back when every partition of the queue matches the catalog. */
   whenUpToDate(name: string, tell: Waiter): void {
     this.when(() => this.#catalog.isUpToDate(name), tell);
   }
@@ -53,7 +53,7 @@ export class CatalogKeeper extends Keeper<PartitionTask> {
 
   protected override async carryOut(task: PartitionTask): Promise<void> {
     const { partitionId, shard, action, revision, movingTo } = task;
-    // One that is on its way has to be deleted from two shards.
+    // A moving partition must be deleted from both shards.
     const where = movingTo === undefined ? {} : { shard };
     const { client } = this.host;
     if (task.settings.removeUnusedMs > 0) this.#unused.watch(task.queueName);

@@ -1,10 +1,12 @@
 /**
- * Has the old partitions of a growing queue pass on what they know, and tells the catalog when one is drained.
+ * Hands the deduplication keys of a growing queue's old partitions to the new ones, and reports to
+ * the catalog when an old partition is drained.
  *
- * First the new partitions get the texts that are unique for a time (`inheritTexts`). An old partition takes no more
- * messages with those that have moved, so it passes them on once. Then the keeper asks the machine now and then which of
- * the old partitions have nothing more of what they had, and says so to shard 0, by `partitionDone` with the action
- * `drain`. So once the queue has grown, its new partitions know all texts.
+ * First the new partitions receive the keys in the deduplication window (`inheritTexts`). An old
+ * partition accepts no more messages with keys that have moved, so one handover suffices. The
+ * keeper then polls the state machine for old partitions whose earlier messages are all gone, and
+ * reports them to shard 0 with `partitionDone` and the action `drain`. When the growth completes,
+ * the new partitions therefore have all keys.
  *
  * @module
  */
@@ -21,28 +23,33 @@ import { partitionOfHash } from "../../wire/mod.ts";
 import type { LogFields } from "../common/logger.ts";
 import { Keeper } from "./keeper.ts";
 
-/** A partition that is drained, and the revision of its queue; or one that has to pass its texts on. */
+/**
+ * A drained partition with its queue's revision, or (without a revision) a partition that must hand
+ * over its deduplication keys.
+ */
 interface Task {
   readonly partitionId: number;
   readonly revision?: number;
 }
 
-/** The shortest pause between two looks, in milliseconds. */
+/** The shortest interval between two polls. */
 const LOOK_MS = 100;
 
-/** A pause is at least this many times as long as the look before it: a look may go over all messages that wait. */
+/**
+ * The interval is at least this multiple of the last poll's duration, because a poll may scan all
+ * waiting messages.
+ */
 const REST_FACTOR = 20;
 
-/** The most texts in one command, and those that are looked at in one go. */
+/** The maximum number of deduplication keys per command, and per scan between two yields. */
 const TEXTS_MAX = 1_000;
 const TEXTS_AT_ONCE = 10_000;
 
-/** The keeper of one shard. */
 export class GrowthKeeper extends Keeper<Task> {
   protected override readonly failure = "Could not let a queue grow yet";
-  /** By partition: the revision for which the catalog was told. */
+  /** By partition: the revision that was reported to the catalog. */
   readonly #told = new Map<number, number>();
-  /** By partition: how many there were before, when it passed its texts on. */
+  /** By partition: the queue's former partition count at the time of the handover. */
   readonly #passedOn = new Map<number, number>();
 
   override lead(leading: boolean): void {
@@ -94,13 +101,16 @@ export class GrowthKeeper extends Keeper<Task> {
     this.#passedOn.clear();
   }
 
-  /** Whether a partition still has to pass its texts on. Before feature level 2 there are none. */
+  /**
+   * Whether a partition has yet to hand over its deduplication keys. There are none below feature
+   * level 2.
+   */
   #isSilent({ id, growingFrom }: PartitionIdentity): boolean {
     return hasFeature(this.shard.machine.level, "deduplicationWindows") &&
       this.#passedOn.get(id) !== growingFrom;
   }
 
-  /** Lets the new partitions know the texts that have moved to them. */
+  /** Sends the new partitions the deduplication keys that have moved to them. */
   async #passOn(partitionId: number, term: AbortSignal): Promise<void> {
     const partition = this.shard.machine.partition(partitionId);
     if (partition?.identity.growingFrom === undefined) return;
@@ -126,7 +136,7 @@ export class GrowthKeeper extends Keeper<Task> {
     let seen = 0;
     for (const one of texts) {
       if (++seen % TEXTS_AT_ONCE === 0) await sleep(this.host.clock, 0, term);
-      // It has moved away in an earlier growth: another partition passes it on.
+      // This key moved in an earlier growth, so another partition hands it over.
       if (partitionOfHash(one.placeHash, growingFrom) !== number) continue;
       const share = shares.get(partitionOfHash(one.placeHash, partitions.length));
       if (share?.push(one) === TEXTS_MAX) {

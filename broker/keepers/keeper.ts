@@ -1,14 +1,15 @@
 /**
- * What all keepers have in common.
+ * The base class of all keepers.
  *
- * A keeper runs beside the leader of a shard, and carries out what the state of the shard asks for. The state asks for
- * a task until that is done. So a keeper has to remember nothing: every step may happen twice, and a new leader just
- * begins with all that its own state asks for.
+ * A keeper is a reconciliation loop on a shard's leader: it executes the tasks that the replicated
+ * state calls for. A task stays in the state until it is done, and every step is idempotent. A
+ * keeper therefore needs no durable state, and a new leader simply starts from its own replica.
  *
- * It looks for tasks when the shard has begun its term, after each turn of the shard, and when a task has ended. One
- * that has failed is looked for again after a pause.
+ * It checks for tasks at the start of the term, after a turn of the shard, and when a task ends. A
+ * failed task is retried after a delay.
  *
- * A keeper of its own kind says which tasks there are, and carries them out; `broker/shard/shard_keepers.ts` makes it.
+ * A subclass lists and executes its tasks. `broker/shard/shard_keepers.ts` instantiates the
+ * keepers.
  *
  * @module
  */
@@ -20,34 +21,34 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { LogFields } from "../common/logger.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** Told `true` when all is as awaited, and `false` when this node stopped leading before. */
+/** Called with `true` when the condition holds, or `false` if this node loses leadership first. */
 export type Waiter = (isDone: boolean) => void;
 
-/** Why a task is not done yet. */
+/** The failure state of a task. */
 interface Trouble {
   readonly backoff: Backoff | undefined;
-  /** When the log is to say so to people. */
+  /** When to log a warning. */
   tellAtMs: number;
   reason: string;
 }
 
-/** The pause before a task is tried again that somebody may wait for, in milliseconds. */
+/** The default retry delay, short because a client may be waiting. */
 const RETRY_MS = 50;
 
-/** If a task fails for longer than this, the log has a warning, once; in milliseconds. */
+/** A task that keeps failing for this long logs one warning. */
 const PATIENCE_MS = 10_000;
 
-/** A keeper of one shard; idle unless this node leads it. `T` says what a task is. */
+/** A keeper of one shard, with tasks of type `T`. Idle unless this node leads the shard. */
 export abstract class Keeper<T> {
   protected readonly shard: RunningShard;
   protected readonly host: ShardHost;
-  /** What the log says of a task that has failed. */
+  /** The log message for a failed task. */
   protected abstract readonly failure: string;
-  /** How many tasks are under way at a time. */
+  /** The maximum number of concurrent tasks. */
   protected readonly tasksMax: number = Infinity;
-  /** Pauses before a task that has failed is tried again. Where somebody may wait for it, they do not grow. */
+  /** The retry backoff. Leave it unset, for a constant delay, if a client may be waiting. */
   protected readonly retries: BackoffOptions | undefined;
-  /** What is being worked on, or will be after a pause. */
+  /** The keys of tasks that are running or waiting for a retry. */
   readonly #busy = new Set<unknown>();
   readonly #troubles = new Map<unknown, Trouble>();
   readonly #waiting = new Set<{ readonly isDone: () => boolean; readonly tell: Waiter }>();
@@ -55,7 +56,7 @@ export abstract class Keeper<T> {
   #leading = false;
   #term = new AbortController();
   #timer: TimerId | undefined;
-  /** When the timer ends, in monotonic time. */
+  /** When the timer fires, in monotonic time. */
   #lookAtMs = Infinity;
 
   constructor(shard: RunningShard, host: ShardHost) {
@@ -63,18 +64,23 @@ export abstract class Keeper<T> {
     this.host = host;
   }
 
-  /** What the state asks for now, the most urgent first. Called often: costs next to nothing if there is nothing. */
+  /**
+   * The pending tasks, most urgent first. Called often, so it must be cheap when there are none.
+   */
   protected abstract tasks(): Iterable<T>;
 
-  /** Does a task, or a part of it. If it throws, that is tried again. `term` ends when this node leads no longer. */
+  /**
+   * Executes all or part of a task, and is retried if it throws. `term` is aborted when this node
+   * loses leadership.
+   */
   protected abstract carryOut(task: T, term: AbortSignal): Promise<void>;
 
-  /** What a task is about: there is one at a time for each. */
+  /** Tasks with the same key never run concurrently. */
   protected keyOf(task: T): unknown {
     return task;
   }
 
-  /** What the log says of a task besides. */
+  /** Extra log fields for a task. */
   protected fieldsOf(_task: T): LogFields {
     return {};
   }
@@ -84,12 +90,12 @@ export abstract class Keeper<T> {
     return this.#leading;
   }
 
-  /** Whether the keeper has to look for tasks. */
+  /** Whether the keeper should check for tasks. */
   protected get isOnDuty(): boolean {
     return this.#leading;
   }
 
-  /** This node begins or ceases to lead the shard. */
+  /** Call when this node gains or loses leadership. */
   lead(leading: boolean): void {
     this.#leading = leading;
     this.#term.abort("This node does not lead the shard any more");
@@ -102,7 +108,7 @@ export abstract class Keeper<T> {
     for (const { tell } of waiting) tell(false);
   }
 
-  /** A turn of the shard is over: there may be something to do. */
+  /** Notifies waiters whose condition holds, and starts pending tasks. */
   check(): void {
     if (!this.isOnDuty) return;
     for (const one of this.#waiting) {
@@ -117,19 +123,19 @@ export abstract class Keeper<T> {
     }
   }
 
-  /** Calls back when all is as awaited. */
+  /** Calls back once `isDone` returns true. */
   protected when(isDone: () => boolean, tell: Waiter): void {
     if (!this.#leading) return tell(false);
     if (isDone()) return tell(true);
     this.#waiting.add({ isDone, tell });
   }
 
-  /** Whether {@linkcode lookIn} has set the timer for a look. */
+  /** Whether {@linkcode lookIn} has scheduled a check. */
   protected get willLook(): boolean {
     return this.#timer !== undefined;
   }
 
-  /** Has the keeper look for tasks after so long at the latest. */
+  /** Schedules a check within `ms`. */
   protected lookIn(ms: number): void {
     const { clock } = this.host;
     const atMs = clock.monotonic() + ms;
@@ -142,12 +148,12 @@ export abstract class Keeper<T> {
     }, ms);
   }
 
-  /** Why the last attempt has failed; `undefined` if it has not. */
+  /** Why the last attempt failed; `undefined` if it did not. */
   protected obstacle(key: unknown): string | undefined {
     return this.#troubles.get(key)?.reason;
   }
 
-  /** A part of a task is done: what was in the way is no more. */
+  /** Clears a task's failure state after it has made progress. */
   protected goesOn(key: unknown): void {
     this.#troubles.delete(key);
   }
@@ -164,18 +170,18 @@ export abstract class Keeper<T> {
       this.#underWay--;
       if (!term.aborted) {
         const pauseMs = this.#hasFailed(task, key, messageOf(error));
-        // Another task can have its turn during the pause.
+        // Another task can run during the delay.
         this.check();
         await sleep(this.host.clock, pauseMs, term).catch(() => {});
       }
     }
     this.#busy.delete(key);
     this.check();
-    // Nobody asks for it any more.
+    // The task is no longer pending.
     if (!this.#busy.has(key)) this.#troubles.delete(key);
   }
 
-  /** Notes a failure. Returns how long to wait before the next attempt, in milliseconds. */
+  /** Records a failure. Returns the retry delay in milliseconds. */
   #hasFailed(task: T, key: unknown, reason: string): number {
     const { clock, random, log } = this.host;
     const nowMs = clock.monotonic();

@@ -1,14 +1,16 @@
 /**
- * Has the replicas of a shard follow the list of nodes that shard 0 keeps (`queue/tables/member_table.ts`).
+ * Reconciles a shard's Raft configuration with the member list in shard 0
+ * (`queue/tables/member_table.ts`).
  *
- * The keeper beside the leader takes one step after the other (`broker/replication/member_plan.ts`), and tells shard 0
- * when the shard is in line with the newest revision, and which joining nodes it still lacks.
+ * The keeper takes one step at a time (`broker/replication/member_plan.ts`). It reports to shard 0
+ * when the shard matches the newest revision, and which joining nodes it still lacks.
  *
- * Before votes move from node to node, it asks shard 0 whether the list is still the one that the shard went by last. A
- * leader with an older one could give a vote back to a node that is about to end, and so cost the shard its majority.
+ * Before it moves votes between nodes, it checks with shard 0 that its list is no older than the
+ * last one the shard followed. A leader with an older list could return a vote to a node that is
+ * about to stop, and so cost the shard its quorum.
  *
- * A drained node hands over whatever it leads, however it came to that. The leader of shard 0 begins the list, and
- * removes a joining node that stays unreachable.
+ * A drained node transfers any leadership that it acquires. The leader of shard 0 also creates the
+ * list, and removes a joining node that stays unreachable.
  *
  * @module
  */
@@ -31,13 +33,13 @@ import { mayLead } from "../replication/successor.ts";
 import { Keeper } from "./keeper.ts";
 import { hasFeature } from "../../queue/mod.ts";
 
-/** From one step of a change to the next, in milliseconds. */
+/** The interval between the steps of a change. */
 const STEP_MS = 100;
 
-/** From one look to the next while a replica is awaited that is to get a vote, in milliseconds. */
+/** The poll interval while waiting for a replica that is to become a voter. */
 const AWAITED_MS = 250;
 
-/** How long a node that is to lead may take for that, in milliseconds. */
+/** The time allowed for a leadership transfer. */
 const HAND_OVER_MS = 1_000;
 
 /** A voter that is unreachable for this long lends its vote to a standby. Restarts take less. */
@@ -46,13 +48,13 @@ const ABSENT_MS = 30_000;
 /** How often outages are checked while the cluster has a standby or a joining node. */
 const OUTAGE_CHECK_MS = 5_000;
 
-/** The keeper of one shard. It has one task: to look what the next step is, and to take it. */
+/** Has a single task: to plan the next step and take it. */
 export class MemberKeeper extends Keeper<"look"> {
   protected override readonly failure = "The replicas of a shard could not follow the nodes yet";
   protected override readonly retries = { msMin: 50, msMax: 1_000, factor: 2 };
-  /** By node: the new replica that has asked to be taken in. */
+  /** By node: the new replica that has requested to join. */
   readonly #asking = new Map<NodeId, ReplicaId>();
-  /** For what there is nothing more to do. */
+  /** The list and configuration that were last fully reconciled. */
   #doneList: MemberList | undefined;
   #doneConfiguration: Configuration | undefined;
   /** When the next outage check is due, in monotonic time. */
@@ -72,7 +74,7 @@ export class MemberKeeper extends Keeper<"look"> {
     super.lead(leading);
   }
 
-  /** A replica of another node has no place in the group yet. It asks again and again. */
+  /** Handles a join request from another node's replica, which repeats it until admitted. */
   asked(replica: ReplicaId): void {
     if (!this.leading) return;
     this.#asking.set(nodeOf(replica), replica);
@@ -101,7 +103,7 @@ export class MemberKeeper extends Keeper<"look"> {
     return id === 0 && hasFeature(machine.level, "members") && machine.members === undefined;
   }
 
-  /** Writes down the nodes that there are, now that all of them understand such a list. */
+  /** Creates the member list, now that all nodes support it. */
   #beginList(): number {
     const { members, random } = this.host;
     const nodes = members.nodes.map(({ id, peerAddress }) => {
@@ -115,7 +117,7 @@ export class MemberKeeper extends Keeper<"look"> {
     return STEP_MS;
   }
 
-  /** Takes the next step. Returns how long to wait before the one after it, in milliseconds. */
+  /** Takes the next step. Returns the delay before the one after it, in milliseconds. */
   async #takeStep(term: AbortSignal): Promise<number> {
     const { configuration } = this.shard;
     const { list } = this.host.members;
@@ -150,7 +152,7 @@ export class MemberKeeper extends Keeper<"look"> {
     this.#doneUntilMs = isWatched ? this.host.clock.monotonic() + OUTAGE_CHECK_MS : Infinity;
     this.#doneList = list;
     this.#doneConfiguration = configuration;
-    // Nothing is observed until the list changes, so an outage seen now says nothing then.
+    // Outages are not tracked until the list changes, so these observations would be stale by then.
     if (!isWatched) this.#unreachableSinceMs.clear();
     return 0;
   }
@@ -201,7 +203,9 @@ export class MemberKeeper extends Keeper<"look"> {
     this.host.log.info("The replicas of a shard change", { shard: this.shard.id, changes });
   }
 
-  /** Tells shard 0 which revision this shard follows. It refuses an older one than it knows. */
+  /**
+   * Reports the revision that this shard follows. Shard 0 rejects one older than the last report.
+   */
   #follow(revision: number, missing?: readonly NodeId[]): Promise<void> {
     const { id: shard } = this.shard;
     return this.host.client.submit(0, {
@@ -212,12 +216,12 @@ export class MemberKeeper extends Keeper<"look"> {
     });
   }
 
-  /** Hands over if this node is not to lead. */
+  /** Transfers leadership if this node should not lead. */
   #handOver(list: MemberList, configuration: Configuration): boolean {
     const { nodeId, room } = this.host;
     const able = configuration.voters.map(nodeOf).filter((node) => mayLead(list, node));
     if (able.length === 0) return false;
-    // A node whose disk is nearly full would hand over at once.
+    // A node with a nearly full disk would transfer leadership again immediately.
     const roomy = able.filter((node) => room.hasRoom(node));
     const nodes = roomy.length > 0 ? roomy : able;
     if (nodes.includes(nodeId)) return false;
@@ -225,14 +229,14 @@ export class MemberKeeper extends Keeper<"look"> {
     return true;
   }
 
-  /** Hands over to one of some nodes, if possible to the one whose turn it is. */
+  /** Transfers leadership to one of `nodes`, preferring the round-robin choice. */
   #handOverTo(nodes: readonly NodeId[]): void {
     const next = this.#turnOf(nodes);
     if (this.shard.handOver((node) => node === next)) return;
     this.shard.handOver((node) => nodes.includes(node));
   }
 
-  /** Of the nodes that may lead this shard, the one whose turn it is. */
+  /** The round-robin choice among `nodes` for this shard. */
   #turnOf(nodes: readonly NodeId[]): NodeId {
     return nodes.toSorted((a, b) => a - b)[this.shard.id % nodes.length]!;
   }

@@ -1,17 +1,19 @@
 /**
- * Brings partitions of a shard to other shards (`docs/design/moving.md`).
+ * Moves partitions to other shards (`docs/design/moving.md`).
  *
- * While a partition is in use, the keeper copies the messages to the new shard, until hardly any are left. Then it has the
- * partition closed, copies the rest, and all else there is to know of it. From then on the partition lives there, and the
- * catalog and this shard are told.
+ * While a partition is in use, the keeper copies its messages to the new shard until few are left.
+ * It then closes the partition, and copies the remaining messages and the rest of its state. From
+ * then on the new shard owns the partition, and the keeper records that in the catalog and in this
+ * shard.
  *
- * Every step may happen twice: a new leader asks the new shard how far the partition has come, and goes on.
+ * Every step is idempotent. A new leader requests the progress from the new shard, and resumes.
  *
- * Messages that the partition has put into the outbox stay in this shard. They get a moment to arrive before the partition
- * opens in its new shard, so that later ones do not overtake them.
+ * Messages that the partition has put into the outbox stay in this shard. The move briefly waits
+ * for them to arrive before the partition opens in its new shard, so that later ones do not
+ * overtake them.
  *
- * For a while all nodes have the messages of a partition twice. So it stays where it is until all their disks have room
- * for that.
+ * During a move every node stores the partition's messages twice, so the move waits until all disks
+ * have space for that.
  *
  * @module
  */
@@ -27,25 +29,25 @@ import type { RunningShard } from "../common/running_shard.ts";
 import { Keeper } from "./keeper.ts";
 import { packMessages, packState } from "./packed_partition.ts";
 
-/** The most messages in a round of copying. */
+/** The maximum number of messages per round of copying. */
 const ROUND_COUNT_MAX = 4_096;
 
-/** About how many bytes a message takes on the disk besides what it has in it. */
+/** The approximate disk overhead per message. */
 const RECORD_BYTES = 32;
 
 /** How long a move waits for the outbox, and how often it checks, in milliseconds. */
 const OUTBOX_WAIT_MS = 2_000;
 const OUTBOX_POLL_MS = 5;
 
-/** The keeper of one shard. A task is the id of a partition. */
+/** A task is a partition ID. */
 export class MoveKeeper extends Keeper<number> {
   protected override readonly failure = "Could not move a partition yet";
   protected override readonly tasksMax = 4;
   protected override readonly retries = { msMin: 20, msMax: 2_000, factor: 2 };
-  /** The partitions that have begun to move. */
+  /** The moves in progress, by partition. */
   readonly #moves = new Map<number, Move>();
 
-  /** How far a partition is on its way to another shard; `undefined` if it stays here. */
+  /** The progress of a partition's move; `undefined` if it is not moving. */
   progressOf(partitionId: number): MoveProgress | undefined {
     const move = this.shard.machine.moveOf(partitionId);
     if (move === undefined) return undefined;
@@ -89,8 +91,8 @@ export class MoveKeeper extends Keeper<number> {
   }
 
   /**
-   * Throws if the messages that are still to be copied do not fit on the disks of all nodes, besides those of partitions
-   * that began to move before. Otherwise several could get stuck half-way.
+   * Throws unless the remaining messages, plus those of moves that began earlier, fit on every
+   * node's disk. Otherwise several moves could stall halfway.
    */
   #checkRoom(partitionId: number): void {
     let bytes = 0;
@@ -108,7 +110,7 @@ export class MoveKeeper extends Keeper<number> {
   }
 }
 
-/** The way of one partition, as far as one leader brings it. */
+/** The move of one partition, within one leader's term. */
 class Move {
   readonly partitionId: number;
   readonly beganMs: number;
@@ -120,9 +122,9 @@ class Move {
   readonly #checkRoom: () => void;
   readonly #goesOn: () => void;
   readonly #term: AbortSignal;
-  /** All messages below that are needed have arrived, as far as is known here. */
+  /** All needed messages below this offset are known to have arrived. */
   #copiedTo = 0;
-  /** The revision of the move for which `#copiedTo` was true. */
+  /** The revision of the move that `#copiedTo` refers to. */
   #revision = 0;
 
   constructor(
@@ -143,12 +145,11 @@ class Move {
     this.#term = term;
   }
 
-  /** Where to; `undefined` when the partition has moved, or was deleted. */
+  /** The destination; `undefined` once the partition has moved or was deleted. */
   get move(): PartitionMove | undefined {
     return this.#shard.machine.moveOf(this.partitionId);
   }
 
-  /** How many of the messages have arrived, in percent. */
   get percent(): number {
     return Math.floor(100 * this.#share);
   }
@@ -162,7 +163,7 @@ class Move {
     return (1 - this.#share) * count * (RECORD_BYTES + bytesPublished / Math.max(1, published));
   }
 
-  /** How many of the messages have arrived, from 0 to 1. */
+  /** The fraction of the messages that have arrived. */
   get #share(): number {
     const partition = this.#partition;
     const oldest = partition?.needed(0, 1)[0]?.offset;
@@ -175,17 +176,17 @@ class Move {
     return machine.partition(this.partitionId) ?? machine.departure(this.partitionId)?.partition;
   }
 
-  /** Takes all steps that are left. Throws if one of them fails. */
+  /** Takes all remaining steps. Throws if one fails. */
   async carry(): Promise<void> {
     const { partitionId } = this;
-    // Since the last attempt it may have left, come back, and be about to leave once more.
+    // Since the last attempt, the partition may have left, returned, and begun another move.
     this.#copiedTo = 0;
     const { queueName, isClosed } = this.#move;
     if (!isClosed) {
       // Finds the stuck lanes while the partition is still in use.
       await this.#awaitOutbox();
       do this.#checkRoom(); while (!await this.#copy());
-      // An empty one has not shown yet that the new shard takes it.
+      // For an empty partition, nothing has shown yet that the new shard accepts it.
       if (this.#copiedTo === 0) await this.#knock();
       await this.#client.submit(this.#shard.id, { kind: "closePartition", partitionId });
     }
@@ -224,19 +225,19 @@ class Move {
     }
   }
 
-  /** Copies some of the messages that have not arrived. Returns whether these were all. */
+  /** Copies the next messages. Returns whether none are left. */
   async #copy(): Promise<boolean> {
     const { shard, revision } = this.#move;
-    // The move may have been cancelled, and another one begun: the new shard says how far that is.
+    // The move may have been canceled and another one started. The new shard reports its progress.
     if (revision !== this.#revision) this.#copiedTo = 0;
     this.#revision = revision;
     const after = this.#copiedTo;
-    // Nothing is known of how far an earlier leader has come: one message asks for it.
+    // The progress of an earlier leader is unknown, so probe with a single message.
     const countMax = after === 0 ? 1 : ROUND_COUNT_MAX;
     const places = this.#partition!.needed(after, countMax);
     const target = { partitionId: this.partitionId, revision, after };
     const { commands, count, end } = packMessages(this.#shard, places, target);
-    // They go out together. If one is lost, the new shard takes none behind it.
+    // The commands are pipelined. If one is lost, the new shard accepts none after it.
     const answers = await Promise.all(commands.map((one) => this.#client.arrive(shard, one)));
     const last = answers.at(-1);
     if (last === undefined || last.isThere) return true;
@@ -245,7 +246,7 @@ class Move {
     return count === places.length && count < countMax && last.copiedTo === end;
   }
 
-  /** Asks whether the new shard takes the partition, by bringing nothing. */
+  /** Checks that the new shard accepts the partition, by sending an empty command. */
   async #knock(): Promise<void> {
     const { shard, revision } = this.#move;
     const head = { partitionId: this.partitionId, revision, from: this.#shard.id, after: 0 };
@@ -256,12 +257,15 @@ class Move {
     await this.#client.arrive(shard, nothing);
   }
 
-  /** Copies all else there is to know of the closed partition. */
+  /** Copies the remaining state of the closed partition. */
   async #copyState(): Promise<void> {
     for (let after = 0; after !== Infinity;) after = await this.#copyParts(after);
   }
 
-  /** Copies the parts of its state from one on. Returns where to go on, `Infinity` when the partition lives there. */
+  /**
+   * Copies state parts, starting at `from`. Returns where to resume, or `Infinity` once the new
+   * shard owns the partition.
+   */
   async #copyParts(from: number): Promise<number> {
     const { shard, revision } = this.#move;
     const departure = this.#shard.machine.departure(this.partitionId)!;
@@ -271,9 +275,9 @@ class Move {
     for (const { command, end } of packState(departure.parts().drop(from), head, from)) {
       const answer = await this.#client.arrive(shard, command);
       if (answer.isThere) return Infinity;
-      // An earlier leader has come further, or not so far.
+      // An earlier leader stopped at a different position.
       if (answer.parts !== end) return answer.parts;
-      // It may have been deleted meanwhile.
+      // Throws if the partition was deleted meanwhile.
       this.#move;
     }
     throw new Error("The state of a partition has an end");

@@ -1,13 +1,14 @@
 /**
- * Brings the messages in the outbox of a shard to their queues.
+ * Transfers the messages in a shard's outbox to their target queues.
  *
- * For each partition that messages wait for, the keeper reads the next ones out of the log, and proposes them in the
- * shard of that partition, wherever that is led. Once they are stored there, it takes them out of the outbox. One batch
- * at a time goes to a partition, so that transfers arrive in the order of their ids, and the target can tell by the last
- * id which of them it has. If the target queue has grown meanwhile, transfers follow their keys (`key_routing.ts`).
+ * For each target partition, the keeper reads the next messages from the log and proposes them in
+ * that partition's shard. Once they are stored there, it removes them from the outbox. Only one
+ * batch per partition is in flight, so transfers arrive in ID order and the target can deduplicate
+ * by the last ID. If the target queue has grown meanwhile, transfers follow their keys
+ * (`key_routing.ts`).
  *
- * A missing queue is made for dead letters. Otherwise it has been deleted since the messages were published, and they are
- * dropped.
+ * A missing dead-letter queue is created. Any other missing queue was deleted after the messages
+ * were published, so they are dropped.
  *
  * @module
  */
@@ -51,7 +52,7 @@ import { Keeper } from "./keeper.ts";
 import { KeyRouting } from "./key_routing.ts";
 import { sleep } from "../../runtime/waiting.ts";
 
-/** Where a partition is. */
+/** The location of a partition. */
 interface Place {
   readonly partitionId: number;
   readonly shard: number;
@@ -66,10 +67,10 @@ const BATCH_BYTES_MAX = 1 << 20;
 const BEHIND_MISROUTED =
   "The queue has grown, and earlier messages for its older partitions go first";
 
-/** How many queues are remembered. */
+/** The size of the queue cache. */
 const QUEUES_MAX = 1_000;
 
-/** The keeper of one shard. A task is a partition that messages wait for. */
+/** A task is a target partition with pending transfers. */
 export class OutboxKeeper extends Keeper<TransferTarget> {
   protected override readonly failure = "Could not bring messages to a queue yet";
   protected override readonly tasksMax = 32;
@@ -77,7 +78,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
   readonly #queues = new Map<string, QueueInfo>();
   readonly #routing = new KeyRouting(this.shard);
 
-  /** Why messages do not get to a partition; `undefined` if no attempt has failed. */
+  /** Why transfers to a partition are failing; `undefined` if no attempt has failed. */
   obstacleTo(target: TransferTarget): string | undefined {
     return this.obstacle(this.keyOf(target));
   }
@@ -98,14 +99,14 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
   /** Moves one batch. */
   protected override async carryOut(target: TransferTarget, term: AbortSignal): Promise<void> {
     const { client, log } = this.host;
-    // What is known of the queue may be why the last attempt has failed.
+    // A stale cache entry may have caused the last failure.
     if (this.obstacleTo(target) !== undefined) this.#queues.delete(target.queue);
     const place = await this.#placeOf(target);
     const transfers = this.shard.machine.outbox.lane(target)?.transfers;
     if (term.aborted || transfers === undefined) return;
     if (place === undefined) {
       const ids = [...transfers.keys()].slice(0, BATCH_COUNT_MAX);
-      // Of a reply queue, these are answers that nobody waits for any more.
+      // For a reply queue this is routine: no client is waiting for these replies.
       log[isReplyQueue(target.queue) ? "debug" : "info"](
         "Messages for a queue that was deleted are dropped",
         {
@@ -175,7 +176,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
     return encodeTransfer(head, messages);
   }
 
-  /** Reads the first messages of a lane out of the log. */
+  /** Reads the first messages of a lane from the log. */
   #read(
     transfers: readonly Transfer[],
     partitionId: number,
@@ -183,7 +184,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
     const messages = new PublishBatch(new PublishArena());
     const bounds: MessageBounds = { start: 0, end: 0 };
     const ids: number[] = [];
-    /** By id: where the dead letters go next that were requests. */
+    /** By transfer ID: the reply queue of each dead-lettered request. */
     const replyQueues = new Map<number, string>();
     const mayAnswer = hasFeature(this.shard.machine.level, "replies");
     let entry: Entry | undefined;
@@ -205,18 +206,18 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
       sourceShard: this.shard.id,
       firstId: ids[0]!,
       lastId: ids.at(-1)!,
-      // Older nodes take no notice, and have no queues that feed others.
+      // Older versions ignore this flag, and have no fan-out.
       comesBack: comesBack && hasFeature(this.shard.machine.level, "fanOut"),
     };
     return { ids, replyQueues, command: encodeTransfer(head, messages) };
   }
 
-  /** Finds out where a partition is; `undefined` if it does not exist any more. */
+  /** Locates a partition; `undefined` if it no longer exists. */
   async #placeOf(target: TransferTarget): Promise<Place | undefined> {
     const { queue: name, partition } = target;
     const known = placeIn(this.#queues.get(name), partition);
     if (known !== undefined) return known;
-    // The queue may have been made, or have got more partitions, after it was last looked up.
+    // The queue may have been created or grown since the last lookup.
     const queue = await this.#find(target);
     if (queue === undefined) return undefined;
     if (this.#queues.size >= QUEUES_MAX) this.#queues.clear();
@@ -224,7 +225,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
     return placeIn(queue, partition);
   }
 
-  /** Finds a queue. If it is missing and dead letters are on the way to it, it is made. */
+  /** Looks up a queue, and creates it if it is missing and is the target of dead letters. */
   async #find(target: TransferTarget): Promise<QueueInfo | undefined> {
     const { queue } = target;
     const { client, shardCount } = this.host;
@@ -232,7 +233,7 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
     if (found !== undefined) return found;
     const transfers = this.shard.machine.outbox.lane(target)?.transfers.values();
     const death = transfers?.find(({ death }) => death !== undefined)?.death;
-    // A request that has died goes to who has asked: without that queue, nobody waits for the answer.
+    // A dead-lettered request goes to its reply queue. If that is gone, no client is waiting.
     if (death === undefined || isReplyQueue(queue)) return undefined;
     const isOwn = deadLetterQueueOf(death.queue) === queue;
     await client.submit(0, {
@@ -249,20 +250,21 @@ export class OutboxKeeper extends Keeper<TransferTarget> {
   }
 }
 
-/** Whether a message comes back to a queue. It is not copied again there. */
+/** Whether a message is returning to a queue, in which case it is not fanned out again. */
 export function isReturn({ replayOf, as }: Transfer): boolean {
   return replayOf !== undefined || as === "return" || as === "redrive";
 }
 
 /**
- * Adds a message to a batch in the form in which it arrives. What is published with an ack stays as it is, and so does a
- * copy, but that it is not unique. Of the options of others, only the priority is left; a message that is replayed also
- * gets its whole time to live again. A dead letter that is redriven does not say that it died.
+ * Adds a message to a batch in the form that its target stores. A message published with an ack is
+ * unchanged, and a fan-out copy loses only its deduplication key. Other messages keep only the
+ * priority option; a replayed one also gets its full TTL again. A redriven message loses its
+ * dead-letter headers.
  *
- * Who has asked gets one answer, from the queue that was asked. So neither copies, nor dead letters, nor what is replayed
- * are requests.
+ * A request gets one reply, from the queue that it was sent to. Copies, dead letters and replayed
+ * messages are therefore not requests.
  *
- * @param source The shard that they come from.
+ * @param source The shard that the message comes from.
  */
 export function addTransferred(
   messages: PublishBatch,
@@ -278,14 +280,15 @@ export function addTransferred(
   }
   const { key, headers: given, options: all, body } = decodeMessage(data, start, end);
   const headers = isReplyQueue(target.queue) ? given : withoutRequestNote(given);
-  // The time to live was how long somebody waited for the answer. Without that, a redriven letter would soon expire.
+  // A request's TTL is its reply timeout. Drop it, or a redriven dead letter would soon expire.
   const { ttlMs: _waitMs, ...lasting } = all;
   const options: MessageOptions = headers === given ? all : lasting;
   if (isAsItWas) {
     if (options.unique === undefined && headers === given) {
       return void messages.addRecord(data.subarray(start, end));
     }
-    // An earlier copy with the same text may be there still: this is another message all the same.
+    // An earlier copy with the same deduplication key may still be there, but this is a different
+    // message.
     const { unique: _, ...others } = options;
     const own = Object.keys(headers).length === 0 ? undefined : encodeHeaders(headers);
     return void messages.add(body, key, own, encodeMessageOptions(others));
@@ -315,7 +318,7 @@ function scheduledUniqueTime(data: Uint8Array): { uniqueUntil: "delivery" } | un
   return uniqueUntil ? { uniqueUntil } : undefined;
 }
 
-/** Adds a dead letter as it was before it died. */
+/** Adds a dead letter in its original form. */
 function addRedriven(
   messages: PublishBatch,
   data: Uint8Array,
@@ -338,12 +341,12 @@ function placeIn(queue: QueueInfo | undefined, partition: number): Place | undef
   return { partitionId: found.id, shard: found.shard, partitions: queue!.partitions.length };
 }
 
-/** Dead letters are kept, however often they are delivered. */
+/** A dead-letter queue has no delivery limit. */
 const DEAD_LETTER_SETTINGS = queueSettings({ maxDeliveries: 0 });
 
 /**
- * The reply queue of a dead-lettered request. Its letter goes there after it has arrived in the dead-letter queue, so the
- * requester is notified exactly once, when the letter is visible.
+ * The reply queue of a dead-lettered request. The dead letter goes there after it has arrived in
+ * the dead-letter queue, so the requester is notified exactly once, when it is visible.
  *
  * @param data The entry that has the message.
  * @returns `undefined` if the message is not a request, or is on its way to a reply queue already.

@@ -1,6 +1,6 @@
 /**
- * Lays out a partition for the log of another shard, as it moves there or is restored: its messages, and all else there is
- * to know of it.
+ * Encodes a partition's messages and state as commands for another shard's log, for a move or a
+ * restore.
  *
  * @module
  */
@@ -20,47 +20,46 @@ import {
 } from "../../wire/mod.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 
-/** A round of copying has so many bytes at most, and so many commands. */
+/** The size limits of one round of copying. */
 const ROUND_BYTES_MAX = 1 << 20;
 const ROUND_COMMANDS_MAX = 64;
 
 /**
- * Messages of one command are neighbours. Where fewer than this have ended in between, empty ones take their places;
- * otherwise another command begins.
+ * The messages in a command have consecutive offsets. A gap up to this size is padded with empty
+ * records; a larger one starts a new command.
  */
 const GAP_MAX = 64;
 
-/** The most bytes of state in one command, but for a part that has more by itself. */
+/** The target size of a state command. A single part may exceed it. */
 const STATE_BYTES_MAX = 512 << 10;
 
-/** What is read of the shard that has the messages. */
+/** The shard that the messages are read from. */
 export interface MessageSource {
   readonly machine: ShardMachine;
   entry(index: number): Entry;
   dateOf(logMs: number): number;
 }
 
-/** Some messages, laid out. */
 export interface PackedMessages {
   readonly commands: Uint8Array[];
-  /** How many of the places are in them. */
+  /** How many of the given places the commands cover. */
   readonly count: number;
-  /** All that are needed below are in these commands, or have come before. */
+  /** All needed messages below this offset are in these commands or earlier ones. */
   readonly end: number;
 }
 
-/** How messages are to arrive. */
+/** The destination of the messages. */
 export interface PackedTarget {
-  /** The partition, as the other shard knows it. */
+  /** The partition's ID in the target shard. */
   readonly partitionId: number;
   readonly revision: number;
-  /** All messages below that are needed have arrived before. */
+  /** All needed messages below this offset have already arrived. */
   readonly after: number;
-  /** Adds a message, which may be another one there. */
+  /** Adds a message to the batch, possibly transformed. */
   add?(messages: PublishBatch, data: Uint8Array, bounds: MessageBounds): void;
 }
 
-/** Lays out the messages at some places, as many as fit into a round. */
+/** Encodes the messages at `places`, as many as fit into one round. */
 export function packMessages(
   source: MessageSource,
   places: readonly MessagePlace[],
@@ -104,7 +103,7 @@ function addAsItIs(messages: PublishBatch, data: Uint8Array, { start, end }: Mes
 }
 
 /**
- * Lays out parts of its state, as many in a command as fit in.
+ * Encodes state parts, packing as many into each command as fit.
  *
  * @param from How many parts came before these.
  */
@@ -113,7 +112,7 @@ export function* packState(
   head: Omit<ArriveStateHead, "after" | "isLast">,
   from: number,
 ): Generator<
-  { readonly command: Uint8Array; /** How many parts there are then. */ readonly end: number }
+  { readonly command: Uint8Array; /** The part count after this command. */ readonly end: number }
 > {
   let after = from;
   let encoded: Uint8Array[] = [];

@@ -2,9 +2,10 @@
  * Runs redrives: selects the next dead letters, finds their targets, and proposes the move
  * (`queue/machine/redrive_commands.ts`).
  *
- * A letter's headers name its original queue, and its key chooses the partition there. A letter stays if it has no origin,
- * is leased, or its queue is deleted or forbidden to the user who started the redrive. While a queue is full, a background
- * redrive waits; an awaited one waits for a second and then skips the letters for that queue.
+ * A dead letter's headers name its original queue, and its key determines the partition there. It
+ * is skipped if it has no origin, is leased, or its queue is deleted or forbidden to the user who
+ * started the redrive. While a queue is full, a background redrive waits; an awaited one waits for
+ * a second and then skips the dead letters for that queue.
  *
  * @module
  */
@@ -28,7 +29,7 @@ import {
 import type { LogFields } from "../common/logger.ts";
 import { Keeper } from "./keeper.ts";
 
-/** The most letters, and about the most bytes, that are read in one step. */
+/** The maximum number of dead letters, and roughly of bytes, read in one step. */
 const STEP_COUNT_MAX = 256;
 const STEP_BYTES_MAX = 1 << 20;
 
@@ -57,7 +58,6 @@ interface Target {
   bytes: number;
 }
 
-/** The keeper of one shard. */
 export class RedriveKeeper extends Keeper<Redrive> {
   protected override readonly failure = "Could not bring dead letters back yet";
   protected override readonly retries = { msMin: 50, msMax: 1_000, factor: 2 };
@@ -81,7 +81,7 @@ export class RedriveKeeper extends Keeper<Redrive> {
     return { queue: this.shard.machine.identity(partitionId)?.queueName, redrive: id };
   }
 
-  /** Moves the next letters. */
+  /** Moves the next dead letters. */
   protected override async carryOut(redrive: Redrive, term: AbortSignal): Promise<void> {
     const { partitionId, id, to, awaited, priority, limit = Infinity } = redrive;
     // Read before the first await, while the log is certain to have the letters.
@@ -116,7 +116,10 @@ export class RedriveKeeper extends Keeper<Redrive> {
     });
   }
 
-  /** Adds a letter to a step, as moved or skipped. Returns `false` if it has to wait for a later step. */
+  /**
+   * Adds a dead letter to a step, as moved or skipped. Returns `false` if it has to wait for a
+   * later step.
+   */
   #add(
     step: Step,
     letter: Letter,
@@ -160,7 +163,10 @@ export class RedriveKeeper extends Keeper<Redrive> {
     return since;
   }
 
-  /** Reads the next letters from the log. Returns the selected ones, and the offset up to which it has scanned. */
+  /**
+   * Reads the next dead letters from the log. Returns the selected ones, and the offset up to which
+   * it has scanned.
+   */
   #select(redrive: Redrive): { letters: readonly Letter[]; endOffset: number } {
     const { partitionId, endOffset, diedIn, deathReason, priority } = redrive;
     const partition = this.shard.machine.partition(partitionId)!;

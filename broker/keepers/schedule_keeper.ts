@@ -1,12 +1,12 @@
 /**
  * Fires schedules when they are due.
  *
- * For each schedule that is due the keeper proposes a `fireSchedule`, with the message and the next due time. The machine
- * fires no due time twice (`queue/machine/schedule_commands.ts`). If several due times of a schedule passed while no node
- * led, only the newest is fired.
+ * For each due schedule, the keeper proposes a `fireSchedule` with the message and the next due
+ * time. The state machine never fires a due time twice (`queue/machine/schedule_commands.ts`). If
+ * several due times passed while there was no leader, only the latest is fired.
  *
- * If the calendar has gone back, as clocks were wrong, schedules wait for dates that are too far ahead. The machine says
- * so, and the keeper proposes when they are due (`planSchedule`).
+ * If the cluster clock is corrected backward, stored due times are too far ahead. The state machine
+ * marks those schedules as stale, and the keeper proposes new due times (`planSchedule`).
  *
  * @module
  */
@@ -16,19 +16,22 @@ import { encodeCommand, encodeFireSchedule } from "../../wire/mod.ts";
 import { ScheduleError, ScheduleTimes } from "../time/schedule_times.ts";
 import { Keeper } from "./keeper.ts";
 
-/** How many schedules are fired at a time: to work out their next due times takes a millisecond or two. */
+/**
+ * How many schedules are fired at a time. Computing their next due times takes a millisecond or
+ * two.
+ */
 const ROUND_MAX = 8;
 
-/** Pause while there is no room for messages, in milliseconds. */
+/** The retry delay while the shard cannot accept messages. */
 const NO_ROOM_MS = 1_000;
 
-/** The longest wait without a look at the calendar, which may jump, in milliseconds. */
+/** The longest wait between two reads of the cluster clock, which may jump. */
 const LOOK_MS = 10_000;
 
-/** The keeper of one shard. It has one task: to fire some schedules that are due. */
+/** Has a single task: to fire the next due schedules. */
 export class ScheduleKeeper extends Keeper<"fire"> {
   protected override readonly failure = "Could not fire schedules yet";
-  /** The due times of schedules, as long as the machine has these; `undefined` if this node cannot work them out. */
+  /** Caches the parsed timings; `undefined` if this node cannot evaluate one. */
   readonly #times = new WeakMap<ScheduleTiming, ScheduleTimes | undefined>();
 
   protected override tasks(): readonly "fire"[] {
@@ -50,7 +53,7 @@ export class ScheduleKeeper extends Keeper<"fire"> {
     if (failure !== undefined) throw new Error(failure);
   }
 
-  /** Fires a schedule, or has it wait for the right time. Says why, if that has failed. */
+  /** Fires or replans a schedule. Returns the reason if that fails. */
   #see(schedule: Schedule, nowMs: number): Promise<string | undefined> {
     return new Promise((resolve) => {
       this.shard.propose(this.#commandFor(schedule, nowMs), (outcome) => {
@@ -65,7 +68,7 @@ export class ScheduleKeeper extends Keeper<"fire"> {
     const times = this.#timesOf(schedule)!;
     if (schedule.isStale) return this.#plan(schedule, times.planAnew(schedule, nowMs));
     const { dueMs, nextMs } = times.upTo(schedule.nextMs, nowMs);
-    // It was fired for that before the calendar went back, by clocks that were behind.
+    // This due time was already fired before the cluster clock went back.
     if (dueMs === schedule.lastMs) return this.#plan(schedule, nextMs);
     return encodeFireSchedule(schedule, dueMs, nextMs);
   }
@@ -88,7 +91,7 @@ export class ScheduleKeeper extends Keeper<"fire"> {
     try {
       times = new ScheduleTimes(timing);
     } catch (error) {
-      // The schedule was accepted by another node, which knows more time zones.
+      // The schedule was accepted by a node that knows more time zones.
       if (!(error instanceof ScheduleError)) throw error;
       this.host.log.debug("Could not read a schedule", { schedule, error: error.message });
     }

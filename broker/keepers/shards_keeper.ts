@@ -1,12 +1,14 @@
 /**
- * Gives the cluster more shards, as shard 0 has it written down (`queue/machine/shard_numbers.ts`).
+ * Adds shards to the cluster, up to the count recorded in shard 0
+ * (`queue/machine/shard_numbers.ts`).
  *
- * Every node makes its replicas of shards that it does not have yet. While they are new, it first asks shard 0 whether
- * it may found them: then it has a vote from the beginning. Otherwise it has been away, or its disk was replaced, and
- * its replicas get their votes like that of any lost one.
+ * Every node creates its replicas of the shards that it lacks. For new shards, it first requests
+ * permission from shard 0 to be an initial member, which is a voter from the start. A node that was
+ * down or had its disk replaced joins the same way as after losing a replica.
  *
- * The node that leads shard 0 waits until the new shards have leaders and the users. Only then it notes that they work.
- * Until then no partition goes there, and nodes let no client in (`request_handler.ts`).
+ * The leader of shard 0 marks the new shards as active once they have leaders and a copy of the
+ * users. Until then they get no partitions, and nodes admit no clients to them
+ * (`request_handler.ts`).
  *
  * @module
  */
@@ -18,23 +20,25 @@ import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { Keeper, type Waiter } from "./keeper.ts";
 
-/** What copies the users to new shards. */
 interface UserCopies {
   whenCopied(tell: Waiter): void;
 }
 
-/** What is to be done until there are so many shards. */
+/** A step toward `count` shards. */
 interface ShardsTask {
-  /** This node makes replicas of old shards, or of new ones, or tells that it has them; or all of the new ones work. */
+  /**
+   * `join` and `found` create this node's replicas of existing and new shards, `tell` reports them,
+   * and `finish` activates the new shards.
+   */
   readonly step: "join" | "found" | "tell" | "finish";
   readonly count: number;
 }
 
-/** The keeper of the number of shards; each node has one, beside its shard 0. */
+/** Runs with shard 0 on every node. */
 export class ShardsKeeper extends Keeper<ShardsTask> {
   protected override readonly failure = "Could not add shards yet";
   readonly #userCopies: UserCopies;
-  /** Shard 0 knows that this node has replicas of so many shards; 0 while none are added. */
+  /** The replica count that this node has reported to shard 0; 0 while no shards are added. */
   #toldCount = 0;
 
   /** @param shard Shard 0. */
@@ -43,12 +47,12 @@ export class ShardsKeeper extends Keeper<ShardsTask> {
     this.#userCopies = userCopies;
   }
 
-  /** Calls back when there are so many shards, and all work. */
+  /** Calls back when `count` shards are active. */
   whenAdded(count: number, tell: Waiter): void {
     this.when(() => count <= this.host.shardCount(), tell);
   }
 
-  /** All nodes make their replicas, also those that do not lead. */
+  /** Followers create their replicas too. */
   protected override get isOnDuty(): boolean {
     return !this.shard.isClosed;
   }
@@ -57,7 +61,7 @@ export class ShardsKeeper extends Keeper<ShardsTask> {
     const { count: has, firstCount } = this.host.ownShards!;
     const numbers = this.shard.machine.shardNumbers!;
     const { count, coming } = numbers;
-    // Shards that worked already are not founded again.
+    // Active shards are never bootstrapped again.
     const old = Math.max(count, firstCount);
     if (has < old) yield { step: "join", count: old };
     else if (has < coming) yield { step: "found", count: coming };
@@ -81,8 +85,9 @@ export class ShardsKeeper extends Keeper<ShardsTask> {
   }
 
   /**
-   * The nodes that have to have replicas of new shards before these are used: all but those that leave. One that has
-   * none has no vote. Without it, the loss of one more disk could be the end of a shard.
+   * The nodes that need replicas of the new shards before activation: all but those that are
+   * leaving. A node without a replica has no vote, so the loss of one more disk could destroy the
+   * shard.
    */
   get #nodes(): readonly NodeId[] {
     const { machine, configuration } = this.shard;
@@ -90,7 +95,7 @@ export class ShardsKeeper extends Keeper<ShardsTask> {
     return machine.members.nodes.filter(({ change }) => change !== "leaving").map(({ id }) => id);
   }
 
-  /** Makes this node's replicas of the shards that it does not have, until there are so many. */
+  /** Creates this node's missing replicas, up to `count`. */
   async #make(count: number, areNew: boolean): Promise<void> {
     const { client, log, nodeId: node } = this.host;
     const ownShards = this.host.ownShards!;
@@ -101,7 +106,7 @@ export class ShardsKeeper extends Keeper<ShardsTask> {
     log.info(isFounder ? "Founding new shards" : "Joining more shards", { shards: count });
   }
 
-  /** Tells shard 0 that this node has its replicas of the new shards. */
+  /** Reports to shard 0 that this node has its replicas of the new shards. */
   async #tell(count: number): Promise<void> {
     const { client, nodeId: node } = this.host;
     const { incarnation } = this.host.ownShards!;
@@ -109,12 +114,12 @@ export class ShardsKeeper extends Keeper<ShardsTask> {
     this.#toldCount = count;
   }
 
-  /** Waits until the new shards work, and notes that they do. */
+  /** Waits until the new shards are ready, and marks them as active. */
   async #finish(coming: number): Promise<void> {
     const { client } = this.host;
     const shardCount = this.host.shardCount();
     const { level } = this.shard.machine;
-    // All nodes understand the level, also those that are away: shard 0 has it.
+    // Shard 0 is at this level, so all nodes support it, even those that are down.
     const added = Array.from({ length: coming - shardCount }, (_, i) => shardCount + i);
     await Promise.all(added.map((id) => client.submit(id, { kind: "raiseLevel", level })));
     const isCopied = await new Promise<boolean>((tell) => this.#userCopies.whenCopied(tell));

@@ -1,9 +1,10 @@
 /**
- * Deletes queues that nobody has consumed from for as long as their setting `removeUnusedMs` says.
+ * Deletes queues that have not been consumed from for `removeUnusedMs`.
  *
- * The shards note when their partitions were used last (`broker/clients/last_uses.ts`). The keeper asks them now and then,
- * and remembers since when a queue has given the same answer. That is not in the log. So with another leader of shard 0,
- * or of a shard where the queue lives, the time begins anew: a queue may live longer, and never shorter.
+ * Shards track the last use of their partitions (`broker/clients/last_uses.ts`). The keeper polls
+ * them, and tracks how long a queue's result has been unchanged. None of this is in the log, so the
+ * idle timer restarts after a failover of shard 0 or of the queue's shards. A queue may thus expire
+ * late, but never early.
  *
  * @module
  */
@@ -13,32 +14,32 @@ import type { LastUse } from "../cluster/internal_client.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { Keeper } from "./keeper.ts";
 
-/** What is known of a queue. */
 interface Watched {
-  /** Its info: if that has changed, the time begins anew. */
+  /** The idle timer restarts if this changes. */
   readonly queue: QueueInfo;
-  /** When its partitions were used last; `undefined` while it is in use. */
+  /** The last uses of its partitions; `undefined` while it is in use. */
   readonly lastUses: string | undefined;
-  /** Since when that is so, in monotonic time. */
+  /** Since when `lastUses` has been unchanged, in monotonic time. */
   readonly sinceMs: number;
-  /** When its shards are asked again, in monotonic time. */
+  /** When to poll its shards again, in monotonic time. */
   readonly askAtMs: number;
 }
 
-/** Pause between two rounds, in milliseconds. */
 const ROUND_MS = 1_000;
 
-/** The shards are asked so many times until a queue ends, and at least once in so many milliseconds. */
+/** The number of polls per expiry period, and the longest interval between two. */
 const QUESTIONS = 8;
 const ASK_MS_MAX = 60 * 60 * 1_000;
 
-/** The most partitions in one question. */
+/** The maximum number of partitions per request. */
 const PARTITIONS_MAX = 10_000;
 
-/** The keeper of all queues, beside shard 0. It has one task: a round. */
+/** Runs on the leader of shard 0. Has a single task: one round of polling. */
 export class UnusedKeeper extends Keeper<"look"> {
   protected override readonly failure = "Could not see yet whether queues are used";
-  /** The names of such queues; `undefined` until the catalog was gone through, once for each time of leading. */
+  /**
+   * The queues that expire when idle; `undefined` until the catalog has been scanned in this term.
+   */
   #names: Set<string> | undefined;
   /** By name. */
   readonly #watched = new Map<string, Watched>();
@@ -49,7 +50,7 @@ export class UnusedKeeper extends Keeper<"look"> {
     super.lead(leading);
   }
 
-  /** A queue that ends when it is unused was made or changed. */
+  /** Call when a queue that expires when idle is created or changed. */
   watch(queue: string): void {
     this.#names?.add(queue);
   }
@@ -60,7 +61,7 @@ export class UnusedKeeper extends Keeper<"look"> {
     return ["look"];
   }
 
-  /** Asks about some queues, and deletes those whose time is over. */
+  /** Polls the queues that are due, and deletes those that have expired. */
   protected override async carryOut(_task: "look", term: AbortSignal): Promise<void> {
     const askedMs = this.host.clock.monotonic();
     const queues = this.#toAskAbout(askedMs);
@@ -69,7 +70,7 @@ export class UnusedKeeper extends Keeper<"look"> {
     if (term.aborted) return;
     for (const queue of queues) {
       const uses = queue.partitions.map(({ id }) => lastUses.get(id));
-      // A shard that has not answered is asked again in the next round.
+      // A shard that did not respond is polled again in the next round.
       if (!uses.includes(undefined)) this.#judge(queue, uses as LastUse[], askedMs);
     }
   }
@@ -97,7 +98,7 @@ export class UnusedKeeper extends Keeper<"look"> {
     return queues;
   }
 
-  /** Asks the shards of queues when each partition was used last. Some may not answer. */
+  /** Fetches the last use of each partition. Partitions of unresponsive shards are omitted. */
   async #ask(queues: readonly QueueInfo[]): Promise<ReadonlyMap<number, LastUse>> {
     const partitions = Map.groupBy(queues.flatMap((queue) => queue.partitions), (one) => one.shard);
     const answers = new Map<number, LastUse>();
@@ -115,7 +116,7 @@ export class UnusedKeeper extends Keeper<"look"> {
     return answers;
   }
 
-  /** @param askedMs When its shards were asked. */
+  /** @param askedMs When its shards were polled. */
   #judge(queue: QueueInfo, uses: readonly LastUse[], askedMs: number): void {
     const nowMs = this.host.clock.monotonic();
     const { name, settings: { removeUnusedMs } } = queue;
@@ -132,7 +133,7 @@ export class UnusedKeeper extends Keeper<"look"> {
 
   #delete({ name, id: queueId, revision }: QueueInfo, unusedMs: number): void {
     this.#watched.delete(name);
-    // Not if somebody changes the queue at this moment, or has made it anew.
+    // The ID and revision make this a no-op if the queue was changed or recreated meanwhile.
     this.shard.proposeOwn({ kind: "deleteQueue", name, queueId, revision }, (outcome) => {
       if (outcome.kind !== "applied" || outcome.reply.kind !== "ok") return;
       this.host.log.info("A queue was removed that nobody has consumed from", {

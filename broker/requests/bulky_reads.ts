@@ -1,9 +1,9 @@
 /**
- * Works on reads whose answers may be large: on a few of each client at a time.
+ * Limits the concurrency, per client, of reads whose responses may be large.
  *
- * A few kilobytes can hold thousands of such requests. A client is held back by the answers that wait for it, and
- * when the requests come, there are none yet: so all the answers would be worked out, and kept in memory, at once.
- * Therefore the requests wait for their turn, and until the client has taken the answers before.
+ * A few kilobytes can hold thousands of such requests. Backpressure is based on queued responses,
+ * and none exist yet when the requests arrive, so all responses would be built in memory at once.
+ * Instead, each request waits its turn, and until the client has read the earlier responses.
  *
  * @module
  */
@@ -13,13 +13,13 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { Slices } from "../common/slices.ts";
 
-/** How many of a client are worked on at a time. */
+/** The maximum number of concurrent reads per client. */
 const UNDER_WAY_MAX = 4;
 
-/** How many of a client may wait. */
+/** The maximum number of queued reads per client. */
 const WAITING_MAX = 10_000;
 
-/** Answers one read, now or later, over the link that it is given. */
+/** Responds to one read over the given link, possibly asynchronously. */
 type BulkyRead = (link: ClientLink) => void;
 
 interface Client {
@@ -28,7 +28,6 @@ interface Client {
   underWay: number;
 }
 
-/** All such reads of a node. */
 export class BulkyReads {
   readonly #clock: Clock;
   readonly #clients = new WeakMap<ClientLink, Client>();
@@ -38,8 +37,8 @@ export class BulkyReads {
   }
 
   /**
-   * Calls `read` when its turn has come, unless the client has left by then. Returns `false` if too many wait, and
-   * this one was not taken.
+   * Queues `read`, which is skipped if the client disconnects first. Returns `false` if the queue
+   * is full.
    */
   add(link: ClientLink, read: BulkyRead): boolean {
     let client = this.#clients.get(link);
@@ -69,7 +68,7 @@ export class BulkyReads {
   }
 }
 
-/** A client's link that tells when the answer was sent. */
+/** Wraps a link to detect when the response has been sent. */
 class Answering implements ClientLink {
   readonly #link: ClientLink;
   readonly #answered: () => void;

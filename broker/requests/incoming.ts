@@ -1,5 +1,5 @@
 /**
- * Shows the messages in the outbox of a shard, which are on their way to another queue, and why they are still there.
+ * Lists the outbox messages that are in transit to another queue, and why they have not arrived.
  *
  * @module
  */
@@ -19,14 +19,14 @@ import type { Shard } from "../shard/shard.ts";
 import { addTransferred } from "../keepers/outbox_keeper.ts";
 import { Slices } from "../common/slices.ts";
 
-/** A page of messages has no more, and is complete when it has reached this size. */
+/** A page ends when it reaches either limit. */
 export const PAGE_COUNT_MAX = 1_000;
 export const PAGE_BYTES_SOFT: number = 1 << 20;
 
-/** After so many bytes of the log, a page ends with the messages found by then. */
+/** A page also ends after reading this many bytes of the log. */
 export const READ_BYTES_MAX: number = 32 << 20;
 
-/** Shows some messages that are on their way to a queue. */
+/** Returns a page of the messages in transit to a queue. */
 export async function showIncoming(
   shard: Shard,
   { queue, fromId, count, diedIn }: IncomingQuery,
@@ -54,7 +54,7 @@ export async function showIncoming(
       nextId = transfer.id;
       break;
     }
-    // It may have arrived meanwhile: then its entry may be gone.
+    // The transfer may have completed meanwhile, and its entry may have been compacted.
     if (machine.outbox.lane(transfer.target)?.transfers.get(transfer.id) === undefined) continue;
     const { data } = store.entry(transfer.entryIndex);
     bytesRead += data.length;
@@ -64,7 +64,7 @@ export async function showIncoming(
     await slices.step();
   }
   return {
-    // Copies for which there is no room yet are in the partitions that they come from.
+    // Fan-out copies that do not fit into the outbox yet are still in their source partitions.
     total: all.length + (diedIn === undefined ? machine.copiesTo(queue) : 0),
     ...(obstacle === undefined ? {} : { obstacle }),
     messages: shown.map((one, position) => ({ ...one, record: batch.recordAt(position) })),
@@ -72,7 +72,7 @@ export async function showIncoming(
   };
 }
 
-/** Finds a dead message that is on its way to the dead-letter queue; `undefined` if it is not. */
+/** Finds a message in transit to its dead-letter queue; `undefined` if it is not. */
 export function departureOf(
   shard: Shard,
   partitionId: number,
@@ -80,7 +80,7 @@ export function departureOf(
 ): Departure | undefined {
   const { machine } = shard;
   const { queueName, number } = machine.identity(partitionId)!;
-  // It goes where the setting said when it died.
+  // Search all lanes, because the target was fixed when the message was dead-lettered.
   const transfers = [...machine.outbox.lanes].flatMap(({ transfers }) => [...transfers.values()]);
   for (const { target, death } of transfers) {
     if (death?.offset !== offset || death.partition !== number || death.queue !== queueName) {

@@ -1,5 +1,5 @@
 /**
- * Shows the consumers of partitions, how many messages each holds, and how fast messages go through.
+ * Reports the consumers of partitions, their leased message counts, and message rates.
  *
  * @module
  */
@@ -12,19 +12,19 @@ import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
 import { Slices } from "../common/slices.ts";
 
-/** The most consumers that an answer names of one partition. */
+/** The maximum number of consumers listed per partition. */
 const CONSUMERS_MAX = 1_000;
 
-/** The most consumers that an answer names of all partitions together: it has to fit into a frame. */
+/** The maximum number of consumers listed per response, so that it fits into a frame. */
 const CONSUMERS_IN_ALL_MAX = 65_536;
 
-/** How many keys are counted before others have their turn. */
+/** How many keys are counted between two yields. */
 const KEYS_AT_ONCE = 32_768;
 
 /**
- * Inspects partitions, each as it is when its turn comes.
+ * Inspects partitions one by one. The result is not a consistent snapshot.
  *
- * @param asker The client: when it has left, no more partitions are inspected.
+ * @param asker The work stops if this client disconnects.
  */
 export async function inspectPartitions(
   shard: Shard,
@@ -46,7 +46,7 @@ export async function inspectPartitions(
   return found;
 }
 
-/** Counts the keys that wait, some at a time: keys that come and go meanwhile may be missed. */
+/** Counts the waiting keys incrementally, so concurrent changes may be missed. */
 async function countKeys(
   machine: ShardMachine,
   partitionId: number,
@@ -94,7 +94,7 @@ function inspectPartition(
   };
 }
 
-/** Shows what is known of a message's past; `undefined` if there is no such partition. */
+/** Returns a message's history; `undefined` if the partition does not exist. */
 export function messageHistory(
   { machine }: Shard,
   partitionId: number,

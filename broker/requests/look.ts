@@ -1,5 +1,5 @@
 /**
- * Answers the requests that look into a queue.
+ * Serves the requests that inspect a queue or peek at its messages.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import type { Shard } from "../shard/shard.ts";
 import { type Asker, findMessage, peek } from "./peek.ts";
 
 /**
- * Answers one request; `undefined` if the partition is not there.
+ * Builds the response; `undefined` if the partition does not exist.
  *
- * @param asker The client: when it has left, the work ends early, and the answer may be incomplete.
+ * @param asker If this client disconnects, the work stops and the response may be incomplete.
  */
 export async function look(
   shard: Shard,
@@ -54,7 +54,7 @@ async function answerOf(
   }
 }
 
-/** A query whose dates are turned into times of the log. */
+/** Converts a query's dates to log time. */
 function inLogTime(query: PeekQuery, calendarAheadMs: number): PeekQuery {
   const { fromMs, toMs } = query;
   return {

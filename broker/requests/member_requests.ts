@@ -1,7 +1,8 @@
 /**
- * Requests about the nodes of the cluster, on the node that leads shard 0.
+ * Serves membership requests on the leader of shard 0.
  *
- * What is refused here would stop the cluster: a node leaves only if a majority of those that stay is there.
+ * Changes that would stall the cluster are rejected: a node may leave only if a majority of the
+ * remaining nodes is reachable.
  *
  * @module
  */
@@ -14,7 +15,7 @@ import { nodeOf } from "../common/replica_id.ts";
 import { withVotes } from "../common/member_rules.ts";
 import type { ShardCall } from "./shard_call.ts";
 
-/** Gives a new node its number, and tells it what it has to know of the cluster. */
+/** Assigns a joining node its ID, and responds with the cluster's identity and members. */
 export function joinCluster(
   call: ShardCall,
   { peerAddress, incarnation }: RequestOf<"joinCluster">,
@@ -74,7 +75,10 @@ function refuseNewPeer(call: ShardCall, peerAddress: string): void {
   );
 }
 
-/** Says why a node at this address could not reach all others; `undefined` if it can. A node that was alone may be at fault. */
+/**
+ * Returns why a node at this address could not reach all members; `undefined` if it can. A former
+ * single node may have a local-only address.
+ */
 export function joinObstacle({ nodes }: MemberList, peerAddress: string): string | undefined {
   const own = parseAddress(peerAddress);
   const hidden = nodes.find((node) => !isReachableFrom(parseAddress(node.peerAddress), own));
@@ -84,10 +88,11 @@ export function joinObstacle({ nodes }: MemberList, peerAddress: string): string
 }
 
 /**
- * Finds the node that a new directory belongs to, if there was one at its address: its disk was replaced, and it goes on under its
- * number. A node that is there has not lost its disk, and one that is still joining may be about to come.
+ * Finds the member at this address whose disk was replaced, so that the new directory keeps its ID.
+ * Reachable members have not lost their disk, and joining ones may still arrive, so neither
+ * matches.
  *
- * @param there The nodes that answer.
+ * @param there The reachable nodes.
  */
 export function lostNodeAt(
   { nodes }: MemberList,
@@ -101,12 +106,12 @@ export function lostNodeAt(
   )?.id;
 }
 
-/** Begins to let a node go. */
+/** Starts removing a node. */
 export function removeNode(call: ShardCall, request: RequestOf<"removeNode">): void {
   propose(call, request, removalObstacle);
 }
 
-/** Has a node lead no shard, or lets it lead again. */
+/** Drains a node of its leaderships, or ends the drain. */
 export function drainNode(call: ShardCall, request: RequestOf<"drainNode">): void {
   propose(call, request, request.isDrained ? drainObstacle : () => undefined);
 }
@@ -118,7 +123,7 @@ export function listMembers(call: ShardCall): void {
   });
 }
 
-/** Proposes a change of a node, unless there is something in its way. */
+/** Proposes a membership change, unless `obstacle` reports a problem. */
 function propose(
   call: ShardCall,
   request: RequestOf<"removeNode" | "drainNode">,
@@ -133,7 +138,7 @@ function propose(
   });
 }
 
-/** The nodes that the leader reaches and hears from, itself included. */
+/** The nodes that the leader can reach in both directions, including itself. */
 function nodesThere({ host, shard }: ShardCall): ReadonlySet<NodeId> {
   const others = shard.status().progress.filter(({ answers }) => answers)
     .map(({ id }) => nodeOf(id))
@@ -142,9 +147,9 @@ function nodesThere({ host, shard }: ShardCall): ReadonlySet<NodeId> {
 }
 
 /**
- * Says why a node cannot leave; `undefined` if it can.
+ * Returns why a node cannot be removed; `undefined` if it can.
  *
- * @param there The nodes that answer.
+ * @param there The reachable nodes.
  */
 export function removalObstacle(
   list: MemberList,
@@ -178,7 +183,7 @@ export function unknownNodeProblem(
   }`;
 }
 
-/** Says why a node cannot be drained; `undefined` if it can. */
+/** Returns why a node cannot be drained; `undefined` if it can. */
 export function drainObstacle(
   { nodes }: MemberList,
   node: NodeId,
@@ -192,13 +197,13 @@ export function drainObstacle(
     "yet. Bring one of them back first, or end its drain";
 }
 
-/** Says what is wrong with the address at which the other nodes are to reach a new one. */
+/** Validates the peer address of a joining node. */
 function addressProblem(address: string): string | undefined {
   try {
     const { hostname, port } = parseAddress(address);
     if (port > 0 && !isWildcard({ hostname, port })) return undefined;
   } catch {
-    // Said below.
+    // Reported below.
   }
   return `The other nodes cannot reach a node at ${JSON.stringify(address)}: they need HOST:PORT`;
 }

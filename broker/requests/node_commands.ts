@@ -1,6 +1,6 @@
 /**
- * Requests about a shard that have little to do with clients: commands that nodes send each other, and what a replica is
- * asked whoever leads, for backups and the comparison of replicas.
+ * Serves internal commands between nodes, and the replica-level requests for backups and replica
+ * comparison, which followers serve too.
  *
  * @module
  */
@@ -25,9 +25,9 @@ import {
 } from "../cluster/internal_client.ts";
 import type { Shard } from "../shard/shard.ts";
 
-/** Puts a command of the cluster itself into the log of a shard that this node leads. */
+/** Proposes an internal command in a shard that this node leads. */
 export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): void {
-  // Every node applies all commands in the log, so no others may get there.
+  // Every node applies every command in the log, so admit only the kinds that nodes may send.
   const command = decodeCommand(frame.payload);
   if (!declarationOf(command.kind).from.includes("node")) {
     return refuse(link, frame, "invalidArgument", "Nodes do not send each other this command");
@@ -47,7 +47,7 @@ export function proposeForNode(link: ClientLink, frame: Frame, shard: Shard): vo
     const { moved } = shard.clients;
     const isNew = command.kind === "openSession" && command.isNew === true;
     if (!isNew || !moved.isElsewhere(command)) return answerWith(answerOf(outcome.reply));
-    // The partition of the producer has moved on.
+    // The producer's partition has moved to another shard.
     moved.introduce(command.sessionId!, command.producer!).then(
       (producers) => answerWith({ producers }),
       (error) => answerWith({ refused: messageOf(error) }),
@@ -72,7 +72,7 @@ function answerOf(reply: Reply): CommandAnswer {
   return grownTo === undefined ? { takenId } : { takenId, grownTo };
 }
 
-/** Says when clients last consumed from partitions of a shard that this node leads. */
+/** Reports when clients last consumed from partitions of a shard that this node leads. */
 export function answerLastUses(link: ClientLink, frame: Frame, shard: Shard): void {
   const { partitionIds } = decodeCborMap(frame.payload) as { partitionIds: readonly number[] };
   shard.read((isCurrent) => {
@@ -82,16 +82,14 @@ export function answerLastUses(link: ClientLink, frame: Frame, shard: Shard): vo
   });
 }
 
-/** A request about the replica that this node has of a shard, whoever leads that. */
+/** A request about this node's replica of a shard, whether or not it leads. */
 export type ReplicaRequest = RequestOf<"stateHash" | "captureState" | "readCapture">;
 
-/** Whether a request is about a replica. */
 export function isForReplica(request: ClientRequest): request is ReplicaRequest {
   const { kind } = request;
   return kind === "stateHash" || kind === "captureState" || kind === "readCapture";
 }
 
-/** Answers a request about a replica. */
 export function answerForReplica(
   link: ClientLink,
   frame: Frame,
@@ -111,7 +109,7 @@ export function answerForReplica(
   }
 }
 
-/** Answers when the mark is applied here, or when nobody waits for it any more. */
+/** Responds when the mark is applied on this replica, or the wait is abandoned. */
 function answerStateHash(link: ClientLink, frame: Frame, shard: Shard, mark: number): void {
   shard.hashes.want(mark, (hash) => {
     if (hash !== undefined) return answer(link, frame, { kind: "stateHashReply", ...hash });
@@ -119,7 +117,7 @@ function answerStateHash(link: ClientLink, frame: Frame, shard: Shard, mark: num
   });
 }
 
-/** Answers when the state right after the mark was captured. */
+/** Responds once the state at the mark has been captured. */
 function answerCapture(
   link: ClientLink,
   frame: Frame,

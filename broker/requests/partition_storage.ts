@@ -15,10 +15,10 @@ import type { Shard } from "../shard/shard.ts";
 import { Slices } from "../common/slices.ts";
 
 /**
- * Measures partitions, each as it is when its turn comes. Those that the shard does not have are left out.
+ * Measures partitions one by one, skipping those that are not in this shard.
  *
- * @param asker The client: when it has left, no more partitions are measured.
- * @throws {CorruptRecordError} If the oldest message of a partition is damaged.
+ * @param asker The work stops if this client disconnects.
+ * @throws {CorruptRecordError} If the oldest message of a partition is corrupt.
  */
 export async function partitionStorage(
   shard: Shard,
@@ -51,7 +51,7 @@ export async function partitionStorage(
   return found;
 }
 
-/** Whether a part is about messages that are not only kept for a replay. */
+/** Whether a part describes live messages, as opposed to those retained only for replay. */
 function isOfTheLiving({ kind }: SnapshotPart): boolean {
   return kind !== "replayable" && kind !== "replaying";
 }

@@ -1,8 +1,7 @@
 /**
- * Shows messages that wait or are leased, without leasing them or changing anything.
+ * Reads waiting or leased messages without leasing them or changing any state.
  *
- * A page is made in slices, with other work in between. Each message is shown as it is when its turn comes, so not
- * all of them as they were at one moment.
+ * A page is built in time slices, interleaved with other work, so it is not a consistent snapshot.
  *
  * @module
  */
@@ -33,13 +32,16 @@ import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
 import { Slices } from "../common/slices.ts";
 
-/** The most that one step looks at. Messages that are gone, or in another state, cost much less than others. */
+/**
+ * The scan limits of one step. Skipping a message that is deleted or in another state is much
+ * cheaper than reading one.
+ */
 const STEP_OFFSETS_MAX = 1 << 20;
 const STEP_MESSAGES_MAX = 32;
-/** Each message may be in an entry of its own, of a megabyte or more. */
+/** Each message may be in a separate entry of a megabyte or more. */
 const STEP_BYTES_MAX = 1 << 20;
 
-/** Stands for whoever has a message that belongs to no session. */
+/** The placeholder consumer for a sessionless lease. */
 const RECEIVER: LeaseReport["consumer"] = {
   sessionId: 0,
   consumerId: 0,
@@ -50,12 +52,12 @@ const RECEIVER: LeaseReport["consumer"] = {
   held: 1,
 };
 
-/** Stands for everybody who has received a message with a shared lease. */
+/** The placeholder consumer for a shared lease. */
 const RECEIVERS: LeaseReport["consumer"] = { ...RECEIVER, clientName: "receivers that share it" };
 
-/** The client that wants an answer. */
+/** The client that made a request. */
 export interface Asker {
-  /** Whether nobody waits for the answer any more. */
+  /** Whether the client has disconnected. */
   readonly closed: boolean;
 }
 
@@ -65,9 +67,9 @@ class PartitionGoneError extends Error {
 }
 
 /**
- * Shows some messages of a partition; `undefined` if there is no such partition.
+ * Returns a page of a partition's messages; `undefined` if the partition does not exist.
  *
- * @param asker The client: when it has left, the page ends with the messages found by then.
+ * @param asker If this client disconnects, the page ends with the messages found so far.
  */
 export async function peek(
   shard: Shard,
@@ -83,7 +85,7 @@ export async function peek(
   }
 }
 
-/** Shows one message; `undefined` if there is no such partition. */
+/** Returns one message; `undefined` if the partition does not exist. */
 export function findMessage(
   shard: Shard,
   partitionId: number,
@@ -149,7 +151,7 @@ class Peek {
       this.#asker.closed;
   }
 
-  /** Adds a message if it was asked for. Returns whether later ones may follow. */
+  /** Adds a message if it matches the query. Returns whether to continue. */
   #take(view: MessageView, partitionId: number): "go on" | "stop" {
     const { key, fromMs = 0, toMs = Infinity } = this.#query;
     const publishedAtMs = this.#reader.publishedAtMs(view);
@@ -162,7 +164,10 @@ class Peek {
     return "go on";
   }
 
-  /** Finds the first offset that was published at a time or later: times rise with the offsets. */
+  /**
+   * Binary search for the first offset published at or after `fromMs`. Publish times increase with
+   * the offset.
+   */
   async #seek(fromMs: number): Promise<number> {
     let low = this.#query.fromOffset;
     let high = this.#partition.stats().nextOffset;
@@ -175,7 +180,7 @@ class Peek {
     return low;
   }
 
-  /** The first message from an offset on, if it is below `end`. */
+  /** The first message at or after `offset`, if it is below `end`. */
   async #firstFrom(
     offset: number,
     end: number,
@@ -199,7 +204,7 @@ class Peek {
     return this.#partition.look({ ...options, offsetsMax: STEP_OFFSETS_MAX });
   }
 
-  /** It may be deleted between two steps. */
+  /** The partition may be deleted between two steps. */
   get #partition(): PartitionView {
     const partition = this.#shard.machine.partition(this.#query.partitionId);
     if (partition === undefined) throw new PartitionGoneError();
@@ -208,8 +213,8 @@ class Peek {
 }
 
 /**
- * Reads messages out of the log. A view of a message is only good until the machine applies the next command: after
- * that, the entry may not be in the log any more.
+ * Reads messages from the log. A message view is valid only until the next command is applied,
+ * after which its entry may be compacted.
  */
 class EntryReader {
   /** Bytes of all entries that were read. */

@@ -1,8 +1,9 @@
 /**
- * Answers who asks for a queue as it is already.
+ * Serves create and edit requests that would change nothing, for clients without the `manage`
+ * permission.
  *
- * A program begins with the queue that it needs (`ensureQueue()` of the client). Whoever may use the queue, and not
- * manage it, gets the same answers as its manager, as long as nothing has to change.
+ * Applications declare their queues at startup (the client's `ensureQueue()`). A user who may use a
+ * queue but not manage it gets the same responses as a manager, as long as nothing has to change.
  *
  * @module
  */
@@ -13,27 +14,26 @@ import { refuseCatalogMoved } from "../clients/answers.ts";
 import type { Denial } from "../clients/permissions.ts";
 import type { ShardCall } from "./shard_call.ts";
 
-/** A request for a queue with certain settings. */
+/** A request that declares a queue's settings. */
 export type QueueRequest = RequestOf<"createQueue" | "editQueue">;
 
-/** Whether a request is for a queue with certain settings. */
 export function isForQueue(request: ClientRequest): request is QueueRequest {
   return request.kind === "createQueue" ||
     request.kind === "editQueue" && request.paused === undefined;
 }
 
 /**
- * Answers a client that does not manage the queue.
+ * Responds to a client that may not manage the queue.
  *
- * @param call Of a `findQueue`: that much the client must be allowed.
- * @param denial What it gets if something would have to change.
+ * @param call A `findQueue` call, which the client must be permitted to make.
+ * @param denial The error to return if the request would change anything.
  */
 export function answerAsItIs(call: ShardCall, request: QueueRequest, denial: Denial): void {
   const { name, settings } = request;
   const isCreation = request.kind === "createQueue";
   const deny = () => call.refuse(denial.name, denial.message);
   const { catalog: keeper } = call.shard.keepers;
-  // Other shards than the first know of no queue.
+  // Only shard 0 has the catalog.
   if (keeper === undefined) return deny();
   const problem = queueSettingsProblem(settings);
   if (problem !== undefined) return call.refuse("settingsInvalid", problem);

@@ -1,6 +1,6 @@
 /**
- * Lists queues, as many as one answer may have. Reply queues are left out: each client that makes requests has one, and
- * they come and go with it.
+ * Lists queues in pages. Reply queues are omitted, because each belongs to one requesting client
+ * and is deleted with it.
  *
  * @module
  */
@@ -17,37 +17,40 @@ import { frameBytesMax, utf8Length } from "../../wire/mod.ts";
 /** Some queues, sorted by name. */
 export interface QueuePage {
   readonly queues: readonly QueueInfo[];
-  /** The last name, where more queues follow. */
+  /** The last name in this page, if more queues follow. */
   readonly next?: string;
 }
 
-/** How long a page gets: a few milliseconds' work for both sides. */
+/** The page size: a few milliseconds of work on each side. */
 const PAGE_BYTES = 256 << 10;
 
-/** A client that does not ask for pages gets all that fits into a frame. */
+/** A client that does not paginate gets as much as fits into a frame. */
 const LIST_BYTES = frameBytesMax - 1_024;
 
-/** The most bytes that a queue takes apart from its name, settings and partitions; and each of those. */
+/**
+ * Upper bounds on the encoded size of a queue's fixed fields, of each setting, and of each
+ * partition.
+ */
 const QUEUE_BYTES = 100;
 const SETTING_BYTES = 32;
 const PARTITION_BYTES = 32;
 
-/** About how many bytes settings take. */
+/** Estimates the encoded size of settings. */
 function bytesOf(settings: Partial<QueueSettings>): number {
   let bytes = 0;
   for (const value of Object.values(settings)) {
-    // Tags and feeds may be long.
+    // Tags and fan-out targets may be long.
     bytes += SETTING_BYTES + (typeof value === "object" ? utf8Length(JSON.stringify(value)) : 0);
   }
   return bytes;
 }
 
 /**
- * Lists the queues behind a name; from the first on if that is empty or missing.
+ * Lists the queues after a name, or from the start if it is empty or missing.
  *
  * @param all Every queue, sorted by name.
- * @param after Missing if the client knows of no pages.
- * @param sees Whether the client may know of a queue.
+ * @param after Missing if the client does not support pagination.
+ * @param sees Whether a queue is visible to the client.
  */
 export function queuePage(
   all: readonly QueueInfo[],
@@ -60,7 +63,7 @@ export function queuePage(
   for (let at = placeByName(all, after ?? ""); at < all.length; at++) {
     const queue = all[at]!;
     if (queue.name === after || isReplyQueue(queue.name) || !sees(queue.name)) continue;
-    // Who asks for pages knows the defaults.
+    // A client that paginates knows the defaults.
     const settings = after === undefined ? queue.settings : unusualSettings(queue.settings);
     bytes += QUEUE_BYTES + utf8Length(queue.name) + PARTITION_BYTES * queue.partitions.length +
       bytesOf(settings);

@@ -1,5 +1,5 @@
 /**
- * Answers how many messages partitions have, and how old the oldest is.
+ * Reports the message counts of partitions, and the age of the oldest message.
  *
  * @module
  */
@@ -12,7 +12,6 @@ import type { Shard } from "../shard/shard.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { ShardCall } from "./shard_call.ts";
 
-/** See the module comment. */
 export function answerQueueStats(
   call: ShardCall,
   { partitionIds, brief = false, oldest = false, changedAfter }: RequestOf<"queueStats">,
@@ -53,7 +52,7 @@ export function answerQueueStats(
   }
   call.read(() => {
     const partitions = call.visible(partitionIds).flatMap((id) => countsOf(shard, id) ?? []);
-    // A client that asks about no partition wants to have all that was to be delivered before.
+    // An empty request is a barrier: it is answered after all earlier deliveries.
     if (partitionIds.length > 0) return answer(partitions);
     const { deliveries, moved } = shard.clients;
     moved.whenQuiet(link, () => deliveries.answerBehind(link, () => answer(partitions)));
@@ -72,7 +71,7 @@ function countsOf(
   return { ...stats, ...(moving && { moving }), ...(receivers > 0 && { receivers }) };
 }
 
-/** Most of very many partitions are empty. */
+/** Omits zero counts. In a cluster with many partitions, most are empty. */
 function withoutZeros(counts: PartitionCounts): PartitionCounts {
   const others: Record<string, unknown> = {};
   for (const [name, count] of Object.entries(counts)) if (count !== 0) others[name] = count;
@@ -85,8 +84,8 @@ interface Oldest extends MessagePlace {
 }
 
 /**
- * What was found out last. The log has to be read for that, and whoever watches very many partitions asks again and
- * again: most of them have the same oldest message then.
+ * Caches the oldest message, which takes a log read to find. Monitors poll many partitions
+ * repeatedly, and it rarely changes between polls.
  */
 const known = new WeakMap<PartitionIdentity, Oldest>();
 

@@ -1,7 +1,8 @@
 /**
  * Serves clients that receive messages without a session.
  *
- * What is asked of a partition without messages, or with too few for all who are asking, is not written to the log.
+ * A receive is not written to the log if the partition is empty, or its messages are already
+ * claimed by other receives.
  *
  * @module
  */
@@ -12,7 +13,10 @@ import { MessageCopier } from "../clients/message_copier.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { ShardCall } from "./shard_call.ts";
 
-/** Once an answer has so many bytes, no more messages follow. One of them may have half as many as a frame holds. */
+/**
+ * No more messages are added once a response reaches this size. A single message can be up to half
+ * a frame.
+ */
 const RECEIVED_BYTES_SOFT = 4 << 20;
 
 type Received = Extract<Reply, { kind: "received" }>;
@@ -47,13 +51,15 @@ function lease(call: ShardCall, request: RequestOf<"receive">): void {
   }, waits.claim(partitionId));
 }
 
-/** How many messages of a partition are likely to have room in an answer. */
+/** Estimates how many of a partition's messages fit into a response. */
 function likelyCount({ machine }: Shard, partitionId: number): number {
   const { published = 1, bytesPublished = 0 } = machine.stats(partitionId) ?? {};
   return Math.max(1, Math.floor(RECEIVED_BYTES_SOFT * published / Math.max(1, bytesPublished)));
 }
 
-/** Sends messages. Those for which there is no room, or nobody any more, are given back. */
+/**
+ * Sends the leased messages. Releases those that do not fit, or all if the client has disconnected.
+ */
 function answer(
   call: ShardCall,
   partitionId: number,
@@ -86,7 +92,7 @@ function answer(
   call.answer({ kind: "received", endsAtMs: shard.dateOf(endsAtMs), deliveries, ...wait });
 }
 
-/** Answers when one of the partitions has messages. */
+/** Long poll: responds when one of the partitions has messages. */
 export function awaitMessages(call: ShardCall, request: RequestOf<"awaitMessages">): void {
   const { link, shard } = call;
   const { waitId, partitions, waitMs } = request;
@@ -112,7 +118,7 @@ export function endWait(call: ShardCall, { waitId }: RequestOf<"endWait">): void
   call.answer({ kind: "messagesAwaited", partitions: [] });
 }
 
-/** The catalog knows where the partition is, if it is anywhere. */
+/** The client can look up the partition's new location, if any, in the catalog. */
 function refuseGone(call: ShardCall): void {
   call.refuse("partitionNotFound", `A partition is not in shard ${call.shard.id} any more`);
 }

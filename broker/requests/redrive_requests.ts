@@ -1,5 +1,5 @@
 /**
- * Serves the requests about redrives, on the node that leads the shard of the dead letters.
+ * Serves redrive requests on the leader of the shard that has the dead letters.
  *
  * @module
  */
@@ -24,7 +24,8 @@ export function startRedrive(
   if (request.kind !== "startRedrive" && !hasFeature(shard.machine.level, "selectiveRedrives")) {
     return refuseUnknown(link, frame, shard, "selectiveRedrives");
   }
-  // The letters go only where this user may publish. Nobody, if the cluster has no users.
+  // Dead letters go only to queues that this user may publish to. `undefined` if the cluster has no
+  // users.
   const user = shard.permits.userOf(link);
   propose(call, { ...request, kind: "startRedrive", ...(user === undefined ? {} : { user }) });
 }

@@ -1,5 +1,5 @@
 /**
- * Serves the requests that come to a thread of a node: those that a shard there leads. All others go on.
+ * Serves the requests for shards that this thread leads, and forwards all others.
  *
  * @module
  */
@@ -21,32 +21,33 @@ import { answerLastUses, proposeForNode } from "./node_commands.ts";
 import type { ServingHost } from "./shard_call.ts";
 import { NODE_REQUESTS, type ShardRequest, ShardRequests } from "./shard_requests.ts";
 
-/** The thread, as the handler sees it. */
 export interface RequestHost extends ServingHost {
   /** The shards of this thread. */
   readonly shards: ShardRunner;
   /**
-   * Answers, relays or refuses a request that no shard of this thread serves.
+   * Answers, relays or rejects a request that no shard of this thread serves.
    *
-   * @param shard The shard that it is about, if this thread runs that.
+   * @param shard The request's shard, if this thread runs it.
    */
   passOn(link: ClientLink, frame: Frame, shard: Shard | undefined): void;
 }
 
 const NODE_TYPES: ReadonlySet<number> = new Set(NODE_REQUESTS.map((kind) => RequestType[kind]));
 
-/** Whether a node answers a request by itself, whoever leads the shard in its frame. */
+/** Whether a request is for the node itself, regardless of the shard in its frame. */
 export function isForNode({ type }: Frame): boolean {
   return NODE_TYPES.has(type);
 }
 
-/** Whether a client may use a shard: a new one does not have the users yet, and only nodes may go there. */
+/**
+ * Whether a client may use a shard. A new shard does not have the users yet, so only nodes may use
+ * it.
+ */
 export function isOpenTo(link: ClientLink, shard: number, shardCount: number): boolean {
-  // Whoever relays a request knows that.
+  // The relaying node has already checked this.
   return shard < shardCount || link.relayed || link.isNode === true;
 }
 
-/** See the module comment. */
 export class RequestHandler {
   readonly #host: RequestHost;
   readonly #shardRequests: ShardRequests;
@@ -57,10 +58,11 @@ export class RequestHandler {
   }
 
   /**
-   * Serves, relays or refuses one request. Exactly one reply goes to `link`, now or later.
+   * Serves, relays or rejects one request. Exactly one response goes to `link`, possibly
+   * asynchronously.
    *
-   * @throws {MalformedFrameError} If the payload is not what the type asks for: the connection of the client has to be
-   *   closed.
+   * @throws {MalformedFrameError} If the payload does not match the type. The caller must close the
+   *   connection.
    */
   handle(link: ClientLink, frame: Frame): void {
     const isFromNode = isInternal(frame);
@@ -84,22 +86,22 @@ export class RequestHandler {
 }
 
 /**
- * Reads a request of a client; `undefined` where it was refused.
+ * Decodes a client request; `undefined` if it was rejected.
  *
- * @throws {MalformedFrameError} If the payload is not what the type asks for: the connection of the client has to be
- *   closed.
+ * @throws {MalformedFrameError} If the payload does not match the type. The caller must close the
+ *   connection.
  */
 export function readRequest(link: ClientLink, frame: Frame): ClientRequest | undefined {
   let request: ClientRequest | undefined;
   try {
     request = decodeRequest(frame.type, frame.payload);
   } catch (error) {
-    // A request that is too large costs its client the answer, and not the connection.
+    // An oversized request is rejected without closing the connection.
     if (!(error instanceof MalformedFrameError) || endsConnection(error.code)) throw error;
     refuse(link, frame, "invalidArgument", error.message);
     return undefined;
   }
-  // The hello came before: see `client_connection.ts`.
+  // The hello has already been handled: see `client_connection.ts`.
   if (request !== undefined && request.kind !== "hello") return request;
   refuseType(link, frame);
   return undefined;

@@ -1,5 +1,5 @@
 /**
- * Serves `flowmq restore`: queues come back from a backup, partition by partition.
+ * Serves `flowmq restore`, which restores queues from a backup one partition at a time.
  *
  * @module
  */
@@ -58,7 +58,7 @@ export function restoreQueue(
   });
 }
 
-/** Puts what is brought into the log. It is the same as when a partition moves, so the command is, too. */
+/** Proposes restored data, using the same commands as a partition move. */
 export function restorePartition(
   call: ShardCall,
   { arrival }: RequestOf<"restorePartition">,
@@ -75,7 +75,7 @@ export function restorePartition(
     return call.refuse("overloaded", neededFor(FEATURES.restores, shard));
   }
   if (shard.full) return refuseFull(link, frame);
-  // What has come before is known then.
+  // Once the term has begun, the state reflects all earlier parts.
   if (!shard.hasBegunTerm) return call.refuse("overloaded", "The shard has just got a new leader");
   if (command.kind === "arriveMessages") checkArriveMessages(arrival);
   const result = command.kind === "arriveMessages"
@@ -97,17 +97,20 @@ export function restorePartition(
   });
 }
 
-/** By client and partition: what is being restored here. It goes with the connection of the client. */
+/**
+ * By client and partition: the dry run of a restore in progress. Dropped with the client's
+ * connection.
+ */
 const rehearsals = new WeakMap<ClientLink, Map<number, Rehearsal>>();
 
-/** Tries out what a client brings, as all replicas will have to take it. */
+/** Validates a client's state command in a dry run, because every replica will have to apply it. */
 function rehearse(
   link: ClientLink,
   machine: ShardMachine,
   command: ArriveStateCommand,
 ): RehearsalResult {
   const { partitionId } = command;
-  // The client has lost the answer to the last command.
+  // A retry: the client lost the response to the last command.
   if (machine.identity(partitionId) !== undefined) return "fits";
   const own = rehearsals.getOrInsertComputed(link, () => new Map());
   const rehearsal = own.get(partitionId) ?? new Rehearsal(machine, partitionId);

@@ -1,6 +1,6 @@
 /**
- * Serves the requests about schedules, on the node that leads their shard. This node works out when they are due;
- * the machine keeps the result.
+ * Serves schedule requests on the shard's leader. The leader computes the due times, and the state
+ * machine stores them.
  *
  * @module
  */
@@ -24,7 +24,9 @@ import { refuseUnknown, type ShardCall } from "./shard_call.ts";
 
 type RequestOf<Kind extends ClientRequest["kind"]> = Extract<ClientRequest, { kind: Kind }>;
 
-/** Adds a schedule, unless there is the same one already; or gives the one that there is these values. */
+/**
+ * Adds a schedule unless an identical one exists. `ensureSchedule` also updates an existing one.
+ */
 export function addSchedule(
   call: ShardCall,
   request: RequestOf<"addSchedule" | "ensureSchedule">,
@@ -42,7 +44,10 @@ export function addSchedule(
   });
 }
 
-/** Says that the message of a schedule is too large for its queue. Later nobody would hear of that. */
+/**
+ * Checks the message against the queue's size limit now, because no client would see the error when
+ * the schedule fires.
+ */
 function sizeProblem(
   { machine }: Shard,
   { partitionId, message: { body, key, headers } }: RequestOf<"addSchedule" | "ensureSchedule">,
@@ -56,11 +61,11 @@ function sizeProblem(
     `that of the schedule has ${bytes}`;
 }
 
-/** Lets a paused schedule go on with the first due time that is still to come. */
+/** Resumes a paused schedule from its next future due time. */
 export function resumeSchedule(call: ShardCall, request: RequestOf<"resumeSchedule">): void {
   call.read(() => {
     const schedule = call.shard.machine.schedules.find(request.partitionId, request.id);
-    // The machine knows what to say of a schedule that is not there.
+    // Let the state machine produce the error for a missing schedule.
     if (schedule === undefined) return proposeSchedule(call, { ...request, number: 0, nextMs: 0 });
     const { number, timing } = schedule;
     withNextMs(call, () => timing, (nextMs) => {
@@ -69,7 +74,6 @@ export function resumeSchedule(call: ShardCall, request: RequestOf<"resumeSchedu
   });
 }
 
-/** Lists the schedules of a partition. */
 export function listSchedules(
   call: ShardCall,
   { partitionId }: RequestOf<"listSchedules">,
@@ -88,7 +92,7 @@ export function listSchedules(
   });
 }
 
-/** Proposes a command about a schedule, and answers with what the schedule is then. */
+/** Proposes a schedule command, and responds with the resulting schedule. */
 export function proposeSchedule(
   call: ShardCall,
   command: CommandOf<"addSchedule" | "removeSchedule" | "pauseSchedule" | "resumeSchedule">,
@@ -111,22 +115,23 @@ export function proposeSchedule(
   });
 }
 
-/** When a new schedule is to be due, in words that all nodes understand. */
+/** Normalizes a new schedule's timing to a form that all nodes support. */
 function timingOf(
   shard: Shard,
   { partitionId, id, timing }: RequestOf<"addSchedule" | "ensureSchedule">,
 ): ScheduleTiming {
-  // A timing that is too long for the log, or takes too long to work out, is refused before anything else.
+  // First reject a timing that is too long for the log or too expensive to evaluate.
   const problem = scheduleTimingProblem(timing);
   if (problem !== undefined) throw new ScheduleError(problem);
   const there = shard.machine.schedules.find(partitionId, id)?.timing;
   const isThere = there !== undefined && "cron" in there && "cron" in timing &&
     there.cron === timing.cron && there.timeZone === timing.timeZone;
-  // An earlier version may have accepted an expression that is refused now: it stays, and can be asked for again.
+  // An earlier version may have accepted an expression that is now invalid. It can still be
+  // redeclared unchanged.
   return isThere ? there : readTiming(timing);
 }
 
-/** Goes on with the first due time that is still to come; if there is none, refuses. */
+/** Calls `next` with the next future due time, or rejects the request if there is none. */
 function withNextMs(
   call: ShardCall,
   read: () => ScheduleTiming,

@@ -1,5 +1,5 @@
 /**
- * Serves requests about the sessions of clients, and their consumers.
+ * Serves requests about client sessions and their consumers.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { ShardCall } from "./shard_call.ts";
 
 export function openSession(call: ShardCall, request: RequestOf<"openSession">): void {
   const { link, shard: { clients, permits } } = call;
-  // Nobody, if the cluster has no users.
+  // `undefined` if the cluster has no users.
   const user = permits.userOf(link);
   const owner = user === undefined ? {} : { user };
   call.propose({ ...request, ...owner }, (done) => {
@@ -25,7 +25,7 @@ export function openSession(call: ShardCall, request: RequestOf<"openSession">):
   });
 }
 
-/** Goes on where the partition of a named producer lives now: there it is known how far that has come. */
+/** Fetches a named producer's position from the shard that its partition has moved to. */
 async function openElsewhere(
   call: ShardCall,
   producer: string,
@@ -42,7 +42,7 @@ async function openElsewhere(
     clients.bind(sessionId, link, index);
     call.answer({ kind: "sessionOpened", sessionId, producers, term, index });
   } catch (error) {
-    // The client tries again, with another session.
+    // The client retries with a new session.
     shard.proposeCommand({ kind: "closeSession", sessionId });
     call.refuse("overloaded", messageOf(error));
   }
@@ -73,8 +73,8 @@ export function attachConsumer(call: ShardCall, request: RequestOf<"attachConsum
   const { link, frame, shard: { clients } } = call;
   const { held, partitionCount, ...command } = request;
   const { sessionId, consumerId, partitionId } = command;
-  // Another connection may be attaching the session just now. Then this command would lease new messages to the
-  // consumer before its client has said over that connection what it holds.
+  // Another connection may be attaching the session. This command would then lease new messages to
+  // the consumer before the client has reported its leases over that connection.
   if (!clients.bindings.isServedBy(sessionId, link)) {
     return refuseConflict(link, frame, sessionId);
   }

@@ -1,5 +1,5 @@
 /**
- * One request of a client on the node that leads its shard, and the usual ways to answer it.
+ * One client request on the shard's leader, with helpers to respond to it.
  *
  * @module
  */
@@ -31,25 +31,23 @@ import type { Logger } from "../common/logger.ts";
 import type { PublishRoom } from "../cluster/publish_room.ts";
 import type { Shard } from "../shard/shard.ts";
 
-/** What it takes to serve requests, besides the shard that they are about. */
+/** The node services that request handlers need. */
 export interface ServingHost {
   readonly nodeId: NodeId;
-  /** Which cluster this is. */
   readonly cluster: KnownCluster;
-  /** Whether another node can be reached. */
   isConnected(node: NodeId): boolean;
-  /** How many shards work. */
+  /** The number of active shards. */
   shardCount(): number;
   readonly clock: Clock;
   readonly log: Logger;
   readonly throttle: LogThrottle;
   readonly room: PublishRoom;
   readonly limits: WireLimits;
-  /** Publishing to a queue that does not exist makes it. */
+  /** Whether publishing to a missing queue creates it. */
   readonly autoCreate: boolean;
 }
 
-/** Why something is not written yet that takes a feature level. */
+/** The error message for a request that needs a higher feature level. */
 export function neededFor(level: number, { agreements }: Shard): string {
   if (agreements.isUpgradeHeld) {
     return `A node holds off what came with FlowMQ ${
@@ -61,7 +59,10 @@ export function neededFor(level: number, { agreements }: Shard): string {
   } or later`;
 }
 
-/** Refuses what older nodes do not know, as these do themselves, unless that is about to change. */
+/**
+ * Rejects a request above the shard's feature level as unknown, as an older node would. The error
+ * is retryable if the level is about to be raised.
+ */
 export function refuseUnknown(
   link: ClientLink,
   frame: Frame,
@@ -74,7 +75,7 @@ export function refuseUnknown(
   refuse(link, frame, name, neededFor(level, shard));
 }
 
-/** A request that waits for its one answer. */
+/** A request that is awaiting its single response. */
 export class ShardCall {
   readonly link: ClientLink;
   readonly frame: Frame;
@@ -96,17 +97,17 @@ export class ShardCall {
     this.#request = request;
   }
 
-  /** Whether the client may know of a queue. */
+  /** Whether a queue is visible to the client. */
   sees(queue: string): boolean {
     return this.shard.permits.sees(this.link, queue);
   }
 
-  /** Whether the client may make and change a queue. */
+  /** Whether the client may create and change a queue. */
   manages(queue: string): boolean {
     return this.shard.permits.allows(this.link, "manage", queue);
   }
 
-  /** Of some partitions, those that the client may know of. */
+  /** Filters partitions to those that are visible to the client. */
   visible(partitionIds: readonly number[]): readonly number[] {
     const { link, shard: { machine, permits } } = this;
     if (permits.isFree(link)) return partitionIds;
@@ -120,7 +121,7 @@ export class ShardCall {
     answer(this.link, this.frame, reply);
   }
 
-  /** Answers that the command was applied, and nothing more. */
+  /** Responds that the command was applied. */
   answerDone(applied: Applied): void {
     answerDone(this.link, this.frame, applied);
   }
@@ -129,21 +130,20 @@ export class ShardCall {
     refuse(this.link, this.frame, name, message);
   }
 
-  /** This node leads the shard no longer. */
   refuseNotLeader(): void {
     refuseNotLeader(this.link, this.frame, this.shard.leader);
   }
 
-  /** Answers with the machine's reason not to do what was asked. */
+  /** Responds with the state machine's rejection. */
   refuseReply(reply: Reply): void {
     refuseReply(this.link, this.frame, reply);
   }
 
   /**
-   * Proposes a command. If it is refused, or its fate is unknown, the client is told so.
+   * Proposes a command. Responds with an error if it is rejected or its outcome is unknown.
    *
-   * @param applied Answers once the command is applied.
-   * @param ended Called first, whatever became of the command.
+   * @param applied Responds once the command is applied.
+   * @param ended Called first, whatever the outcome.
    */
   propose(
     command: CommandFrom<"client">,
@@ -167,12 +167,12 @@ export class ShardCall {
     });
   }
 
-  /** Answers from the machine's state, once that is known to be current, if the client still may see that. */
+  /** Runs `serve` as a linearizable read, after rechecking the client's permissions. */
   read(serve: () => void): void {
     const { link, frame, shard } = this;
     shard.read((current) => {
       if (!current) return refuseNotLeader(link, frame, shard.leader);
-      // What is served may propose something.
+      // `serve` may propose a command.
       shard.access.whenOpen(() => {
         const denial = shard.permits.denial(link, this.#request);
         if (denial === undefined) serve();
@@ -181,7 +181,7 @@ export class ShardCall {
     });
   }
 
-  /** The same for an answer that takes a while to find. If `find` fails, the log is damaged. */
+  /** Like `read`, for an asynchronous handler. A failure of `find` is treated as log corruption. */
   readSlowly(find: () => Promise<void>): void {
     this.read(() => void find().catch((error) => this.shard.damaged(error)));
   }

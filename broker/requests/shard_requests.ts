@@ -1,5 +1,5 @@
 /**
- * What serves which request about a shard, on the node that leads it.
+ * Dispatches shard requests to their handlers on the leader.
  *
  * @module
  */
@@ -79,7 +79,7 @@ import type { Shard } from "../shard/shard.ts";
 import { answerTrend } from "./trend.ts";
 import { neededFor, refuseUnknown, type ServingHost, ShardCall } from "./shard_call.ts";
 
-/** Requests that a node answers by itself, whoever leads. All others have a row in {@linkcode SERVES}. */
+/** Requests that any node answers itself. All others have a row in {@linkcode SERVES}. */
 export const NODE_REQUESTS = [
   "hello",
   "ping",
@@ -91,7 +91,7 @@ export const NODE_REQUESTS = [
   "readCapture",
 ] as const;
 
-/** Requests with messages: their frame has the very bytes of the command that goes into the log. */
+/** Requests whose payload goes into the log unchanged, as the command. */
 type MessageKind = "publish" | "settle" | "settleAndPublish";
 
 /** A request that the leader of a shard answers. */
@@ -104,7 +104,7 @@ type Serve<Kind extends CallKind> = (
   request: Extract<ShardRequest, { kind: Kind }>,
 ) => void;
 
-/** Requests whose answers may be large, and take a while. */
+/** Requests whose responses may be large and slow to build. */
 const BULKY_KINDS: ReadonlySet<CallKind> = new Set([
   "listQueues",
   "listUsers",
@@ -127,7 +127,7 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
   attachConsumer,
   detachConsumer: (call, request) => call.propose(request),
 
-  // Messages without a session.
+  // Sessionless receives.
 
   receive,
   awaitMessages,
@@ -150,7 +150,7 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
     });
   },
 
-  /** Answers when all partitions have the new settings. */
+  /** Responds when all partitions have the new settings. */
   editQueue(call, request) {
     if (refuseSettings(call, request.settings)) return;
     const { name } = request;
@@ -162,13 +162,18 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
     });
   },
 
-  /** Answers when it is in the catalog. The partitions move one after the other, while they are in use. */
+  /**
+   * Responds once the catalog records the move. The partitions then move one by one, while in use.
+   */
   moveQueue: (call, request) =>
     call.propose({ ...request, shardCount: call.host.shardCount() }, () => {
       answerQueue(call, request.name, false);
     }),
 
-  /** Answers when it is in the catalog. What was closed by then goes on. */
+  /**
+   * Responds once the catalog records the cancellation. Partitions that are already closed finish
+   * moving.
+   */
   cancelMove: (call, request) =>
     call.propose(request, () => answerQueue(call, request.name, false)),
 
@@ -296,7 +301,10 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
     });
   },
 
-  /** Shard 0 has the level then, whoever leads next. Nodes that hold it off see it there, and the other shards follow. */
+  /**
+   * Raises the level of shard 0 durably. Nodes that defer the upgrade see it there, and the other
+   * shards follow.
+   */
   finishUpgrade(call, { lost = [] }) {
     const obstacle = call.shard.agreements.upgradeObstacleWithout(lost);
     if (obstacle !== undefined) return call.refuse("overloaded", obstacle);
@@ -306,14 +314,14 @@ const SERVES: { readonly [Kind in CallKind]: Serve<Kind> } = {
     });
   },
 
-  // The nodes of the cluster.
+  // Membership.
 
   joinCluster,
   removeNode,
   drainNode,
   listMembers,
 
-  // What comes back from a backup.
+  // Restores.
 
   restoreQueue,
   restorePartition,
@@ -367,7 +375,7 @@ function purge(call: ShardCall, command: CommandOf<"purgePartition">): void {
   });
 }
 
-/** Refuses settings that cannot be, or that an older node would not know. */
+/** Rejects settings that are invalid or need a higher feature level. Returns whether it did. */
 function refuseSettings(call: ShardCall, settings: Partial<QueueSettings>): boolean {
   const problem = queueSettingsProblem(settings);
   if (problem !== undefined) {
@@ -380,7 +388,10 @@ function refuseSettings(call: ShardCall, settings: Partial<QueueSettings>): bool
   return true;
 }
 
-/** Otherwise whoever is quicker than the cluster would be told to make the first user. */
+/**
+ * Otherwise a client that arrives before the first admin exists would be prompted to create the
+ * first user.
+ */
 function refuseUntilAdmin(call: ShardCall): void {
   const message = "The first admin is made when all nodes are there and have FlowMQ 0.2.0 or later";
   call.refuse("overloaded", message);
@@ -390,7 +401,7 @@ function refuseUntilAdmin(call: ShardCall): void {
 export class ShardRequests {
   readonly #host: ServingHost;
   readonly #bulkyReads: BulkyReads;
-  /** Of requests that wait until it is known what their clients may do. */
+  /** The size of the requests that are waiting for a user change to apply. */
   #waitingBytes = 0;
 
   constructor(host: ServingHost) {
@@ -398,7 +409,9 @@ export class ShardRequests {
     this.#bulkyReads = new BulkyReads(host.clock);
   }
 
-  /** Serves a request, unless its client may not ask for that. Exactly one reply goes to `link`, now or later. */
+  /**
+   * Authorizes and serves a request. Exactly one response goes to `link`, possibly asynchronously.
+   */
   serve(link: ClientLink, frame: Frame, shard: Shard, request: ShardRequest): void {
     if (shard.access.isOpen) this.#serveNow(link, frame, shard, request);
     else this.#serveLater(link, frame, shard, request);
@@ -434,10 +447,10 @@ export class ShardRequests {
     if (!isTaken) refuse(link, frame, "overloaded", "Too many questions wait for an answer");
   }
 
-  /** Serves a request when it is known what its client may do. */
+  /** Serves a request once pending user changes have been applied. */
   #serveLater(link: ClientLink, frame: Frame, shard: Shard, request: ShardRequest): void {
     const { length } = frame.bytes;
-    // A node stops reading its own clients meanwhile, but not those that others relay.
+    // The node stops reading from direct clients meanwhile, but not from relayed ones.
     if (this.#waitingBytes > WAITING_BYTES_MAX.proposals) return refuseFull(link, frame);
     this.#waitingBytes += length;
     shard.access.whenOpen(() => {
@@ -446,14 +459,16 @@ export class ShardRequests {
       try {
         this.#serveNow(link, frame, shard, request);
       } catch (error) {
-        // This runs in the loop of the shard, which must not end for it.
+        // This runs in the shard's loop, where an exception would be fatal.
         breakOff(link, error, this.#host.log);
       }
     });
   }
 }
 
-/** Refuses what a client may not do, if this node still leads: a new leader may know better. */
+/**
+ * Denies a request after confirming leadership, because a new leader may have newer permissions.
+ */
 function deny(link: ClientLink, frame: Frame, shard: Shard, { name, message }: Denial): void {
   shard.read((current) => {
     if (current) refuse(link, frame, name, message);
@@ -483,7 +498,7 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     const { firstOffset, count, term, index, duplicate, repeats } = reply;
     const partitionId = commandPartitionId(frame.payload);
     const publishedAtMs = shard.dateOf(reply.publishedAtMs);
-    // Written out, as `...reply` would take longer than all else here.
+    // The fields are listed, because spreading `reply` would cost more than everything else here.
     const published = {
       partitionId,
       count,
@@ -503,7 +518,7 @@ function rejectPublish(link: ClientLink, frame: Frame, shard: Shard, reply: Repl
   refuseReply(link, frame, reply);
 }
 
-/** How large the messages of a partition may be: its queue may take less than the node. */
+/** The message size limits of a partition. The queue's limit may be lower than the node's. */
 function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits): WireLimits {
   const { messageBytesMax = 0 } = machine.identity(partitionId)?.settings ?? {};
   const isSmaller = messageBytesMax > 0 && messageBytesMax < limits.messageBytesMax;
@@ -514,7 +529,8 @@ function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   if (shard.full) return refuseFull(link, frame);
   checkSettleCommand(frame.payload);
   if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
-    // Older nodes know nothing of messages that belong to no session, or are given back without a failure.
+    // Older versions support neither sessionless leases nor releasing a message without a failed
+    // attempt.
     if (publishSessionId(frame.payload) === 0) {
       return refuse(link, frame, "overloaded", neededFor(FEATURES.sessionlessLeases, shard));
     }
@@ -530,7 +546,7 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   proposeSettle(link, frame, shard);
 }
 
-/** Refuses messages if there is no room for them; returns whether it did. */
+/** Rejects a publish if the shard is overloaded or disks are full. Returns whether it did. */
 function refuseWithoutRoom(
   link: ClientLink,
   frame: Frame,
@@ -550,8 +566,8 @@ function refuseWithoutRoom(
 }
 
 /**
- * The machine's reason to refuse a publish, which then need not go through the log. Before this node has begun
- * its term, the machine may not be up to date.
+ * A rejection that the state machine can give without going through the log. Skipped until the term
+ * has begun, because the state may be stale.
  */
 function earlyRefusal(command: Uint8Array, { hasBegunTerm, machine }: Shard): Reply | undefined {
   if (!hasBegunTerm) return undefined;
@@ -565,7 +581,7 @@ function earlyRefusal(command: Uint8Array, { hasBegunTerm, machine }: Shard): Re
   });
 }
 
-/** Proposes the settle command in a frame, which is checked. */
+/** Proposes the validated settle command in a frame. */
 function proposeSettle(link: ClientLink, frame: Frame, shard: Shard): void {
   shard.propose(frame.payload, (outcome) => {
     if (outcome.kind !== "applied") return refuseOutcome(link, frame, outcome);
@@ -581,13 +597,13 @@ function findQueue(call: ShardCall, name: string): void {
   call.read(() => whenReady(call, name, () => answerQueue(call, name, false)));
 }
 
-/** Goes on when a queue is neither being made nor deleted. */
+/** Continues once the queue is neither being created nor being deleted. */
 function whenReady(call: ShardCall, name: string, goOn: () => void): void {
   const { catalog } = call.shard.keepers;
-  // Other shards than the first know of no queue.
+  // Only shard 0 has the catalog.
   if (catalog === undefined) return goOn();
   if (call.shard.machine.catalog!.find(name)?.restoration !== undefined) {
-    // That may take hours, so whoever asks has to come again.
+    // A restore may take hours, so the client must retry.
     const message = `Queue ${JSON.stringify(name)} is being restored from a backup`;
     return call.refuse("overloaded", message);
   }
@@ -597,7 +613,7 @@ function whenReady(call: ShardCall, name: string, goOn: () => void): void {
   });
 }
 
-/** Goes on when every shard has the users as they are now. */
+/** Continues once every shard has the current users. */
 function whenCopied(call: ShardCall, goOn: () => void): void {
   // Only shard 0 changes users.
   call.shard.keepers.userCopies!.whenCopied((isCopied) => {
@@ -612,7 +628,7 @@ function answerQueue(call: ShardCall, name: string, created: boolean): void {
   call.refuse("queueNotFound", `There is no queue named ${JSON.stringify(name)}`);
 }
 
-/** Shows what is in a queue, or in those that the client may know of. */
+/** Serves a peek or inspect request, limited to the partitions that are visible to the client. */
 function answerLook(call: ShardCall, request: LookRequest): void {
   call.readSlowly(async () => {
     const visible = request.kind === "inspect"

@@ -1,5 +1,5 @@
 /**
- * Answers how queues fared in the last hour.
+ * Reports the per-minute history of queues over the last hour.
  *
  * @module
  */
@@ -9,11 +9,11 @@ import type { RequestOf } from "../../wire/mod.ts";
 import { Slices } from "../common/slices.ts";
 import type { ShardCall } from "./shard_call.ts";
 
-/** Answers with the minutes that this node remembers of the partitions that were asked for, or of all. */
+/** Responds with this node's history of the requested partitions, or of all. */
 export function answerTrend(call: ShardCall, { partitions }: RequestOf<"trend">): void {
   call.readSlowly(async () => {
     const { shard: { flow: { flows, trend }, machine }, host: { clock } } = call;
-    // As in the list of all queues, those for replies do not count.
+    // Reply queues are omitted, as in the queue list.
     const all = partitions ??
       [...flows.keys()].filter((id) => !isReplyQueue(machine.identity(id)?.queueName ?? ""));
     const visible = new Set(call.visible(all));
