@@ -1,17 +1,16 @@
 /**
- * The whole state of a shard as plain data, without the bodies of messages: those stay in the log.
+ * The full state of a shard as plain data. Message bodies stay in the log.
  *
- * A snapshot is a sequence of parts of limited size, so that nobody has to have all of it in
- * memory: first the shard as a whole, then users, queues, sessions, producers, schedules, redrives and the
- * outbox, then the partitions, each followed by its contents, those that are on their way from one
- * shard to another, and the end.
+ * A snapshot is a sequence of size-limited parts, so that it never has to be in memory all at once.
+ * The order is: the shard header; users, queues, sessions, producers, schedules, redrives and the
+ * outbox; each partition, followed by its contents; moving partitions; and the end marker.
  *
- * The same state gives the same parts on every replica, whatever its tables went through before:
- * lists are in an order that follows from the log, and nothing is included that can be worked out
- * from the rest. The state hash is the hash of the parts.
+ * Equal states produce identical parts on every replica, regardless of the history of its tables:
+ * the log determines the order of every list, and derivable data is omitted. The state hash is the
+ * hash of the parts.
  *
- * These types are the format on disk (`broker/snapshots/machine_codec.ts`). If you change them, raise
- * `SNAPSHOT_VERSION`, and go on reading the version before.
+ * These types are the disk format (`broker/snapshots/machine_codec.ts`). If you change them, raise
+ * `SNAPSHOT_VERSION` and keep reading the previous version.
  *
  * @module
  */
@@ -26,22 +25,24 @@ import type { Transfer } from "./transfer.ts";
 /** The version of the layout below. */
 export const SNAPSHOT_VERSION = 3;
 
-/** The layout without what feature level 1 brings. A shard of level 0 writes it, for older nodes. */
+/**
+ * The layout without the additions of feature level 1. A shard at level 0 writes it for older
+ * nodes.
+ */
 export const SNAPSHOT_VERSION_0 = 2;
 
-/** The most items of a list in one part. */
+/** The maximum number of list items per part. */
 export const PART_ITEMS_MAX = 256;
 
-/** The most batch rows in one part. */
+/** The maximum number of batch rows per part. */
 export const PART_BATCHES_MAX = 32_768;
 
-/** The most runs of neighbours in one part. */
+/** The maximum number of runs of consecutive offsets per part. */
 export const PART_RUNS_MAX = 32_768;
 
-/** The most leases, or waiting messages, in one part. */
+/** The maximum number of leases or waiting messages per part. */
 export const PART_LEASES_MAX = 8_192;
 
-/** A part of a snapshot. */
 export type SnapshotPart =
   | ShardPart
   /** Sorted by name. */
@@ -49,79 +50,81 @@ export type SnapshotPart =
   | { readonly kind: "queues"; readonly queues: readonly QueueSnapshot[] }
   | { readonly kind: "sessions"; readonly sessions: readonly SessionSnapshot[] }
   | { readonly kind: "producers"; readonly producers: readonly ProducerSnapshot[] }
-  /** In the order in which they were made. */
+  /** In creation order. */
   | { readonly kind: "schedules"; readonly schedules: readonly Schedule[] }
-  /** By partition, in the order in which they began. */
+  /** By partition, in start order. */
   | { readonly kind: "redrives"; readonly redrives: readonly Redrive[] }
-  /** Absent where the outbox was never used. */
+  /** Absent if the outbox was never used. */
   | { readonly kind: "outbox"; readonly nextId: number }
-  /** In the order of their ids. */
+  /** Sorted by id. */
   | { readonly kind: "transfers"; readonly transfers: readonly Transfer[] }
   | PartitionPart
   | PartitionContent
-  /** Of the shard again: how far its partitions have come with the outboxes of all shards. */
+  /** Shard-wide: the last transfer that each partition stored from each shard's outbox. */
   | { readonly kind: "transferMarks"; readonly marks: readonly TransferMark[] }
-  /** Partitions that lived here and have moved to other shards; the oldest first. */
+  /** Partitions that have moved to other shards, oldest first. */
   | MovedPartitions & { readonly kind: "moved" }
-  /** A partition that is on its way to another shard. */
+  /** A partition that is moving to another shard. */
   | DeparturePart & { readonly kind: "departure" }
-  /** A partition that is on its way here. */
+  /** A partition that is moving to this shard. */
   | ArrivalPart & { readonly kind: "arrival" }
-  /** What the partition on its way has, which is the one before it. */
+  /** A part of the preceding `departure` or `arrival`. */
   | { readonly kind: "carried"; readonly part: SnapshotPart }
-  /** The last part: `parts` came before it. */
+  /** The last part. `parts` counts the parts before it. */
   | { readonly kind: "end"; readonly parts: number };
 
-/** A part of a snapshot that belongs to the partition before it. */
+/** A snapshot part that belongs to the preceding partition. */
 export type PartitionContent =
-  /** In the order in which they first attached. */
+  /** In order of first attachment. */
   | { readonly kind: "consumers"; readonly consumers: readonly ConsumerSnapshot[] }
-  /** The consumers with credit in the order of their turns, as indexes into the consumers. */
+  /** The consumers with credit in round-robin order, as indexes into the consumers. */
   | { readonly kind: "ring"; readonly consumers: Uint32Array }
   /** Oldest first. */
   | BatchRun & { readonly kind: "batches" }
   /** Messages above `freshOffset` that are not fresh, ascending. */
   | OffsetRuns & { readonly kind: "passed" }
-  /** In the order of the offsets. */
+  /** Sorted by offset. */
   | ExpirySnapshot & { readonly kind: "expiries" }
-  /** In the order of the offsets; only of queues with a limit of bytes. */
+  /** Sorted by offset. Only for queues with a byte limit. */
   | SizeSnapshot & { readonly kind: "sizes" }
-  /** In the order of the line in `unique_table.ts`. */
+  /** In the order of the list in `unique_table.ts`. */
   | UniqueSnapshot & { readonly kind: "uniques" }
-  /** In the order of the line in `remembered_texts.ts`. */
+  /** In the order of the list in `remembered_texts.ts`. */
   | RememberedSnapshot & { readonly kind: "remembered" }
-  /** Messages with a key, where keys take turns or did; in the order of their offsets. */
+  /**
+   * Keyed messages, if the queue delivers or once delivered round-robin by key. Sorted by offset.
+   */
   | KeyedSnapshot & { readonly kind: "keyed" }
-  /** The hashes of keys in the order of their turns; 0 stands for the messages without a key. */
+  /** Key hashes in round-robin order; 0 represents the messages without a key. */
   | { readonly kind: "keyTurns"; readonly hash: Float64Array }
-  /** Keys that have used up their rate, by when they may go on. */
+  /** Rate-limited keys, sorted by the time at which they may resume. */
   | KeyTimes & { readonly kind: "keyRests" }
-  /** When the rates of keys are unused again, in the order of the hashes. */
+  /** When each key's rate limit is fully replenished, sorted by hash. */
   | KeyTimes & { readonly kind: "keyRates" }
-  /** Messages of keys that somebody received several of at once, from their delivery until they end; ascending. */
+  /** Messages received as part of a key run, from their delivery until they end; ascending. */
   | { readonly kind: "keyRuns"; readonly offset: Float64Array }
-  /** The shortest leases first; those of the same length in the order of their deadlines. */
+  /** Sorted by duration, then by deadline. */
   | LeaseSnapshot & { readonly kind: "leases" }
-  /** Leases that belong to no session, in the order of the offsets; then those of them that are shared. */
+  /** Sessionless leases, sorted by offset: the unshared ones, then the shared ones. */
   | LooseLeaseSnapshot & { readonly kind: "looseLeases" }
   /** Ready messages that are not fresh, by priority from 0, then by offset. */
   | WaitingSnapshot & { readonly kind: "returned" }
-  /** In the order in which they are due. */
+  /** Sorted by due time. */
   | WaitingSnapshot & { readonly kind: "delayed"; readonly dueMs: Float64Array }
-  /** The delayed messages that wait for a date, ascending. */
+  /** The delayed messages that are due at a wall-clock time, ascending. */
   | OffsetRuns & { readonly kind: "dated" }
-  /** Only where the partition has a history. Very many clients are spread over several of these parts. */
+  /** Only if the partition has a history. A long client list spans several of these parts. */
   | HistoryPart & { readonly kind: "history" }
   /** Oldest first. */
   | HappeningsSnapshot
-  /** Acked messages that can be brought back, ascending. */
+  /** Acked messages that can be replayed, ascending. */
   | OffsetRuns & { readonly kind: "replayable" }
-  /** Messages that are being brought back, and are not in the outbox yet; ascending. */
+  /** Messages being replayed that are not in the outbox yet, ascending. */
   | OffsetRuns & { readonly kind: "replaying" }
-  /** Messages whose copies wait for room in the outbox; ascending. */
+  /** Messages whose fan-out copies wait for outbox capacity, ascending. */
   | CopiesPart & { readonly kind: "copies" };
 
-/** The first part: the shard as a whole. */
+/** The first part: the shard header. */
 export interface ShardPart {
   readonly kind: "shard";
   readonly version: number;
@@ -132,19 +135,19 @@ export interface ShardPart {
   readonly calendarAheadMs?: number;
   readonly appliedIndex: number;
   readonly timestampMs: number;
-  /** Deleted partitions, the oldest first. */
+  /** Deleted partitions, oldest first. */
   readonly tombstones: Uint32Array;
   /** In shard 0 only. */
   readonly catalog?: CatalogNumbers;
-  /** Absent where there never was a user. */
+  /** Absent if there never was a user. */
   readonly access?: AccessNumbers;
-  /** In shard 0 only; absent where there are as many shards as the cluster began with. */
+  /** In shard 0 only; absent if no shard was ever added. */
   readonly shards?: ShardNumbersSnapshot;
-  /** In shard 0 only, and not before feature level 2. */
+  /** In shard 0 only, from feature level 2. */
   readonly members?: MemberList;
-  /** In shard 0 only, and not before feature level 3; absent until the first backup. */
+  /** In shard 0 only, from feature level 3; absent until the first backup. */
   readonly lastBackups?: LastBackups;
-  /** The recent terms, the oldest first. Not before feature level 3. */
+  /** The recent terms, oldest first. From feature level 3. */
   readonly terms?: readonly TermEnd[];
 }
 
@@ -154,7 +157,7 @@ export interface TermEnd {
   readonly lastIndex: number;
 }
 
-/** When the last backups were completed, in milliseconds since the epoch by the calendar of the cluster. */
+/** When the last backups were completed, in milliseconds since the epoch on the cluster clock. */
 export interface LastBackups {
   /** A backup of all queues and users. */
   readonly fullAtMs?: number;
@@ -162,10 +165,10 @@ export interface LastBackups {
   readonly partialAtMs?: number;
 }
 
-/** A node that may found new shards, or has replicas of them. */
+/** A node that may bootstrap new shards, or has replicas of them. */
 export interface ShardFounder {
   readonly node: number;
-  /** Of its data directory when it asked. */
+  /** The incarnation of its data directory at the time of its request. */
   readonly incarnation: string;
   readonly hasReplicas: boolean;
 }
@@ -173,12 +176,12 @@ export interface ShardFounder {
 /** See `shard_numbers.ts`. */
 export interface ShardNumbersSnapshot {
   readonly count: number;
-  /** While shards are being added: how many there are to be, and the nodes that may found them. */
+  /** While shards are being added: the target count, and the nodes that may bootstrap them. */
   readonly coming?: number;
   readonly founders?: readonly ShardFounder[];
 }
 
-/** By what the revisions of users go on. */
+/** The revision counters of the user table. */
 export interface AccessNumbers {
   readonly revision: number;
   /** The revision of the last removal; 0 in a copy. */
@@ -190,43 +193,43 @@ export interface UserSnapshot extends StoredUser {
   readonly changedAt: number;
 }
 
-/** The ids that the catalog gives next. */
+/** The next ids that the catalog assigns. */
 export interface CatalogNumbers {
   readonly nextQueueId: number;
   readonly nextPartitionId: number;
 }
 
-/** A queue, in the order of the ids. */
+/** A queue. Queues are sorted by id. */
 export interface QueueSnapshot extends QueueInfo {
   /**
-   * Ids of the partitions that still have to be created, or deleted where the queue is being
-   * deleted; ascending.
+   * Ids of the partitions still to be created, or to be deleted if the queue is being deleted;
+   * ascending.
    */
   readonly unsettled: readonly number[];
-  /** Ids of the partitions that do not know the newest revision yet, ascending. @default {[]} */
+  /** Ids of the partitions that have not applied the latest revision, ascending. @default {[]} */
   readonly updating?: readonly number[];
-  /** While it is getting more partitions. */
+  /** Set while partitions are being added. */
   readonly growth?: GrowthSnapshot;
-  /** No lookup finds it: see `restorations.ts`. Not before feature level 3. */
+  /** Hidden from lookups: see `restorations.ts`. From feature level 3. */
   readonly isShadow?: boolean;
-  /** It is staged by a restore that holds a lease. Not before feature level 3. */
+  /** Staged by a restore that holds a lease. From feature level 3. */
   readonly isLeased?: boolean;
 }
 
-/** How far a queue has come that is getting more partitions. */
+/** The progress of adding partitions to a queue. */
 export interface GrowthSnapshot {
-  /** Partitions that are being created: clients do not see them yet. */
+  /** Partitions that are being created, and are not visible to clients yet. */
   readonly added: readonly PartitionInfo[];
-  /** Ids of the partitions that may still have messages from before, ascending. */
+  /** Ids of the partitions that may still have messages from before the growth, ascending. */
   readonly draining: readonly number[];
-  /** The revision since which clients see all partitions, 0 before that. */
+  /** The revision that made all partitions visible to clients; 0 until then. */
   readonly revision: number;
 }
 
-/** Whether the client of a session is connected, may come back, or has ended. */
+/** Whether a session is connected, awaits a reconnect, or has ended. */
 export type SessionState = "attached" | "detached" | "ended";
 
-/** A session. They come in the order of their ids; their consumers are with the partitions. */
+/** A session. Sessions are sorted by id; their consumers are stored with the partitions. */
 export interface SessionSnapshot {
   readonly sessionId: number;
   readonly clientName: string;
@@ -234,37 +237,37 @@ export interface SessionSnapshot {
   readonly state: SessionState;
   /** 0 while attached. */
   readonly deadlineMs: number;
-  /** The log index of the command that opened or attached it last. */
+  /** The log index of the last command that opened or attached it. */
   readonly attachIndex: number;
-  /** The name under which it publishes, if it has one. */
+  /** Its producer name, if any. */
   readonly producer?: string;
-  /** Who opened it; absent in an open cluster. */
+  /** The user who opened it; absent without authentication. */
   readonly user?: string;
-  /** Absent where it never acked and published in one command. */
+  /** Absent if it never sent an ack-and-publish command. */
   readonly settles?: SettleWindowSnapshot;
 }
 
-/** The acks that publish of a session, as far as the client may repeat them. */
+/** A session's ack-and-publish commands that the client may still retry. */
 export interface SettleWindowSnapshot {
-  /** The client has the answers to all numbers below. */
+  /** The client has responses for all lower sequence numbers. */
   readonly floor: number;
-  /** The numbers that were done, in that order. */
+  /** The applied sequence numbers, in the order applied. */
   readonly done: Float64Array;
 }
 
-/** How far a partition has come with the outbox of a shard. */
+/** A partition's position in the outbox of a shard. */
 export interface TransferMark {
   readonly partitionId: number;
   readonly sourceShard: number;
-  /** The newest transfer that it has taken. */
+  /** The last transfer that it stored. */
   readonly id: number;
 }
 
-/** Partitions that live in other shards by now. */
+/** Partitions that have moved to other shards. */
 export interface MovedPartitions {
   readonly partitionId: Uint32Array;
   readonly shard: Uint32Array;
-  /** The revision that each knew when it left. */
+  /** The queue revision of each when it left. */
   readonly revision: Float64Array;
 }
 
@@ -280,57 +283,55 @@ export interface ArrivalPart {
   readonly revision: number;
   readonly copiedTo: number;
   readonly shiftMs: number;
-  /** See `Arrival.sealed`. Not before feature level 3. */
+  /** See `Arrival.sealed`. From feature level 3. */
   readonly sealed?: { readonly calendarAheadMs: number };
-  /** In turns: an offset, and the term of the entries that have the messages from there on. */
+  /** Pairs of an offset and the term of the entries that hold the messages from that offset on. */
   readonly terms: Float64Array;
-  /** Where its messages are. */
+  /** The log locations of its messages. */
   readonly batches: readonly BatchRun[];
 }
 
 /** What one session published to one partition. */
 export interface ProducerWindowSnapshot {
   readonly nextSequence: number;
-  /** Five numbers a batch, oldest first: base sequence, outcome, index, term, publishedAtMs. */
+  /** Five numbers per batch, oldest first: base sequence, outcome, index, term, publishedAtMs. */
   readonly batches: Float64Array;
   /**
    * The messages of these batches that were not stored, oldest first: the base sequence of each
-   * batch, and runs as in `repeat_runs.ts`. Absent where there are none.
+   * batch, and runs as in `repeat_runs.ts`. Absent if there are none.
    */
   readonly repeats?: readonly (readonly [baseSequence: number, runs: Float64Array])[];
 }
 
-/** The window of a session for a partition. They come in the order in which they were first used. */
+/** A session's producer window for a partition. Windows are in order of first use. */
 export interface ProducerSnapshot extends ProducerWindowSnapshot {
   readonly sessionId: number;
   readonly partitionId: number;
 }
 
-/** A partition. They come in the order in which they were created here. An absent number is 0. */
+/**
+ * A partition. Partitions are in the order of their creation in this shard. An absent number is 0.
+ */
 export interface PartitionPart extends PartitionIdentity {
   readonly kind: "partition";
   readonly nextOffset: number;
   readonly freshOffset: number;
   readonly bytesPublished: number;
   readonly redelivered: number;
-  // What is absent is 0.
-  /** While its queue grows: messages below have to end first. Otherwise absent. */
+  /** Only while its queue grows: the messages below this offset must drain first. */
   readonly drainTo?: number;
-  /** While its queue grows: the old partitions whose texts it knows. */
+  /** While its queue grows: the old partitions whose deduplication windows it has inherited. */
   readonly inheritedFrom?: Uint32Array;
-  /** How many deliveries in a row have passed over an older message. */
+  /** The number of consecutive deliveries that skipped an older message. */
   readonly passedOver?: number;
-  /** The range of messages that expired last: its time, and its first offset. */
+  /** The most recently expired range of messages: its expiry time and first offset. */
   readonly expiredToMs?: number;
   readonly expiredToOffset?: number;
-  /** Bytes of the messages that wait or are leased. Only of queues with a limit of bytes. */
+  /** Bytes of waiting and leased messages. Only for queues with a byte limit. */
   readonly bytesHeld?: number;
-  /**
-   * Two numbers for each message with deliveries that ended without a failure: its offset, and how
-   * many.
-   */
+  /** Pairs of a message's offset and its number of deliveries that ended without a failure. */
   readonly unfailed?: Float64Array;
-  /** Messages that are delivered alone, ascending: see `outcomes.ts`. */
+  /** Poison candidates, ascending: see `outcomes.ts`. */
   readonly suspects?: Float64Array;
   readonly dead?: number;
   readonly expired?: number;
@@ -339,9 +340,9 @@ export interface PartitionPart extends PartitionIdentity {
   readonly repeated?: number;
   /** @default {freshOffset + redelivered} */
   readonly delivered?: number;
-  /** When its rate is unused again, or was. Only of queues with a limit of deliveries a second. */
+  /** When its rate limit is or was fully replenished. Only for queues with a rate limit. */
   readonly rateFullAtMs?: number;
-  /** While something waits for that rate: when it may go on. */
+  /** While messages wait for the rate limit: when delivery may resume. */
   readonly restsUntilMs?: number;
 }
 
@@ -351,56 +352,56 @@ export interface ConsumerSnapshot {
   readonly prefetch: number;
   readonly attached: boolean;
   readonly draining: boolean;
-  /** How long its leases last, absent where that is as the queue says. */
+  /** The lease duration; absent if it uses the queue's setting. */
   readonly leaseMs?: number;
 }
 
-/** Batch rows: the first, then the steps from one row to the next (`step_codec.ts`). */
+/** Batch rows: the first, then the deltas between rows (`step_codec.ts`). */
 export interface BatchRun {
   readonly firstOffset: number;
   readonly entryIndex: number;
   readonly steps: Uint8Array;
 }
 
-/** Messages that consumers hold. `holder` is an index into the consumers of the partition. */
+/** Messages leased to consumers. `holder` is an index into the partition's consumers. */
 export interface LeaseSnapshot {
   readonly offset: Float64Array;
   readonly deadlineMs: Float64Array;
   readonly deliveryCount: Uint32Array;
   readonly holder: Uint32Array;
-  /** Absent where all are 0. */
+  /** Absent if all are 0. */
   readonly priority?: Uint8Array;
 }
 
-/** Messages that are leased to no session. */
+/** Messages with sessionless leases. */
 export interface LooseLeaseSnapshot {
-  /** Whether everybody has them who receives with shared leases. @default {false} */
+  /** Whether these are shared leases. @default {false} */
   readonly shared?: boolean;
   readonly offset: Float64Array;
   readonly deadlineMs: Float64Array;
-  /** How long each lease lasts, from its beginning or its last extension. */
+  /** The duration of each lease, from its start or last extension. */
   readonly leaseMs: Uint32Array;
   readonly deliveryCount: Uint32Array;
-  /** Absent where all are 0. */
+  /** Absent if all are 0. */
   readonly priority?: Uint8Array;
 }
 
-/** Messages that wait and are not fresh. */
+/** Waiting messages that are not fresh. */
 export interface WaitingSnapshot {
   readonly offset: Float64Array;
   readonly deliveryCount: Uint32Array;
-  /** Absent where all are 0. */
+  /** Absent if all are 0. */
   readonly priority?: Uint8Array;
 }
 
-/** Messages with a key. If they are leased or delayed, they are in a part of that kind, too. */
+/** Keyed messages. Leased and delayed ones also appear in a part of that kind. */
 export interface KeyedSnapshot {
   readonly offset: Float64Array;
   /** The hash of the key: see `hashKey`. */
   readonly hash: Float64Array;
-  /** What the message does: a `MessageState`. */
+  /** A `MessageState`. */
   readonly state: Uint8Array;
-  /** Without a delivery under way. */
+  /** Excludes a delivery in progress. */
   readonly deliveryCount: Uint32Array;
   readonly priority: Uint8Array;
 }
@@ -411,14 +412,14 @@ export interface KeyTimes {
   readonly atMs: Float64Array;
 }
 
-/** Runs of neighbouring offsets, as steps: how many offsets are left out, and how many follow. */
+/** Runs of consecutive offsets, encoded as steps: a gap, then a run length. */
 export interface OffsetRuns {
-  /** The first offset of all. */
+  /** The first offset of the first run. */
   readonly firstOffset: number;
   readonly steps: Uint8Array;
 }
 
-/** Copies that wait, and the partition of another queue that they go to. */
+/** Pending fan-out copies and their target partition. */
 export interface CopiesPart extends OffsetRuns {
   readonly queue: string;
   readonly partition: number;
@@ -426,17 +427,17 @@ export interface CopiesPart extends OffsetRuns {
   readonly grownAt?: number;
 }
 
-/** Texts by which messages are unique. Some of the messages have ended. */
+/** Deduplication keys and their messages. Some of the messages may have ended. */
 export interface UniqueSnapshot {
   readonly texts: readonly string[];
   readonly offset: Float64Array;
   /** The terms of the entries that hold the messages. */
   readonly term: Float64Array;
-  /** 1 where the text counts only until the first delivery; absent where none does. */
+  /** 1 if the key applies only until the first delivery; absent if none does. */
   readonly untilDelivery?: Uint8Array;
 }
 
-/** Texts that are unique for a time, and the first message with each. For some, the time is over. */
+/** Deduplication window entries: each key and its first message. Some may have expired. */
 export interface RememberedSnapshot {
   readonly texts: readonly string[];
   /** Empty for none. */
@@ -449,30 +450,30 @@ export interface RememberedSnapshot {
   readonly term: readonly number[];
 }
 
-/** When messages expire: those from each offset on, up to the next one. */
+/** Expiry times. Each applies from its offset up to the next. */
 export interface ExpirySnapshot {
   readonly firstOffset: Float64Array;
   /** 0 for never. Negated if a change of the TTL does not move it: see `expiry_index.ts`. */
   readonly expiresAtMs: Float64Array;
 }
 
-/** How many bytes messages count for: those from each offset on, up to the next one. */
+/** The accounted size of messages. Each applies from its offset up to the next. */
 export interface SizeSnapshot {
   readonly firstOffset: Float64Array;
   readonly bytes: Float64Array;
 }
 
-/** A history, without the happenings. */
+/** A history, without its events. */
 export interface HistoryPart {
-  /** It knows everything that happened since, as far as its window reaches. */
+  /** The history is complete from this time on, within its window. */
   readonly beganMs: number;
-  /** When the next messages that are brought back go to the outbox. */
+  /** When the next replayed messages go to the outbox. */
   readonly feedMs: number;
-  /** Sessions and the names of their clients, in the order in which they first did something. */
+  /** Sessions and their client names, in order of their first event. */
   readonly clients: readonly (readonly [sessionId: number, name: string])[];
 }
 
-/** Happenings, as in `happenings.ts`. */
+/** History events, as in `happenings.ts`. */
 export interface HappeningsSnapshot {
   readonly kind: "happenings";
   readonly what: Uint8Array;
@@ -483,6 +484,6 @@ export interface HappeningsSnapshot {
   readonly sessionId: Float64Array;
   readonly consumerId: Uint32Array;
   readonly deliveryCount: Uint32Array;
-  /** Details, by the place of the happening. */
+  /** Details, by event position. */
   readonly details?: readonly (readonly [at: number, text: string])[];
 }

@@ -1,8 +1,8 @@
 /**
- * What commands do to users. Shard 0 has the users; the others get copies.
+ * Commands that change users. Shard 0 owns the users; the other shards have copies.
  *
- * Somebody must always be able to log in who may change users. So the first user is an admin with a token, and the last
- * one goes last.
+ * A user who can manage users must always be able to authenticate. The first user is therefore an
+ * admin with a token, and the last such admin can only be removed last.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { limitReached, OK, refused, type Reply } from "../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** Makes a user, or changes one. */
+/** Creates or updates a user. */
 export function setUser(tables: ShardTables, command: CommandOf<"setUser">): Reply {
   const { name, create, addToken, removeToken } = command;
   const { access, limits: { users: usersMax } } = tables;
@@ -58,7 +58,7 @@ export function removeUser(tables: ShardTables, name: string): Reply {
   return changeBy(tables, name, undefined) ?? OK;
 }
 
-/** Adds users of a backup. Those that are there stay as they are, and so does a token that somebody has. */
+/** Adds the users of a backup. Existing users and tokens are unchanged. */
 export function restoreUsers(tables: ShardTables, command: CommandOf<"restoreUsers">): Reply {
   const refusal = refuseShard(tables, true);
   if (refusal !== undefined) return refusal;
@@ -82,7 +82,7 @@ export function restoreUsers(tables: ShardTables, command: CommandOf<"restoreUse
   return OK;
 }
 
-/** Brings the copy of a shard up to date. */
+/** Updates a shard's copy of the users. */
 export function copyUsers(tables: ShardTables, command: CommandOf<"copyUsers">): Reply {
   const refusal = refuseShard(tables, false);
   if (refusal !== undefined) return refusal;
@@ -94,7 +94,7 @@ export function copyUsers(tables: ShardTables, command: CommandOf<"copyUsers">):
   return { kind: "usersCopied", revision: access.revision };
 }
 
-/** Refuses what is for shard 0, or for the others, and everything while a node may not know of users. */
+/** Rejects a command in the wrong shard, and any command while a node may not support users. */
 function refuseShard({ level, shard }: ShardTables, isForFirst: boolean): Reply | undefined {
   if (!hasFeature(level, "users")) {
     return refused(
@@ -106,7 +106,7 @@ function refuseShard({ level, shard }: ShardTables, isForFirst: boolean): Reply 
   return refused("invalidArgument", `Shard 0 has the users, and others have copies: not ${shard}`);
 }
 
-/** Changes or removes a user, unless nobody could log in then who may change users. */
+/** Updates or removes a user, unless no admin could authenticate afterward. */
 function changeBy(
   tables: ShardTables,
   name: string,
@@ -127,7 +127,7 @@ function changeBy(
   return undefined;
 }
 
-/** Changes the users, and has the connections ended of those who may do less than before. */
+/** Applies a change of the users, and disconnects users who lose access. */
 function endLogins({ access, effects }: ShardTables, change: () => void): void {
   const before = access.listWithSecrets();
   const wasOpen = access.isOpen;

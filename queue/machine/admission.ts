@@ -2,8 +2,8 @@
  * Whether a partition admits messages. Every source of messages enters a partition by one of three commands: `publish`,
  * `transfer` or `fireSchedule`. `docs/design/admission.md` has the rules for each source.
  *
- * All three follow one rule for keys: once a partition knows that a key has moved to a newer partition, it stores no more
- * messages of that key. The sender routes them again.
+ * All three follow one rule for keys: once a partition has applied the change that moves a key to a
+ * newer partition, it stores no more messages of that key. The sender routes them again.
  *
  * @module
  */
@@ -28,15 +28,15 @@ export function publishRefusal(partition: Partition, command: PublishToCome): Re
 }
 
 /**
- * Refuses a publish that would be refused at this moment, as its partition is full, or does not
- * take unique messages yet. A repeat of an earlier publish is never refused.
+ * Rejects a publish before it enters the log if the partition is full, or cannot deduplicate yet. A
+ * retry of an earlier publish is never rejected.
  */
 export function earlyRefusal(tables: ShardTables, command: PublishToCome): Reply | undefined {
   const { sessionId, partitionId, baseSequence, count } = command;
-  // A quiet partition has room.
+  // An idle partition is never full.
   const partition = tables.partitions.findBusy(partitionId);
   if (partition === undefined || !(partition.isFull || partition.growth?.isNew)) return undefined;
-  // A batch for the wrong partition has to be refused in the log.
+  // A batch for the wrong partition must be rejected through the log.
   if (knewFewer(partition, command)) return undefined;
   const refusal = publishRefusal(partition, command);
   if (refusal === undefined) return undefined;
@@ -61,13 +61,14 @@ export function hasMovedKey(
   if (!hasFeature(level, "keyRouting")) return false;
   for (let position = 0; position < count; position++) {
     const home = keys.partitionOf(position, partitions) ?? number;
-    // A named producer may put any key into any partition. Such a key was never at home here, and has not moved.
+    // A named producer may put any key into any partition. Such a key never mapped to this one, so
+    // it has not moved.
     if (home > number && keys.partitionOf(position, number + 1) === number) return true;
   }
   return false;
 }
 
-/** Refuses messages for a full partition. */
+/** The rejection for a full partition. */
 export function queueFull({ queueName, settings }: PartitionIdentity): Reply {
   const { maxMessages, maxBytes } = settings;
   const limits = [
@@ -80,7 +81,7 @@ export function queueFull({ queueName, settings }: PartitionIdentity): Reply {
   );
 }
 
-/** Whether the publisher chose the partition without knowing all partitions of the queue. */
+/** Whether the publisher chose the partition with an outdated partition count. */
 function knewFewer(
   { identity }: Partition,
   { partitionCount = 0 }: Pick<PublishCommand, "partitionCount">,
@@ -88,7 +89,7 @@ function knewFewer(
   return partitionCount > 0 && partitionCount < identity.settings.partitions;
 }
 
-/** Refuses messages that belong to another partition by now, or may have their like in another one. */
+/** Rejects messages that now belong to another partition, or may have a duplicate in one. */
 function misplaced(
   partition: Partition,
   command: Pick<PublishToCome, "count" | "partitionCount" | "details">,
@@ -110,7 +111,7 @@ function misplaced(
   return refused("queueGrowing", `${what} for a time wait until it knows the texts of others`);
 }
 
-/** Whether some message is unique as long as it is alive, or for a time. */
+/** Whether any message is deduplicated by a window (`forTime`), or else for its lifetime. */
 function asksToBeUnique(
   { count, details }: Pick<PublishToCome, "count" | "details">,
   forTime: boolean,

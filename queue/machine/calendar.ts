@@ -1,10 +1,10 @@
 /**
- * The calendar of a shard: what people mean by a date.
+ * The wall clock of a shard.
  *
- * Leases, back-offs, delays, time-outs and times to live follow the time of the log, which goes on
- * evenly even when people set clocks. Messages with a date, and schedules, follow the calendar.
- * That is the time of the log plus `calendarAheadMs`, a number that a leader changes when the
- * clocks of the cluster were set (`broker/cluster/calendar_clock.ts`).
+ * Leases, backoffs, delays, timeouts and TTLs use log time, which does not jump when system clocks
+ * are adjusted. Messages with a delivery date, and schedules, use the wall clock: log time plus
+ * `calendarAheadMs`. The leader changes that offset after the cluster's clocks were adjusted
+ * (`broker/cluster/calendar_clock.ts`).
  *
  * @module
  */
@@ -15,9 +15,9 @@ import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
 /**
- * Sets the calendar, and moves the messages that wait for a date. Goes over all of them: clocks are
- * rarely set. If the calendar goes back, schedules are to be planned anew: they may wait for a date
- * that was right by wrong clocks, and is far away now.
+ * Sets the wall clock, and reschedules the messages that have a delivery date. This scans all of
+ * them, which is acceptable because clocks are rarely set. If the clock goes back, schedules are
+ * marked stale: a due time computed with the wrong clock may now be far in the future.
  */
 export function setCalendar(tables: ShardTables, aheadMs: number): Reply {
   const { calendarAheadMsMax } = COMMAND_BOUNDS;
@@ -37,10 +37,10 @@ export function setCalendar(tables: ShardTables, aheadMs: number): Reply {
   return OK;
 }
 
-/** Lets the shard follow the rules of a feature level, and those before it. */
+/** Raises the shard's feature level. */
 export function raiseLevel(tables: ShardTables, level: number): Reply {
   if (level <= tables.level) return OK;
-  // Until now, a schedule that was fired for a date that has not come stood still until then.
+  // Below this level, a schedule that had fired for a future date stalled until that date.
   if (!hasFeature(tables.level, "scheduleUpdates") && hasFeature(level, "scheduleUpdates")) {
     tables.schedules.doubt(({ lastMs }) => lastMs > tables.calendarMs);
   }

@@ -1,14 +1,14 @@
 /**
- * The state machine of a shard: `apply` carries out one command of the log, and gives the answer,
- * and what the shell has to do.
+ * The state machine of a shard. `apply` executes one log command, and produces a response and the
+ * effects for the broker to perform.
  *
  * Every replica applies the same commands in the same order, and so has the same state at the same
- * index. That holds only if nothing but the log decides. So the machine asks no clock and no random
- * source, and goes over its tables in orders that follow from the log. Time is the timestamp of the
- * entry that is applied; whatever is due by then happens before the command itself.
+ * index. This requires determinism: the machine reads no clock or random source, and iterates over
+ * its tables in orders that the log determines. The current time is the timestamp of the entry
+ * being applied; everything due by then happens before the command itself.
  *
- * A command never makes the machine throw. What cannot be done is refused, the same on every
- * replica. Only a bug throws, and has to stop the process.
+ * A command never makes the machine throw. An invalid command is rejected, identically on every
+ * replica. Only a bug throws, and that must stop the process.
  *
  * @module
  */
@@ -90,25 +90,25 @@ import { type Tally, UNREAD } from "../partition/tally.ts";
 import { hashAll } from "./state_hash.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** A partition that has to move to another shard. */
+/** A pending move of a partition to another shard. */
 export interface PartitionMove {
   readonly partitionId: number;
   readonly queueName: string;
-  /** The revision of the queue's info that it knows. */
+  /** The last queue revision that the partition applied. */
   readonly revision: number;
-  /** Where to. */
+  /** The target shard. */
   readonly shard: number;
-  /** Whether it takes nothing more. */
+  /** Whether the partition is frozen. */
   readonly isClosed: boolean;
 }
 
-/** All there is to know of a closed partition. */
+/** The full state of a closed partition. */
 export interface CarriedState {
   readonly partition: PartitionView;
-  /** The time of the log when it was closed, and how far the calendar was ahead. */
+  /** The log time at which it was closed, and the wall clock's offset at that time. */
   readonly closedMs: number;
   readonly calendarAheadMs: number;
-  /** Makes the parts: the same ones each time. */
+  /** Yields the same parts on every call. */
   parts(): Generator<SnapshotPart>;
 }
 
@@ -119,14 +119,14 @@ export interface MachineOptions {
   readonly limits?: Partial<MachineLimits>;
 }
 
-/** Makes a machine of the parts of a snapshot. */
+/** Builds a machine from the parts of a snapshot. */
 export interface MachineRestorer {
   /**
-   * Takes the next part. Throws a `RangeError` when it cannot come here, or the snapshot is of
-   * another version or shard.
+   * Adds the next part. Throws a `RangeError` if it is out of order, or the snapshot is of another
+   * version or shard.
    */
   take(part: SnapshotPart): void;
-  /** Gives the machine. Throws a `RangeError` when parts are missing. */
+  /** Returns the machine. Throws a `RangeError` if parts are missing. */
   finish(): ShardMachine;
 }
 
@@ -160,12 +160,11 @@ export interface MachineRestorer {
  * ```
  */
 export class ShardMachine {
-  /** The number of the shard. */
   readonly shard: number;
 
   #tables: ShardTables;
 
-  /** Makes the machine of an empty log. Throws a `RangeError` when an option is out of range. */
+  /** Creates the machine for an empty log. Throws a `RangeError` if an option is out of range. */
   constructor(options: MachineOptions) {
     if (!isIntegerIn(options.shard, 0, COMMAND_BOUNDS.shardCountMax - 1)) {
       throw new RangeError(
@@ -176,7 +175,7 @@ export class ShardMachine {
     this.#tables = new ShardTables(options.shard, resolveLimits(options.limits));
   }
 
-  /** What the last `apply` has the shell do. The next one uses the same arrays. */
+  /** The effects of the last `apply`. The next call reuses the arrays. */
   get effects(): Effects {
     return this.#tables.effects;
   }
@@ -186,17 +185,17 @@ export class ShardMachine {
     return this.#tables.appliedIndex;
   }
 
-  /** The time of the log: the highest timestamp that was applied. */
+  /** Log time: the highest timestamp applied. */
   get timestampMs(): number {
     return this.#tables.nowMs;
   }
 
-  /** How far the calendar is ahead of the time of the log: see `calendar.ts`. */
+  /** The wall clock's offset from log time: see `calendar.ts`. */
   get calendarAheadMs(): number {
     return this.#tables.calendarAheadMs;
   }
 
-  /** The rules that the machine follows: see `feature_level.ts`. */
+  /** The feature level: see `feature_level.ts`. */
   get level(): number {
     return this.#tables.level;
   }
@@ -206,10 +205,10 @@ export class ShardMachine {
   }
 
   /**
-   * Carries out one command. Whatever is due at its timestamp happens first; at the end, ready
-   * messages are delivered to consumers with credit.
+   * Applies one command. Everything due at its timestamp happens first. Afterward, ready messages
+   * are delivered to consumers with credit.
    *
-   * @param hasClients Whether anybody carries the effects out. Otherwise these lack the deliveries.
+   * @param hasClients Whether the effects will be performed. If not, they omit the deliveries.
    */
   apply(meta: CommandMeta, command: Command, hasClients = true): Reply {
     const tables = this.#tables;
@@ -218,7 +217,7 @@ export class ShardMachine {
     tables.effects.hasClients = hasClients;
     tables.appliedIndex = meta.index;
     if (meta.timestampMs > tables.nowMs) tables.nowMs = meta.timestampMs;
-    // Before anything times out: without a leader, no client could have been in time.
+    // Runs before timeouts, because no client could meet its deadline without a leader.
     if (command.kind === "beginTerm") beginTerm(tables);
     tables.passTime();
     expireSessions(tables);
@@ -229,16 +228,16 @@ export class ShardMachine {
   }
 
   /**
-   * When time next brings something, in milliseconds since the epoch; `undefined` for never. A
-   * leader without other traffic proposes a `tick` then.
+   * The next deadline, in milliseconds since the epoch; `undefined` if there is none. A leader
+   * without other traffic proposes a `tick` then.
    */
   nextDeadlineMs(): number | undefined {
     return this.#tables.nextDeadlineMs();
   }
 
   /**
-   * The oldest entry that is needed, `undefined` where none is: the bodies of messages are only in
-   * the log. Costs as much as there are partitions and transfers, and not messages.
+   * The oldest log entry still needed for message bodies, or `undefined`. The cost is linear in
+   * partitions and transfers, not in messages.
    */
   lowestLiveEntryIndex(): number | undefined {
     let lowest = this.#tables.outbox.firstEntryIndex;
@@ -253,7 +252,7 @@ export class ShardMachine {
     return lowest;
   }
 
-  /** The users of the cluster, as far as this shard knows. */
+  /** This shard's copy of the cluster's users. */
   get access(): Pick<
     AccessTable,
     | "isOpen"
@@ -272,59 +271,57 @@ export class ShardMachine {
     return this.#tables.access;
   }
 
-  /** Describes a session. */
   session(id: number): SessionInfo | undefined {
     return this.#tables.sessions.get(id)?.info(this.#tables.publishers.count(id));
   }
 
-  /** Describes all sessions, in the order of their ids. */
+  /** All sessions, sorted by id. */
   sessions(): SessionInfo[] {
     const { sessions, publishers } = this.#tables;
     return Array.from(sessions.values(), (session) => session.info(publishers.count(session.id)));
   }
 
-  /** A partition that lives here, to be looked at until the next command. */
+  /** A view of a local partition, valid until the next command. */
   partition(id: number): PartitionView | undefined {
     return this.#tables.partitions.look(id)?.view();
   }
 
-  /** Tells what a partition is that lives here, or is closed. */
+  /** The identity of a local partition, including a closed one. */
   identity(id: number): PartitionIdentity | undefined {
     const { partitions, departures } = this.#tables;
     return partitions.identity(id) ?? departures.find(id)?.partition.identity;
   }
 
-  /** Counts the messages of a partition that lives here. */
   stats(id: number): PartitionStats | undefined {
     return this.#tables.partitions.stats(id);
   }
 
-  /** How many messages of a partition wait for somebody to receive them. */
+  /** The number of messages in a partition that `receive` can lease. */
   available(id: number): number {
     return this.#tables.partitions.findBusy(id)?.dispatcher.available ?? 0;
   }
 
-  /** Counts what has gone through each partition, but for those to which nothing was ever published. */
+  /** The counters of each partition, except those that never had a message. */
   flows(): Iterable<readonly [id: number, flow: PartitionFlow]> {
     return this.#tables.partitions.flows();
   }
 
-  /** All partitions that live here, in the order in which they were created. */
+  /** All local partitions, in creation order. */
   partitions(): IteratorObject<PartitionView, undefined> {
     return this.#tables.partitions.all().map((partition) => partition.view());
   }
 
-  /** Counts what is alive in all partitions. Costs as much as there are that have messages or consumers. */
+  /** Counts live messages and consumers. The cost is linear in the partitions that have any. */
   alive(): Alive {
     return aliveIn(this.#tables.partitions.busy);
   }
 
-  /** Counts what happens to messages from now on; without a tally, nobody wants to know any more. */
+  /** Sets the tally that counts message events from now on. Without an argument, stops counting. */
   count(tally: Tally = UNREAD): void {
     this.#tables.tally = tally;
   }
 
-  /** Refuses a publish that would be refused at this moment, so that it need not go through the log. */
+  /** Returns the rejection that a publish would get now, so that it can skip the log. */
   earlyRefusal(command: PublishToCome): Reply | undefined {
     return earlyRefusal(this.#tables, command);
   }
@@ -341,32 +338,32 @@ export class ShardMachine {
     return this.#tables.lastBackups ?? {};
   }
 
-  /** How many shards the cluster has, in shard 0. */
+  /** The cluster's shard count, in shard 0. */
   get shardNumbers(): Pick<ShardNumbers, "count" | "coming" | "areOn"> | undefined {
     return this.#tables.shardNumbers;
   }
 
-  /** The nodes of the cluster, in shard 0; `undefined` until all nodes understand such a list. */
+  /** The member list, in shard 0; `undefined` until all nodes support it. */
   get members(): MemberList | undefined {
     return this.#tables.members?.list;
   }
 
-  /** The schedules of the partitions that live here. */
+  /** The schedules of the local partitions. */
   get schedules(): Pick<ScheduleTable, "find" | "list" | "firstDueMs" | "dueBy"> {
     return this.#tables.schedules;
   }
 
-  /** The redrives that go on by themselves, and the last ones that have ended. */
+  /** The running redrives, and the most recently ended ones. */
   get redrives(): Pick<RedriveTable, "list" | "running"> {
     return this.#tables.redrives;
   }
 
-  /** The messages that are on their way from this shard to other queues. */
+  /** The messages in transit from this shard to other queues. */
   get outbox(): Pick<Outbox, "size" | "newestId" | "lane" | "lanes" | "roomFor"> {
     return this.#tables.outbox;
   }
 
-  /** Counts the copies that wait in the partitions of this shard until they may go to a queue. */
+  /** Counts the fan-out copies for a queue that are pending in this shard's partitions. */
   copiesTo(queue: string): number {
     let count = 0;
     for (const { copies } of this.#tables.copying) {
@@ -377,20 +374,23 @@ export class ShardMachine {
     return count;
   }
 
-  /** How many partitions have to say when their messages from before the queue grew have ended. */
+  /**
+   * The number of partitions that must report when their messages from before the queue grew have
+   * ended.
+   */
   get drainingCount(): number {
     return this.#tables.draining.size;
   }
 
-  /** Lists the partitions that were there before their queue began to grow, until it has grown. */
+  /** Lists the old partitions of growing queues. */
   draining(): PartitionIdentity[] {
     return Array.from(this.#tables.draining, ({ identity }) => identity);
   }
 
   /**
-   * Lists the partitions whose messages from before the queue grew have ended. The catalog has to learn it,
-   * by a `partitionDone` with the action `drain`. `told` has the partitions, and their revisions, that it
-   * knows of. May go over all that waits in each partition.
+   * Lists the partitions whose messages from before the queue grew have ended. The caller reports
+   * them to the catalog with a `partitionDone` of action `drain`. `told` maps already reported
+   * partitions to their revisions. May scan all waiting messages of each partition.
    */
   drained(
     told: ReadonlyMap<number, number> = NOTHING_TOLD,
@@ -401,19 +401,19 @@ export class ShardMachine {
       .map(({ identity: { id, revision } }) => ({ partitionId: id, revision }));
   }
 
-  /** Whether partitions have to move to other shards. */
+  /** Whether any partition has a pending move. */
   get isMoving(): boolean {
     const { moving, departures } = this.#tables;
     return moving.size > 0 || !departures.closed.next().done;
   }
 
-  /** The partitions that have to move to other shards, those that are closed first. */
+  /** The partitions with a pending move, closed ones first. */
   *moving(): Generator<number> {
     for (const { partition } of this.#tables.departures.closed) yield partition.identity.id;
     for (const { identity } of this.#tables.moving) yield identity.id;
   }
 
-  /** Tells where a partition has to move; `undefined` if it stays, or is there. */
+  /** A partition's pending move; `undefined` if it has none. */
   moveOf(partitionId: number): PartitionMove | undefined {
     const closed = this.#tables.departures.find(partitionId)?.partition;
     const identity = (closed ?? this.#tables.partition(partitionId))?.identity;
@@ -422,7 +422,7 @@ export class ShardMachine {
     return { partitionId, queueName, revision, shard, isClosed: closed !== undefined };
   }
 
-  /** Finds a closed partition, with all there is to know of it. */
+  /** The full state of a closed partition. */
   departure(partitionId: number): CarriedState | undefined {
     const departure = this.#tables.departures.find(partitionId);
     if (departure === undefined) return undefined;
@@ -431,19 +431,19 @@ export class ShardMachine {
     return { partition, closedMs, calendarAheadMs, parts: () => partsToCarry(departure) };
   }
 
-  /** What has come of a partition that is arriving here, as parts of a snapshot. */
+  /** The received state of an arriving partition, as snapshot parts. */
   arrived(partitionId: number): readonly SnapshotPart[] {
     return this.#tables.arrivals.get(partitionId)?.capture() ?? [];
   }
 
-  /** Whether partitions have left, or are about to. */
+  /** Whether any partition has left or is leaving. */
   get hasDepartures(): boolean {
     return this.#tables.departures.size > 0;
   }
 
   /**
-   * Where a partition is that has left, or is about to: its shard, or `"closed"` where nobody can say yet. It is
-   * `undefined` for one that lives here, or never did.
+   * The shard of a partition that has left, or `"closed"` while its move is unresolved. `undefined`
+   * for a local or unknown partition.
    */
   whereabouts(partitionId: number): number | "closed" | undefined {
     const { departures } = this.#tables;
@@ -456,17 +456,14 @@ export class ShardMachine {
     return hashAll(this.capture().parts());
   }
 
-  /**
-   * Takes hold of the whole state as it is now, in a time that does not depend on how many messages
-   * wait.
-   */
+  /** Captures the full state. The cost does not depend on the backlog. */
   capture(): MachineCapture {
     return this.#tables.capture();
   }
 
   /**
-   * Makes a machine of a snapshot. Throws a `RangeError` when the snapshot is of another version or
-   * shard, or not whole.
+   * Builds a machine from a snapshot. Throws a `RangeError` if the snapshot is incomplete, or of
+   * another version or shard.
    */
   static restore(options: MachineOptions, parts: Iterable<SnapshotPart>): ShardMachine {
     const restorer = ShardMachine.restorer(options);
@@ -474,7 +471,7 @@ export class ShardMachine {
     return restorer.finish();
   }
 
-  /** Makes a machine of a snapshot, part by part. */
+  /** Builds a machine from a snapshot, part by part. */
   static restorer(options: MachineOptions): MachineRestorer {
     const machine = new ShardMachine(options);
     const restorer = new TablesRestorer(machine.shard, machine.#tables.limits);
@@ -487,7 +484,7 @@ export class ShardMachine {
     };
   }
 
-  /** Checks everything that must hold between two commands. */
+  /** Checks all invariants that hold between commands. */
   checkInvariants(): void {
     this.#tables.checkInvariants();
   }

@@ -1,7 +1,8 @@
 /**
- * What the machine itself costs: batches of 32 published, handed to four consumers, acked.
+ * Benchmarks the state machine alone: batches of 32 are published, delivered to four consumers and
+ * acked.
  *
- * One iteration is `MESSAGES` messages; divide to get messages a second.
+ * One iteration is `MESSAGES` messages; divide to get messages per second.
  */
 
 import type { CommandMeta, PublishDetails } from "../format/commands.ts";
@@ -13,7 +14,7 @@ const BATCHES = 1_000;
 const MESSAGES = BATCH * BATCHES;
 const CONSUMERS = 4;
 
-/** A machine with one partition and a session; it goes on from one iteration to the next. */
+/** A machine with one partition and one session, reused across iterations. */
 class Bench {
   readonly machine = new ShardMachine({ shard: 0 });
   readonly sessionId: number;
@@ -60,7 +61,7 @@ class Bench {
     this.#sequence += count;
   }
 
-  /** Acks what the last command delivered, one command a consumer. */
+  /** Acks what the last command delivered, with one command per consumer. */
   ackDelivered(): void {
     const { deliveries } = this.machine.effects;
     const offsets: number[][] = [[], [], [], []];

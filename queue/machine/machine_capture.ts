@@ -1,26 +1,25 @@
 /**
- * The state of a machine at one moment. The parts of a snapshot are made of it afterwards, while
- * the machine goes on.
+ * A point-in-time capture of a machine's state. Snapshot parts are generated from it later, while
+ * the machine keeps applying commands.
  *
- * The machine has to stand still while its state is captured, so that costs little: what grows with
- * the backlog is shared and not copied. Of each session, producer and partition there is a small
- * object.
+ * Capturing blocks the machine, so it must be cheap: data that grows with the backlog is shared,
+ * not copied. Each session, producer and partition costs one small object.
  *
  * @module
  */
 
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 
-/** The captured state. It can be made into a snapshot once. */
+/** The captured state. It can be turned into a snapshot only once. */
 export class MachineCapture {
   readonly #tables: readonly Iterable<SnapshotPart>[];
 
-  /** Each table makes its parts when they are asked for, of what it was at the moment of the capture. */
+  /** Each table generates its parts lazily, from its state at the time of the capture. */
   constructor(tables: readonly Iterable<SnapshotPart>[]) {
     this.#tables = tables;
   }
 
-  /** Makes the parts of a snapshot, each when it is asked for: a millisecond's work at most. */
+  /** Generates the snapshot parts lazily. Each takes at most a millisecond. */
   *parts(): Generator<SnapshotPart> {
     let parts = 0;
     for (const table of this.#tables) {

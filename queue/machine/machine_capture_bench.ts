@@ -1,6 +1,6 @@
 /**
- * What snapshots cost: taking hold of the state, for which the machine stands still, making all parts
- * of it, and making a machine of them again.
+ * Benchmarks snapshots: capturing the state (which blocks the machine), generating all parts, and
+ * restoring a machine from them.
  */
 
 import type { Command } from "../format/commands.ts";
@@ -35,7 +35,7 @@ class Filled {
     this.apply({ kind: "attachConsumer", ...consumer, prefetch, drain: false });
   }
 
-  /** Publishes messages, with so many in each batch. */
+  /** Publishes messages in batches whose sizes `sizeOf` returns. */
   publish(
     sessionId: number,
     partitionId: number,
@@ -51,7 +51,7 @@ class Filled {
   }
 }
 
-/** The states, each made when its turn has come. */
+/** The states to benchmark, built lazily. */
 const states: Record<string, () => Filled> = {
   "10 million messages, singly": () => {
     const filled = new Filled();
@@ -100,7 +100,7 @@ const states: Record<string, () => Filled> = {
   },
 };
 
-/** One at a time: they are large. */
+/** The states are large, so only one is kept at a time. */
 let present: { readonly group: string; readonly machine: ShardMachine } | undefined;
 
 function machineOf(group: string): ShardMachine {

@@ -1,5 +1,5 @@
 /**
- * Fills the tables of a machine from the parts of a snapshot, one by one, as they come from a disk.
+ * Fills a machine's tables from the parts of a snapshot, as they are read from disk.
  *
  * @module
  */
@@ -19,18 +19,17 @@ import {
 import type { PartitionRestorer } from "../partition/partition_restorer.ts";
 import { ShardTables } from "./shard_tables.ts";
 
-/** Makes tables of a snapshot. */
 export class TablesRestorer {
   readonly #shard: number;
   readonly #limits: MachineLimits;
   #tables: ShardTables | undefined;
-  /** The partition that the parts that come now belong to; 0 before the first. */
+  /** The partition that the next parts belong to; 0 before the first. */
   #lastId = 0;
-  /** Fills that partition, as soon as there is something to fill it with. */
+  /** The restorer of that partition, created at its first content part. */
   #partition: PartitionRestorer | undefined;
-  /** The partition on its way that the carried parts belong to. */
+  /** The moving partition that `carried` parts belong to. */
   #move: { take(part: SnapshotPart): void } | undefined;
-  /** Adds it, when all of it has come. */
+  /** Registers that partition once all its parts are read. */
   #endMove: () => void = () => {};
   #parts = 0;
   #isWhole = false;
@@ -41,8 +40,8 @@ export class TablesRestorer {
   }
 
   /**
-   * Takes the next part. Throws a `RangeError` when it cannot come here, or the snapshot is of
-   * another version or shard.
+   * Adds the next part. Throws a `RangeError` if it is out of order, or the snapshot is of another
+   * version or shard.
    */
   take(part: SnapshotPart): void {
     if (this.#isWhole) throw new RangeError("Cannot restore a snapshot with parts behind its end");
@@ -52,7 +51,7 @@ export class TablesRestorer {
     this.#parts++;
   }
 
-  /** Gives the tables. Throws a `RangeError` when parts are missing. */
+  /** Returns the tables. Throws a `RangeError` if parts are missing. */
   finish(): ShardTables {
     if (!this.#isWhole) throw new RangeError("Cannot restore a snapshot that is cut off");
     const tables = this.#begun;
@@ -147,7 +146,6 @@ export class TablesRestorer {
     }
   }
 
-  /** Takes over a partition that is on its way. */
   #beginMove(tables: ShardTables, part: SnapshotPart & { kind: "departure" | "arrival" }): void {
     this.#endMove();
     if (part.kind === "arrival") {
@@ -161,14 +159,14 @@ export class TablesRestorer {
     }
   }
 
-  /** Takes over a partition. As long as nothing else comes about it, it is quiet. */
+  /** Restores a partition. It stays idle unless content parts follow. */
   #beginPartition(tables: ShardTables, part: PartitionPart): void {
     this.#lastId = part.id;
     this.#partition = undefined;
     tables.partitions.keep(part);
   }
 
-  /** More comes about the last partition. */
+  /** Wakes the last partition, because it has content parts. */
   #fillPartition(tables: ShardTables, kind: SnapshotPart["kind"]): PartitionRestorer {
     const partition = tables.partitions.wake(this.#lastId);
     if (partition === undefined) throw new RangeError(`Cannot restore ${kind} without a partition`);

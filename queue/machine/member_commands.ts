@@ -1,5 +1,5 @@
 /**
- * Commands about the nodes of the cluster: see `member_table.ts`.
+ * Membership commands: see `member_table.ts`.
  *
  * @module
  */
@@ -9,7 +9,6 @@ import type { MemberCommand } from "../tables/member_table.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** Carries out a command about the nodes. */
 export function changeMembers(
   { shard, shardNumbers, members, access, level }: ShardTables,
   command: MemberCommand,
@@ -30,11 +29,11 @@ export function changeMembers(
     return refused("overloaded", "Shard 0 has not reached feature level 3 yet");
   }
   const { count = 0, coming = 0 } = shardNumbers ?? {};
-  // No change is over before new shards have followed it, too.
+  // A change is complete only when the shards being added have applied it too.
   const change = () => members.change(command, coming || count);
   if (command.kind !== "addNode") return change();
   const { user, incarnation } = command;
-  // A node may ask again, as the answer may be lost.
+  // A node may retry after a lost response.
   if (members.list?.nodes.some((node) => node.incarnation === incarnation)) return change();
   if (coming > 0) {
     return refused(

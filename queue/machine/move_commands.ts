@@ -1,7 +1,8 @@
 /**
- * Commands that move a partition from one shard to another. `docs/design/moving.md` tells how they fit together.
+ * Commands that move a partition between shards. See `docs/design/moving.md` for the protocol.
  *
- * Each may come twice, or late from a leader that was deposed: the answer says how far the partition has come.
+ * Each may be duplicated, or arrive late from a deposed leader, so the response reports the
+ * progress of the move.
  *
  * @module
  */
@@ -32,7 +33,7 @@ import {
 } from "./table_parts.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** Has a partition that is to move stand still, and gathers all that belongs to it. */
+/** Freezes a moving partition, and collects all of its state. */
 export function closePartition(tables: ShardTables, partitionId: number): Reply {
   if (tables.departures.knows(partitionId)) return OK;
   const partition = tables.partition(partitionId);
@@ -53,7 +54,7 @@ export function closePartition(tables: ShardTables, partitionId: number): Reply 
   return OK;
 }
 
-/** What other tables have of a partition. */
+/** The partition's state in other tables. */
 function* partsBeside(
   tables: ShardTables,
   { identity, consumers }: Partition,
@@ -73,14 +74,16 @@ function* partsBeside(
   yield* partsOfMarks(tables.transferMarks.of(id));
 }
 
-/** Lets go of a partition that lives in another shard: it was closed here, or was to move here. */
+/**
+ * Discards a partition that now belongs to another shard: it was closed here, or was to move here.
+ */
 export function leavePartition(tables: ShardTables, command: CommandOf<"leavePartition">): Reply {
   const { partitionId, revision, shard } = command;
   const { arrivals, departures, partitions, tombstones } = tables;
   const departure = departures.find(partitionId);
   const arrival = arrivals.get(partitionId);
   if (departure !== undefined) {
-    // It may have come back since, and be about to move once more.
+    // It may have returned since, and be moving again.
     if (departure.partition.identity.revision === revision) leave(tables, departure, shard);
   } else if (
     !partitions.has(partitionId) && !tombstones.has(partitionId) &&
@@ -96,13 +99,13 @@ export function leavePartition(tables: ShardTables, command: CommandOf<"leavePar
 function leave(tables: ShardTables, departure: Departure, shard: number): void {
   const partitionId = departure.partition.identity.id;
   tables.departures.leave(departure, shard);
-  // Until now, a producer that was opened here had to learn how far it had come.
+  // Kept until now, because a named producer that opened a session here needed its position.
   tables.publishers.forgetPartition(partitionId);
   const sessionIds = new Set(departure.partition.consumers.values().map((one) => one.sessionId));
   for (const sessionId of sessionIds) tables.effects.sessionsMoved.push({ sessionId });
 }
 
-/** Takes in messages of a partition that moves here. */
+/** Stores messages of an arriving partition. */
 export function arriveMessages(
   tables: ShardTables,
   meta: CommandMeta,
@@ -126,7 +129,7 @@ export function arriveMessages(
   return progressOf(arrival);
 }
 
-/** Takes in the next parts of the state of a partition that moves here. With the last one, it lives here. */
+/** Stores the next state parts of an arriving partition. The last part activates it. */
 export function arriveState(
   tables: ShardTables,
   meta: CommandMeta,
@@ -135,7 +138,8 @@ export function arriveState(
   const arrival = arrivalOf(tables, command);
   if (!(arrival instanceof Arrival)) return arrival;
   if (command.after !== arrival.partCount) return progressOf(arrival);
-  // The time of the log is another one here. What came first decides, so that all times keep their distances.
+  // Log time differs between shards. The first command fixes the shift, so that intervals are
+  // preserved.
   if (command.after === 0) arrival.shiftMs = tables.nowMs - command.closedMs;
   const { shiftMs, termOf } = arrival;
   const { index } = meta;
@@ -164,7 +168,7 @@ function progressOf({ copiedTo, partCount }: Arrival): Reply {
   return { kind: "arriving", copiedTo, parts: partCount, isThere: false };
 }
 
-/** Finds the partition that a command is about, as it arrives, or answers. */
+/** Returns the arrival that a command refers to, or the response if there is nothing to apply. */
 function arrivalOf(
   tables: ShardTables,
   { partitionId, revision, after }: ArriveMessagesCommand | ArriveStateCommand,
@@ -176,7 +180,8 @@ function arrivalOf(
   const { arrivals, departures, partitions } = tables;
   const departure = departures.find(partitionId);
   if (departure !== undefined && departure.partition.identity.revision < revision) {
-    // It has been where it was to go, and comes back. This shard was just not told that it had arrived there.
+    // The partition reached its target and is moving back. This shard was never notified of the
+    // first arrival.
     leave(tables, departure, departure.partition.identity.movingTo!);
   }
   const hasLeft = (departures.movedTo(partitionId)?.revision ?? -1) >= revision;
@@ -189,12 +194,12 @@ function arrivalOf(
     arrival = new Arrival(partitionId, revision, tables);
     arrivals.set(partitionId, arrival);
   }
-  // What is older belongs to an earlier move.
+  // An older revision belongs to an earlier move.
   if (arrival !== undefined && revision >= arrival.revision) return arrival;
   return { kind: "arriving", copiedTo: 0, parts: 0, isThere: false };
 }
 
-/** Lets a partition live here, all of which has arrived. `calendarAheadMs` is that of its old shard. */
+/** Activates a fully arrived partition. `calendarAheadMs` is that of its old shard. */
 function settleIn(tables: ShardTables, arrival: Arrival, calendarAheadMs: number): void {
   const datesLaterMs = calendarAheadMs - tables.calendarAheadMs - arrival.shiftMs;
   for (const part of arrival.otherParts) unpack(tables, part);
@@ -207,14 +212,14 @@ function settleIn(tables: ShardTables, arrival: Arrival, calendarAheadMs: number
   tables.touch(partition);
 }
 
-/** Gives other tables what they have to know of a partition. */
+/** Adds a partition's state to the other tables. */
 function unpack(tables: ShardTables, part: SnapshotPart): void {
   switch (part.kind) {
     case "sessions":
       for (const session of part.sessions) {
         const { sessionId, producer } = session;
         const before = producer === undefined ? undefined : tables.sessions.named(producer);
-        // The partition was here before, and since then another producer has taken the name.
+        // The partition was here before, and another producer has since taken the name.
         if (before !== undefined && before.id !== sessionId) {
           if (before.state !== "ended") tables.effects.sessionsEnded.push({ sessionId: before.id });
           forget(tables, before);

@@ -1,6 +1,6 @@
 /**
- * Commands that move messages between queues, exactly once: an ack that publishes, the arrival of
- * transfers, and the news that they have arrived. `outbox.ts` tells how they fit together.
+ * Commands that move messages between queues exactly once: ack-and-publish, transfer, and transfer
+ * confirmation. See `outbox.ts` for the protocol.
  *
  * @module
  */
@@ -22,10 +22,10 @@ import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
 /**
- * Acks messages and publishes others: all, or nothing where one of the leases is lost.
+ * Atomically acks messages and publishes others. Does nothing if any lease is lost.
  *
- * It happens once because of the leases: whoever repeats the command does not hold them any more.
- * Until the client has the answer, the sequence number tells that it was done.
+ * The leases make it exactly-once: a retry no longer holds them. Until the client has the response,
+ * the sequence number records that the command was applied.
  */
 export function settleAndPublish(
   tables: ShardTables,
@@ -60,7 +60,7 @@ export function settleAndPublish(
         `${outbox.size} wait in it`,
     );
   }
-  // What somebody publishes while taking a dead letter out is that letter, and goes back.
+  // A message published with the ack of a dead letter is that dead letter, returning to its queue.
   const as = partition.isForDead && hasFeature(tables.level, "fanOut") ? "return" : undefined;
   targets.forEach((target, position) => outbox.post(target, meta.index, position, as));
   settles.add(command.sequence);
@@ -75,7 +75,7 @@ export function settleAndPublish(
   };
 }
 
-/** Takes in messages from the outbox of a shard, unless they are here already. */
+/** Stores messages from a shard's outbox, unless they are already stored. */
 export function transfer(tables: ShardTables, meta: CommandMeta, command: TransferCommand): Reply {
   const { partitionId, sourceShard, firstId, lastId, count, bytes, details } = command;
   if (
@@ -88,7 +88,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);
   const takenId = tables.transferMarks.get(partitionId, sourceShard);
-  // If only some are new, nothing is stored: the keeper learns which ones, and sends those.
+  // If only some are new, nothing is stored: the keeper resends those after `takenId`.
   if (firstId <= takenId) return { kind: "transferred", takenId };
   if (hasMovedKey(tables, partition, count, command.keys)) {
     return { kind: "transferred", takenId, grownTo: partition.identity.settings.partitions };
@@ -110,7 +110,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
   return { kind: "transferred", takenId: lastId, firstOffset };
 }
 
-/** Removes transfers that have arrived from the outbox. */
+/** Removes completed transfers from the outbox. */
 export function transferDone(tables: ShardTables, command: CommandOf<"transferDone">): Reply {
   for (const id of command.ids) tables.outbox.done(id);
   tables.sendCopies();
@@ -133,7 +133,7 @@ export function rerouteTransfers(
   return OK;
 }
 
-/** Sends a dead letter on to who has asked. */
+/** Forwards a dead-lettered request to the requester's reply queue. */
 export function answerRequest(tables: ShardTables, command: CommandOf<"answerRequest">): Reply {
   const { id, queue } = command;
   const problem = queueNameProblem(queue);

@@ -1,6 +1,5 @@
 /**
- * What commands do to partitions: create, change and delete them, publish to them, settle their
- * messages, and bring acked ones back.
+ * Partition commands: create, update, delete, publish, settle and replay.
  *
  * @module
  */
@@ -25,7 +24,7 @@ import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** Publishes a batch, once: a repeat gets the first answer. */
+/** Publishes a batch idempotently: a retry gets the original response. */
 export function publish(tables: ShardTables, meta: CommandMeta, command: PublishCommand): Reply {
   const { sessionId, partitionId, baseSequence, count, bytes, details } = command;
   if (tables.sessions.get(sessionId) === undefined) return sessionNotFound(sessionId);
@@ -36,13 +35,13 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
   ) {
     return refused("invalidArgument", "A publish command has a number out of range");
   }
-  // The id of a deleted partition is never used again: the answer stays the same.
+  // Partition ids are never reused, so a retry gets the same response.
   if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
   if (tables.departures.knows(partitionId)) return tables.absent(partitionId);
   const partition = tables.partition(partitionId);
   let window = tables.publishers.window(sessionId, partitionId);
   if (window === undefined) {
-    // For a partition that does not exist, any sequence may be the first: all of it is refused.
+    // A missing partition rejects every batch, so its window may start at any sequence.
     if (partition !== undefined && baseSequence > 0) return sequenceGap(baseSequence, 0);
     window = tables.publishers.open(sessionId, partitionId, baseSequence);
     if (window === undefined) {
@@ -74,7 +73,8 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     window.recordRefused(count, "partitionNotFound");
     return partitionNotFound(partitionId);
   }
-  // A refusal from here on uses up no sequence numbers: the batch may come again, here or elsewhere.
+  // Rejections from here on consume no sequence numbers: the batch may be retried, here or
+  // elsewhere.
   const refusal = publishRefusal(partition, command);
   if (refusal !== undefined) return refusal;
   const { index, term, timestampMs: publishedAtMs } = meta;
@@ -97,7 +97,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     : { kind: "published", firstOffset, count, index, term, publishedAtMs, duplicate, repeats };
 }
 
-/** Leases ready messages to no session. */
+/** Leases ready messages without a session. */
 export function receive(tables: ShardTables, command: CommandOf<"receive">): Reply {
   const { partitionId, countMax, leaseMs } = command;
   if (!hasFeature(tables.level, "sessionlessLeases")) {
@@ -125,7 +125,7 @@ export function receive(tables: ShardTables, command: CommandOf<"receive">): Rep
   return { kind: "received", messages, endsAtMs: tables.nowMs + lastsMs };
 }
 
-/** Settles messages that a consumer holds, or, as session 0, some that belong to no session. */
+/** Settles a consumer's leases or, as session 0, sessionless leases. */
 export function settle(tables: ShardTables, command: SettleCommand): Reply {
   const { sessionId, consumerId, partitionId, operation, offsets, deliveryCounts, delayMs = 0 } =
     command;
@@ -143,7 +143,7 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);
   tables.touch(partition);
-  // A consumer that has ended holds nothing, but its repeated acks still get the right answer.
+  // A closed consumer has no leases, but its retried acks still get the right response.
   const consumer = session?.consumer(consumerId, partitionId);
   return { kind: "settled", statuses: partition.settle(consumer, command, tables.nowMs) };
 }
@@ -192,7 +192,6 @@ export function changeMessage(
   return OK;
 }
 
-/** Lets a partition live here. */
 export function createPartition(tables: ShardTables, command: CommandOf<"createPartition">): Reply {
   const { partitionId, queueId, queueName, partitionNumber, settings } = command;
   const { revision = 0, paused = false } = command;
@@ -235,7 +234,7 @@ export function createPartition(tables: ShardTables, command: CommandOf<"createP
   return OK;
 }
 
-/** Has a partition follow a change of its queue. */
+/** Applies a change of its queue to a partition. */
 export function updatePartition(tables: ShardTables, command: CommandOf<"updatePartition">): Reply {
   const { partitionId, revision, paused } = command;
   // Shard 0 commits a restore with updates as long as its own feature level is 2.
@@ -244,7 +243,7 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
   if (partition === undefined) return tables.absent(partitionId);
   const problem = queueSettingsProblem(command.settings);
   if (problem !== undefined) return refused("settingsInvalid", problem);
-  // A keeper that was replaced may be late.
+  // Ignore a late command from a replaced keeper.
   if (revision <= partition.identity.revision) return OK;
   const settings = sharedSettings(command.settings);
   const hasGrown = settings.partitions > partition.identity.settings.partitions;
@@ -258,12 +257,13 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
   return OK;
 }
 
-/** Lets a new partition know texts that an old one remembers. */
+/** Adds deduplication window entries from an old partition to a new one. */
 export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTexts">): Reply {
   const { partitionId, from, atMs, isLast } = command;
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absent(partitionId);
-  // Between the two logs, and on the way, a time may only become longer.
+  // Converting between the two log times may lengthen a window by the transit time, but never
+  // shorten it.
   const laterMs = tables.nowMs - atMs;
   const texts = entriesOf(command.texts).map((one) => ({ ...one, endsMs: one.endsMs + laterMs }));
   partition.growth?.inherit(from, texts, isLast);
@@ -271,7 +271,7 @@ export function inheritTexts(tables: ShardTables, command: CommandOf<"inheritTex
   return OK;
 }
 
-/** Removes the messages that nobody holds, or all. */
+/** Removes all unleased messages, or with `leased` all messages. */
 export function purgePartition(tables: ShardTables, command: CommandOf<"purgePartition">): Reply {
   const { partitionId, leased = false } = command;
   const partition = tables.partition(partitionId);
@@ -282,8 +282,8 @@ export function purgePartition(tables: ShardTables, command: CommandOf<"purgePar
 }
 
 /**
- * Deletes a partition and everything in it. It can never be created again, even if it has not been
- * created yet.
+ * Deletes a partition and its contents. Its id can never be created afterward, even if it did not
+ * exist yet.
  */
 export function deletePartition(tables: ShardTables, partitionId: number): Reply {
   if (!isIntegerIn(partitionId, 1, COMMAND_BOUNDS.u32Max)) return badPartitionId(partitionId);
@@ -304,7 +304,7 @@ export function deletePartition(tables: ShardTables, partitionId: number): Reply
   return OK;
 }
 
-/** Deletes a partition that was on its way to another shard, or had moved there. */
+/** Deletes a partition that is moving or has moved to another shard. */
 function forgetDeparture(tables: ShardTables, partitionId: number): Reply {
   for (const consumer of tables.departures.find(partitionId)?.partition.consumers ?? []) {
     const { sessionId, consumerId } = consumer;
@@ -314,7 +314,7 @@ function forgetDeparture(tables: ShardTables, partitionId: number): Reply {
   return OK;
 }
 
-/** Puts acked messages back, as far as the history has them. */
+/** Requeues the acked messages that the history retains. */
 export function replay(tables: ShardTables, command: CommandOf<"replay">): Reply {
   const { partitionId, sinceMs, untilIndex } = command;
   const partition = tables.partition(partitionId);

@@ -1,10 +1,10 @@
 /**
  * The commands that start, advance, cancel and fail redrives.
  *
- * A keeper beside the leader (`broker/keepers/redrive_keeper.ts`) finds out where the next letters go, as that stands in
- * their headers. One command takes them out of the dead-letter queue and puts them into the outbox. So each letter is in
- * one of the two, whatever fails. A command says from which letter on it goes: a repeat, or one of a former leader,
- * comes too late and does nothing.
+ * A keeper on the leader (`broker/keepers/redrive_keeper.ts`) reads the target of the next dead
+ * letters from their headers. One command moves them from the dead-letter queue to the outbox, so
+ * each is in exactly one of the two after any failure. The command states its start offset, so a
+ * retry, or a late command from a former leader, has no effect.
  *
  * @module
  */
@@ -19,10 +19,10 @@ import type { Partition } from "../partition/partition.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** A redrive may lag behind its rate by so much and make up for it, in milliseconds. */
+/** How far a redrive may fall behind its rate and still catch up. */
 const BEHIND_MS_MAX = 200;
 
-/** Begins to redrive the dead letters that are in a partition now. */
+/** Starts a redrive of the dead letters currently in a partition. */
 export function startRedrive(tables: ShardTables, command: CommandOf<"startRedrive">): Reply {
   const { partitionId, id, to, diedIn, ratePerSecond, user } = command;
   const { deathReason, ids, limit, awaited } = command;
@@ -71,13 +71,16 @@ export function startRedrive(tables: ShardTables, command: CommandOf<"startRedri
   });
 }
 
-/** Whether two background redrives cover the same queue's letters: together they would exceed the rate limit of each. */
+/**
+ * Whether two background redrives cover the same queue's dead letters: together they would exceed
+ * the rate limit of each.
+ */
 function conflicts(a: Pick<Redrive, "awaited" | "diedIn">, b: Redrive): boolean {
   if (a.awaited || b.awaited) return false;
   return a.diedIn === undefined || b.diedIn === undefined || a.diedIn === b.diedIn;
 }
 
-/** Has no more letters go back. One that has ended stays as it is. */
+/** Cancels a redrive, unless it has already ended. */
 export function cancelRedrive(tables: ShardTables, command: CommandOf<"cancelRedrive">): Reply {
   const redrive = tables.redrives.find(command.partitionId, command.id);
   if (redrive === undefined) return redriveNotFound(tables, command);
@@ -85,7 +88,7 @@ export function cancelRedrive(tables: ShardTables, command: CommandOf<"cancelRed
   return put(tables, ended(tables, redrive, "cancelled"));
 }
 
-/** Ends a redrive that cannot go on. */
+/** Fails a redrive that cannot continue. */
 export function failRedrive(tables: ShardTables, command: CommandOf<"failRedrive">): Reply {
   const redrive = tables.redrives.find(command.partitionId, command.id);
   if (redrive === undefined) return redriveNotFound(tables, command);
@@ -93,7 +96,10 @@ export function failRedrive(tables: ShardTables, command: CommandOf<"failRedrive
   return put(tables, { ...ended(tables, redrive, "failed"), reason: command.reason });
 }
 
-/** Sends the next dead letters of a redrive on their way. What is gone by now, or with a consumer, stays out of it. */
+/**
+ * Moves the next dead letters of a redrive to the outbox, skipping those that have since ended or
+ * been leased.
+ */
 export function moveDeadLetters(tables: ShardTables, command: CommandOf<"moveDeadLetters">): Reply {
   const { partitionId, id, fromOffset, nextOffset, left, letters } = command;
   const partition = tables.partition(partitionId);
@@ -115,7 +121,7 @@ export function moveDeadLetters(tables: ShardTables, command: CommandOf<"moveDea
   const { taken, passedTo } = send(tables, partition, letters, nextOffset, limit - redrive.moved);
   partition.dropGone();
   tables.touch(partition);
-  // Letters behind one that found no room in the outbox are scanned again.
+  // If a dead letter did not fit in the outbox, those after it are scanned again.
   const skipped = command.skipped?.map((some) => ({
     ...some,
     offsets: some.offsets.filter((offset) => offset < passedTo),
@@ -127,7 +133,7 @@ export function moveDeadLetters(tables: ShardTables, command: CommandOf<"moveDea
     ? left
     : 0;
   const sent = new Set(letters.flatMap(({ offsets }) => offsets));
-  // A letter that was to be sent and is gone by now was not found after all.
+  // A selected dead letter that has since ended does not count as found.
   const found = new Set(
     command.ids?.filter((_, at) => {
       const offset = command.idOffsets?.[at] ?? Infinity;
@@ -150,7 +156,10 @@ export function moveDeadLetters(tables: ShardTables, command: CommandOf<"moveDea
   return put(tables, isDone ? ended(tables, next, "done") : next);
 }
 
-/** Moves up to `countMax` letters into the outbox. Returns them, and the first offset that found no room there. */
+/**
+ * Moves up to `countMax` dead letters into the outbox. Returns them, and the first offset that did
+ * not fit.
+ */
 function send(
   { outbox }: ShardTables,
   partition: Partition,
@@ -176,7 +185,7 @@ function send(
   return { taken, passedTo };
 }
 
-/** Merges newly skipped letters into the recorded ones, by cause and within the limits. */
+/** Merges newly skipped dead letters into the recorded ones, by cause and within the limits. */
 function withSkipped(
   recorded: readonly SkippedLetters[],
   added: readonly SkippedLetters[],
@@ -195,7 +204,7 @@ function withSkipped(
   return [...byCause.values()];
 }
 
-/** Until when no more go back, after so many. */
+/** When the rate limit allows the next move, after `moved` messages. */
 function restAfter(
   { ratePerSecond, restsUntilMs = 0 }: Redrive,
   moved: number,

@@ -1,8 +1,9 @@
 /**
- * Tries out the state of a partition that a client brings back from a backup, before it gets into the log of a shard: what
- * a replica stumbles over there, all of them would, again after each start.
+ * A dry run for the state of a partition that a client restores from a backup, before it enters a
+ * shard's log. State that crashes one replica would crash all of them, again after every restart.
  *
- * The stage is a machine of its own that has nothing but this partition. It takes the same commands in the same order.
+ * The stage is a separate machine that contains only this partition. It applies the same commands
+ * in the same order.
  *
  * @module
  */
@@ -13,28 +14,31 @@ import { queueSettings } from "../format/settings.ts";
 import { restoredId } from "../tables/foreign_ids.ts";
 import { ShardMachine } from "./machine.ts";
 
-/** What a shard may do with a command: `behind` is to come again later. */
+/** The result of a dry run. `behind` means that the command should be retried later. */
 export type RehearsalResult = "fits" | "behind" | { readonly problem: string };
 
-/** The rehearsal of one partition. */
+/** The dry run of one partition. */
 export class Rehearsal {
   readonly #shard: ShardMachine;
   readonly #partitionId: number;
   #stage: ShardMachine | undefined;
 
-  /** @param shard The machine of the shard that the partition is to live in. Its messages are there already. */
+  /**
+   * @param shard The machine of the target shard. The partition's messages have already arrived
+   *   there.
+   */
   constructor(shard: ShardMachine, partitionId: number) {
     this.#shard = shard;
     this.#partitionId = partitionId;
   }
 
-  /** Tries out the next command. */
+  /** Dry-runs the next command. */
   try(command: ArriveStateCommand): RehearsalResult {
     try {
       if (command.after === 0) this.#stage = undefined;
       const result = this.#apply(command, this.#stage ??= this.#setUp());
       if (result !== "behind") return result;
-      // Another node has led meanwhile.
+      // Another node was leader in the meantime.
       return this.#apply(command, this.#stage = this.#setUp());
     } catch (error) {
       return { problem: error instanceof Error ? error.message : String(error) };
@@ -50,7 +54,7 @@ export class Rehearsal {
     return reply.parts < command.after + command.parts.length ? "behind" : "fits";
   }
 
-  /** Checks what has come as a whole: it may touch nothing else in the shard. */
+  /** Validates the complete partition: it must not affect anything else in the shard. */
   #checkAll(stage: ShardMachine): RehearsalResult {
     const id = this.#partitionId;
     // Activates the partition as the commit will. Revision 0 changes nothing else.
@@ -73,7 +77,7 @@ export class Rehearsal {
     return fits ? "fits" : { problem: "What it has does not belong to the partition" };
   }
 
-  /** Makes a stage with what the shard has of the partition by now. */
+  /** Creates a stage from the partition state that the shard has so far. */
   #setUp(): ShardMachine {
     const { shard, level, appliedIndex, timestampMs } = this.#shard;
     const tombstones = new Uint32Array();

@@ -1,9 +1,9 @@
 /**
- * What commands do to schedules: make, pause, resume, fire, plan anew and remove them.
+ * Schedule commands: create, pause, resume, fire, reschedule and remove.
  *
- * Each due time is fired at most once, whoever proposes it and however often. It must be due by the
- * calendar, and not lie before the time that the schedule waits for, which then moves on behind it.
- * Due times that passed while there was no leader are left out: the newest stands for all.
+ * Each due time fires at most once, however often it is proposed. It must be due by the wall clock,
+ * and not precede the schedule's `nextMs`, which then advances past it. Due times missed while
+ * there was no leader are coalesced into the latest one.
  *
  * @module
  */
@@ -18,9 +18,9 @@ import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
 /**
- * Makes a schedule. One that does the same already is fine. With `replace`, one that does something else gets these
- * values, and keeps the rest: whether it is paused, how often it was fired, and when it is due next, if that does not
- * follow from them.
+ * Creates a schedule. Succeeds if an identical one exists. With `replace`, a different one gets the
+ * new values, and keeps its paused state, its run count and, if the timing is unchanged, its next
+ * due time.
  */
 export function addSchedule(
   tables: ShardTables,
@@ -41,7 +41,7 @@ export function addSchedule(
     if (isSameWork(existing, command)) {
       return { kind: "schedule", schedule: existing, created: false };
     }
-    // Older versions do not know of it.
+    // Older versions do not support `replace`.
     if (command.replace === true && hasFeature(tables.level, "scheduleUpdates")) {
       return replace(tables, meta, existing, command);
     }
@@ -65,8 +65,8 @@ export function addSchedule(
 }
 
 /**
- * Gives a schedule other values. It gets another number with them: what a keeper has proposed by the old ones is refused
- * from now on.
+ * Replaces a schedule's values. It gets a new number, so that commands proposed for the old values
+ * are rejected.
  */
 function replace(
   tables: ShardTables,
@@ -77,7 +77,7 @@ function replace(
   tables.schedules.remove(before);
   const schedule = { ...before, number, timing, message };
   if (isSameTiming(before.timing, timing)) return changed(tables, schedule);
-  // It was fired for that time just now, by the old values: the keeper finds the one after it.
+  // The old schedule just fired for that time, so the keeper must compute the following one.
   if (nextMs <= before.lastMs) return changed(tables, { ...schedule, nextMs, isStale: true });
   return changed(tables, { ...schedule, nextMs });
 }
@@ -89,21 +89,21 @@ export function removeSchedule(tables: ShardTables, command: CommandOf<"removeSc
   return OK;
 }
 
-/** Pauses a schedule: what it would be due for meanwhile is left out. */
+/** Pauses a schedule. Due times during the pause are skipped. */
 export function pauseSchedule(tables: ShardTables, command: CommandOf<"pauseSchedule">): Reply {
   const schedule = tables.schedules.find(command.partitionId, command.id);
   if (schedule === undefined) return scheduleNotFound(tables, command);
   return changed(tables, { ...schedule, paused: true });
 }
 
-/** Lets a paused schedule go on, from the due time in the command. */
+/** Resumes a paused schedule at the due time in the command. */
 export function resumeSchedule(tables: ShardTables, command: CommandOf<"resumeSchedule">): Reply {
   const { partitionId, id, number, nextMs } = command;
   const schedule = tables.schedules.find(partitionId, id);
   if (schedule === undefined || schedule.number !== number) {
     return scheduleNotFound(tables, command);
   }
-  // It may have been fired for a date that has not come, while clocks were wrong.
+  // It may have fired for a future date while the clocks were wrong.
   const lastMs = hasFeature(tables.level, "scheduleUpdates")
     ? Math.min(schedule.lastMs, tables.calendarMs)
     : schedule.lastMs;
@@ -114,7 +114,7 @@ export function resumeSchedule(tables: ShardTables, command: CommandOf<"resumeSc
   return changed(tables, { ...planned(schedule, nextMs), paused: false });
 }
 
-/** Has a schedule wait for another time, as clocks were set. */
+/** Corrects a schedule's due time after the wall clock was adjusted. */
 export function planSchedule(tables: ShardTables, command: CommandOf<"planSchedule">): Reply {
   const { partitionId, number, fromMs, aheadMs, nextMs } = command;
   if (!tables.partitions.has(partitionId)) return tables.absent(partitionId);
@@ -130,7 +130,7 @@ export function planSchedule(tables: ShardTables, command: CommandOf<"planSchedu
   return changed(tables, planned(schedule, nextMs));
 }
 
-/** Publishes the message of a schedule that is due, once. */
+/** Publishes the message of a due schedule, once. */
 export function fireSchedule(
   tables: ShardTables,
   meta: CommandMeta,
@@ -154,7 +154,8 @@ export function fireSchedule(
   if (hasMovedKey(tables, partition, 1, labels)) {
     const { queueName: queue, settings: { partitions } } = partition.identity;
     const target = { queue, partition: labels!.partitionOf(0, partitions)! };
-    // If that partition has taken nothing for long, the message is stored here rather than dropped.
+    // If the outbox is backed up for that partition, the message is stored here rather than
+    // dropped.
     if (tables.outbox.roomFor(target) > 0) {
       tables.outbox.post(target, index, 0);
       return OK;
@@ -167,7 +168,6 @@ export function fireSchedule(
   return { kind: "published", ...receipt, ...(repeats === undefined ? {} : { repeats }) };
 }
 
-/** The same schedule, which waits for this time. */
 function planned({ isStale: _, ...schedule }: Schedule, nextMs: number): Schedule {
   return { ...schedule, nextMs };
 }
@@ -189,7 +189,7 @@ function isNextMs(nextMs: number, lastMs: number): boolean {
   return nextMs === 0 || isIntegerIn(nextMs, lastMs + 1, Number.MAX_SAFE_INTEGER);
 }
 
-/** Tells whether a schedule does what is asked for, so that asking again is fine. */
+/** Whether a schedule matches the command, which makes the command a harmless retry. */
 export function isSameWork(
   schedule: Schedule,
   { timing, message }: CommandOf<"addSchedule">,
@@ -212,8 +212,8 @@ function isSameMessage(a: ScheduledMessage, b: ScheduledMessage): boolean {
 }
 
 /**
- * Says what is wrong with a timing, `undefined` where nothing is. Ask before anybody works with the
- * timing.
+ * Validates a timing, and must be called before it is used. Returns an error message, or
+ * `undefined` if it is valid.
  */
 export function scheduleTimingProblem(timing: ScheduleTiming): string | undefined {
   const { scheduleTimingLengthMax, everyMsMin, everyMsMax } = COMMAND_BOUNDS;

@@ -1,13 +1,12 @@
 /**
- * The life of sessions and consumers: what clients ask for, what a new leader does, and what time
- * does.
+ * The lifecycle of sessions and consumers: client requests, leader changes and timeouts.
  *
- * A consumer receives messages only while it and its session are attached. When the connection is
- * lost, both are detached. The consumer keeps what it holds, and gets nothing more until its client
- * has attached the session and the consumer again. So no message is sent over a connection that has
- * closed, and none arrives before the client has said what it still holds.
+ * A consumer receives messages only while both it and its session are attached. A lost connection
+ * detaches both. The consumer keeps its leases, but gets no new messages until the client has
+ * reattached the session and the consumer. No message is therefore sent over a closed connection,
+ * or before the client has reported the leases that it still holds.
  *
- * Ending something that has ended is fine: a client may repeat its request.
+ * Closing a closed session or consumer succeeds, because clients retry.
  *
  * @module
  */
@@ -24,8 +23,8 @@ import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
 /**
- * Opens an attached session. Where a producer's name is given, it takes over from the last session
- * of that name.
+ * Opens an attached session. With a producer name, it takes over from the last session of that
+ * name.
  */
 export function openSession(
   tables: ShardTables,
@@ -33,7 +32,7 @@ export function openSession(
   command: CommandOf<"openSession">,
 ): Reply {
   const { timeoutMs, clientName, producer } = command;
-  // Older nodes do not know of users before.
+  // Below this level, older nodes do not support users.
   const user = hasFeature(tables.level, "users") ? command.user : undefined;
   const { sessionTimeoutMsMin, sessionTimeoutMsMax, clientNameLengthMax } = COMMAND_BOUNDS;
   if (!isIntegerIn(timeoutMs, sessionTimeoutMsMin, sessionTimeoutMsMax)) {
@@ -64,7 +63,8 @@ export function openSession(
   const { sessionId: foreignId } = command;
   if (foreignId !== undefined) {
     if (tables.sessions.get(foreignId) !== undefined) return opened(tables, foreignId, producer);
-    // Another producer has taken the name: the session does not come back, and its client learns that.
+    // Another producer has taken the name, so the session is not recreated, and its client will
+    // find it gone.
     if (before !== undefined && command.isNew !== true) return OK;
   }
   const id = foreignId ?? meta.index;
@@ -84,25 +84,27 @@ function opened({ publishers }: ShardTables, sessionId: number, producer?: strin
   return producer === undefined ? reply : { ...reply, producers: publishers.positions(sessionId) };
 }
 
-/** Whether a user may go on where the last session of a named producer ended: it belongs to its user, if there is one. */
+/**
+ * Whether a user may take over a producer name. The name belongs to the user of its last session,
+ * if any.
+ */
 function mayFollow(access: AccessTable, user: string | undefined, before: Session): boolean {
   if (before.user === undefined || before.user === user) return true;
   return access.find(before.user) === undefined || access.allowsSome(user ?? "", "admin");
 }
 
-/** Notes that a session has a connection again. */
 export function attachSession(tables: ShardTables, meta: CommandMeta, sessionId: number): Reply {
   const session = tables.sessions.get(sessionId);
   if (session === undefined) return sessionNotFound(sessionId);
   tables.sessions.attach(session, meta.index);
-  // Its client may be back before anybody has noticed that the last connection was lost.
+  // The client may reconnect before the loss of its last connection is detected.
   detachConsumers(tables, session);
   return OK;
 }
 
 /**
- * Starts the time-out of a session that has lost its newest connection. News of an older connection
- * changes nothing.
+ * Starts the timeout of a session that lost its latest connection. Reports about older connections
+ * are ignored.
  */
 export function detachSession(tables: ShardTables, command: CommandOf<"detachSession">): Reply {
   const session = tables.sessions.get(command.sessionId);
@@ -110,7 +112,7 @@ export function detachSession(tables: ShardTables, command: CommandOf<"detachSes
   return OK;
 }
 
-/** Ends a session. Of a named producer, the windows stay for its next session. */
+/** Closes a session. A named producer's windows are kept for its next session. */
 export function closeSession(tables: ShardTables, sessionId: number): Reply {
   const session = tables.sessions.get(sessionId);
   if (session === undefined) return OK;
@@ -124,8 +126,8 @@ export function closeSession(tables: ShardTables, sessionId: number): Reply {
 }
 
 /**
- * Starts, resumes or changes a consumer. If its prefetch is less than what it holds, it gets
- * nothing until it holds less.
+ * Creates, resumes or updates a consumer. If it holds more messages than its new prefetch, it gets
+ * none until it is below the limit.
  */
 export function attachConsumer(tables: ShardTables, command: CommandOf<"attachConsumer">): Reply {
   const { sessionId, consumerId, partitionId, prefetch, drain, leaseMs = 0 } = command;
@@ -174,8 +176,8 @@ export function detachConsumer(tables: ShardTables, command: CommandOf<"detachCo
 }
 
 /**
- * Begins the time of a new leader. Every session gets its full time-out to find that leader, and
- * every lease all its time, as nobody could settle messages without a leader.
+ * Starts a new leader's term. Restarts every session timeout, so that clients can find the leader,
+ * and every lease, because messages could not be settled without one.
  */
 export function beginTerm(tables: ShardTables): void {
   for (const session of tables.sessions.values()) detach(tables, session);
@@ -183,8 +185,8 @@ export function beginTerm(tables: ShardTables): void {
 }
 
 /**
- * Ends the sessions whose time-out has passed, and forgets ended ones whose time is over, or as
- * many as one command may. The others stay due. On feature level 0, all end at once.
+ * Ends timed-out sessions, and deletes ended ones whose retention has passed, up to the limit per
+ * command. The rest stay due. Feature level 0 has no limit.
  */
 export function expireSessions(tables: ShardTables): void {
   const countMax = hasFeature(tables.level, "boundedExpiry") ? tables.limits.dueAtOnce : Infinity;
@@ -207,7 +209,7 @@ function detach(tables: ShardTables, session: Session): void {
   detachConsumers(tables, session);
 }
 
-/** Gives the consumers of a session nothing more until each is attached again. */
+/** Stops deliveries to a session's consumers until each is reattached. */
 function detachConsumers(tables: ShardTables, session: Session): void {
   for (const consumer of session.consumers()) {
     consumer.attached = false;
@@ -215,7 +217,7 @@ function detachConsumers(tables: ShardTables, session: Session): void {
   }
 }
 
-/** Ends a session at once, with all that is known of it. */
+/** Deletes a session and all its state immediately. */
 export function forget(tables: ShardTables, session: Session): void {
   endConsumers(tables, session, undefined);
   tables.publishers.forgetSession(session.id);
@@ -223,8 +225,8 @@ export function forget(tables: ShardTables, session: Session): void {
 }
 
 /**
- * Ends the consumers of a session: see `Partition.detach`. Once these have held `heldMax` messages,
- * the others stay. Gives how many messages they held.
+ * Ends a session's consumers (see `Partition.detach`), stopping once `heldMax` messages have been
+ * released. Returns the number released.
  */
 function endConsumers(
   tables: ShardTables,
@@ -232,7 +234,7 @@ function endConsumers(
   failure: Failure | undefined,
   heldMax = Infinity,
 ): number {
-  // In an order that follows from the log, as messages may go to the dead-letter queue here.
+  // The order must be deterministic, because messages may be dead-lettered here.
   const consumers = [...session.consumers()].sort((a, b) => a.partitionId - b.partitionId);
   let held = 0;
   for (const consumer of consumers) {

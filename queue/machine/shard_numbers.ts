@@ -1,14 +1,17 @@
 /**
- * How many shards the cluster has, and which it is getting. Shard 0 knows.
+ * The cluster's shard count, stored in shard 0, and the protocol for adding shards.
  *
- * 1. `addShards` says how many there are to be.
- * 2. Each node asks whether it may found the new ones (`foundShards`), makes its replicas of them, and says so.
- * 3. `shardsAdded` says that they work, and have the users. From then on partitions go there, and clients.
+ * 1. `addShards` sets the target count.
+ * 2. Each node requests to bootstrap the new shards (`foundShards`), creates its replicas, and
+ *    reports that.
+ * 3. `shardsAdded` records that the shards are running and have the users. They then take
+ *    partitions and clients.
  *
- * A founder has a vote from the beginning, and other replicas get one later (`broker/replication/replacement.ts`). So no node may
- * found a shard twice: if its disk was replaced in between, it has forgotten what it promised. Here it is written down
- * which nodes have founded, each with the incarnation of its directory. Once the new shards work, nobody founds them
- * any more.
+ * An initial member is a voter from the start, while other replicas are promoted later
+ * (`broker/replication/replacement.ts`). A node must therefore never bootstrap a shard twice: if
+ * its disk was replaced in between, it has lost its votes and log. This table records each initial
+ * member with the incarnation of its data directory. Once the new shards are running, no node may
+ * bootstrap them.
  *
  * @module
  */
@@ -21,7 +24,6 @@ import { OK, refused, type Reply } from "../format/replies.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** Carries out a command about the number of shards. */
 export function changeShards(
   { shard, shardNumbers, members, level }: ShardTables,
   command: CommandOf<"addShards" | "foundShards" | "shardsAdded">,
@@ -36,7 +38,7 @@ export function changeShards(
     );
   }
   if (command.kind === "addShards") {
-    // The nodes that found new shards have to agree on who takes part.
+    // The nodes that bootstrap new shards must agree on the membership.
     const node = members?.list?.nodes.find(({ change }) => change !== undefined);
     if (node === undefined) return shardNumbers.add(command);
     const { id, change } = node;
@@ -50,37 +52,35 @@ export function changeShards(
   return OK;
 }
 
-/** The numbers of shards, in shard 0. */
+/** The current and target shard counts, in shard 0. */
 export class ShardNumbers {
-  /** How many there are; 0 as long as there are as many as the cluster began with. */
   #count = 0;
-  /** How many there are to be; 0 while none are added. */
   #coming = 0;
-  /** By node: who has asked to found the new ones. */
+  /** The nodes that requested to bootstrap the new shards, by id. */
   readonly #founders = new Map<number, ShardFounder>();
 
-  /** How many shards work; 0 as long as there are as many as the cluster began with. */
+  /** The number of running shards; 0 if none was ever added. */
   get count(): number {
     return this.#count;
   }
 
-  /** How many there are to be, while some are being added; otherwise 0. */
+  /** The target count while shards are being added; otherwise 0. */
   get coming(): number {
     return this.#coming;
   }
 
-  /** Whether a node has replicas of the new ones. */
+  /** Whether a node has replicas of the new shards. */
   areOn(node: number): boolean {
     return this.#founders.get(node)?.hasReplicas ?? false;
   }
 
-  /** Has a command spread partitions over all shards. Who sent it may not know yet that there are more. */
+  /** Raises a command's `shardCount` to the current count, because the sender's may be outdated. */
   widen<C extends { readonly shardCount?: number }>(command: C): C {
     const isWide = (command.shardCount ?? 0) >= this.#count;
     return isWide ? command : { ...command, shardCount: this.#count };
   }
 
-  /** Begins to add shards. It is fine to say so again. */
+  /** Starts adding shards. Idempotent. */
   add({ from, to }: CommandOf<"addShards">): Reply {
     const { shardCountMax } = COMMAND_BOUNDS;
     const count = this.#count || from;
@@ -98,7 +98,10 @@ export class ShardNumbers {
     return OK;
   }
 
-  /** Lets a node found the new shards, unless it did so before its disk was replaced, or they work already. */
+  /**
+   * Lets a node bootstrap the new shards, unless it did so with an earlier disk, or they are
+   * already running.
+   */
   found({ count, node, incarnation, hasReplicas = false }: CommandOf<"foundShards">): Reply {
     if (this.#coming === 0 || count !== this.#coming) return { kind: "founding", isFounder: false };
     const founder = this.#founders.get(node) ?? { node, incarnation, hasReplicas };
@@ -106,7 +109,7 @@ export class ShardNumbers {
     return { kind: "founding", isFounder: founder.incarnation === incarnation };
   }
 
-  /** Notes that the new shards work. It may be old news. */
+  /** Records that the new shards are running. Ignores stale reports. */
   added(count: number): void {
     if (this.#coming === 0 || count !== this.#coming) return;
     this.#count = count;
@@ -114,7 +117,7 @@ export class ShardNumbers {
     this.#founders.clear();
   }
 
-  /** Everything, as plain data; `undefined` as long as no shard was ever added. */
+  /** Returns `undefined` if no shard was ever added. */
   capture(): ShardNumbersSnapshot | undefined {
     if (this.#count === 0) return undefined;
     if (this.#coming === 0) return { count: this.#count };

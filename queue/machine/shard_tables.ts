@@ -1,9 +1,9 @@
 /**
- * What the state of a shard is made of. `ShardMachine` has these tables; the files `*_commands.ts`
+ * The tables that make up a shard's state. `ShardMachine` owns them; the `*_commands.ts` files
  * change them.
  *
- * A command that may make a message ready in a partition, or give a consumer credit, calls `touch`.
- * At its end, `dispatch` delivers what is ready in the touched partitions.
+ * A command that may make a message ready, or give a consumer credit, calls `touch`. After the
+ * command, `dispatch` delivers the ready messages of the touched partitions.
  *
  * @module
  */
@@ -53,7 +53,6 @@ import { TransferMarks } from "../moves/transfer_marks.ts";
 import { TermHistory } from "./term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** The tables of one shard. */
 export class ShardTables {
   readonly shard: number;
   readonly limits: MachineLimits;
@@ -61,50 +60,46 @@ export class ShardTables {
   readonly publishers: PublisherTable;
   readonly tombstones: Tombstones;
   readonly schedules: ScheduleTable;
-  /** Redrives that go on by themselves. */
   readonly redrives = new RedriveTable();
-  /** Messages on their way to other queues. */
+  /** Messages in transit to other queues. */
   readonly outbox: Outbox;
-  /** How far the partitions have come with the outboxes of all shards. */
+  /** The last transfer that each partition stored from each shard's outbox. */
   readonly transferMarks = new TransferMarks();
-  /** The memory that the histories of the partitions share. */
+  /** The memory budget for the partitions' histories. */
   readonly historyRoom: HistoryRoom;
-  /** The memory that texts share which are unique for a time. */
+  /** The memory budget for deduplication windows. */
   readonly textRoom: TextRoom;
   /** The queues of the cluster. Only in shard 0. */
   readonly catalog: Catalog | undefined;
-  /** How many shards there are. Only in shard 0. */
+  /** Only in shard 0. */
   readonly shardNumbers: ShardNumbers | undefined;
   /** The nodes of the cluster. Only in shard 0. */
   readonly members: MemberTable | undefined;
-  /** The users of the cluster: in shard 0 they are changed, in the others copied. */
+  /** The users of the cluster: the original in shard 0, a copy elsewhere. */
   readonly access = new AccessTable();
   readonly effects = new EffectBuffer();
-  /** Counts what happens to messages. */
+  /** Counts message events. */
   tally = UNREAD;
   readonly partitions = new PartitionTable((part) => this.restorePartition(part));
   /** The partitions that are leaving for other shards, and those that have left. */
   readonly departures: Departures;
-  /** By id: the partitions that are coming here from other shards, in the order in which they began to. */
+  /** The partitions that are moving here, by id, in start order. */
   readonly arrivals = new Map<number, Arrival>();
   readonly terms = new TermHistory();
   appliedIndex = 0;
-  /** The time of the log. */
+  /** Log time. */
   nowMs = 0;
-  /** The rules that the machine follows: see `feature_level.ts`. */
+  /** The feature level: see `feature_level.ts`. */
   level = 0;
-  /** How far the calendar is ahead of the time of the log: see `calendar.ts`. */
+  /** The wall clock's offset from log time: see `calendar.ts`. */
   calendarAheadMs = 0;
   /** Only in shard 0. */
   lastBackups: LastBackups | undefined;
 
   readonly #watch = new DeadlineWatch<Partition>();
   #touched: Partition[] = [];
-  /** The partitions that have to say when the messages from before their queue grew have ended. */
   readonly #draining = new Set<Partition>();
-  /** The partitions that have to move to another shard, and are in use. */
   readonly #moving = new Set<Partition>();
-  /** The partitions with copies that wait for room in the outbox. */
   readonly #copying = new Set<Partition>();
 
   constructor(shard: number, limits: MachineLimits) {
@@ -123,12 +118,15 @@ export class ShardTables {
     this.members = shard === 0 ? new MemberTable() : undefined;
   }
 
-  /** What the calendar says now. */
+  /** The current wall-clock time. */
   get calendarMs(): number {
     return this.nowMs + this.calendarAheadMs;
   }
 
-  /** Finds a partition for a command. If it is quiet and stays so, that ends with the command. */
+  /**
+   * Returns a partition for a command. An idle partition is woken, and quiesced after the command
+   * if it is still idle.
+   */
   partition(id: number): Partition | undefined {
     const busy = this.partitions.findBusy(id);
     if (busy !== undefined) return busy;
@@ -137,17 +135,17 @@ export class ShardTables {
     return partition;
   }
 
-  /** The partitions that have to say when the messages from before their queue grew have ended. */
+  /** The partitions that must report when their messages from before the queue grew have ended. */
   get draining(): ReadonlySet<Partition> {
     return this.#draining;
   }
 
-  /** The partitions that have to move to another shard, and are in use. */
+  /** The partitions with a pending move that are not closed yet. */
   get moving(): ReadonlySet<Partition> {
     return this.#moving;
   }
 
-  /** Notes whether keepers have something to do about a partition: it may have changed. */
+  /** Updates the sets of partitions that need a keeper, after a partition changed. */
   watchChanges(partition: Partition): void {
     if (partition.growth?.isToDrain) this.#draining.add(partition);
     else this.#draining.delete(partition);
@@ -155,12 +153,12 @@ export class ShardTables {
     else this.#moving.delete(partition);
   }
 
-  /** The partitions with copies that wait for room in the outbox, in the order of their ids. */
+  /** The partitions whose fan-out copies wait for outbox capacity, sorted by id. */
   get copying(): readonly Partition[] {
     return [...this.#copying].sort((a, b) => a.identity.id - b.identity.id);
   }
 
-  /** Sends copies on that wait: there is more room in the outbox. */
+  /** Sends pending fan-out copies. Called when the outbox has freed capacity. */
   sendCopies(): void {
     if (this.#copying.size === 0) return;
     for (const partition of this.copying) {
@@ -169,13 +167,13 @@ export class ShardTables {
     }
   }
 
-  /** Refuses a command about a partition that does not live here. */
+  /** The rejection for a partition that is not in this shard. */
   absent(partitionId: number): Reply {
     if (!this.departures.knows(partitionId)) return partitionNotFound(partitionId);
     return refused("overloaded", `Partition ${partitionId} is moving to another shard`);
   }
 
-  /** The oldest entries that partitions need which are leaving or arriving. */
+  /** The oldest log entry that each leaving or arriving partition needs. */
   *travelling(): Generator<number> {
     for (const { partition } of this.departures.closed) {
       if (partition.firstEntryIndex !== undefined) yield partition.firstEntryIndex;
@@ -185,7 +183,7 @@ export class ShardTables {
     }
   }
 
-  /** Makes a partition of its own part of a snapshot. */
+  /** Builds a partition from its header part in a snapshot. */
   restorePartition(part: PartitionPart): Partition {
     return Partition.restore(part, this);
   }
@@ -202,7 +200,7 @@ export class ShardTables {
     this.redrives.forgetPartition(id);
   }
 
-  /** Has a partition dispatched at the end of the command. */
+  /** Marks a partition for dispatch at the end of the command. */
   touch(partition: Partition): void {
     if (partition.touched) return;
     partition.touched = true;
@@ -213,7 +211,7 @@ export class ShardTables {
   dispatch(): void {
     const touched = this.#touched;
     if (touched.length === 0) return;
-    // The order of touching may depend on the shape of a table; the order of ids does not.
+    // Sort by id, because the touch order may depend on a table's internal layout.
     if (touched.length > 1) touched.sort((a, b) => a.identity.id - b.identity.id);
     for (const partition of touched) {
       partition.touched = false;
@@ -225,7 +223,7 @@ export class ShardTables {
     this.#touched = [];
   }
 
-  /** Carries out what time brings to partitions, or as much of it as one command may. */
+  /** Processes due partition deadlines, up to the limit per command. */
   passTime(): void {
     for (let left = this.limits.dueAtOnce; left > 0;) {
       const partition = this.#watch.due(this.nowMs);
@@ -235,7 +233,7 @@ export class ShardTables {
     }
   }
 
-  /** When time next brings something to a partition or a session, `undefined` for never. */
+  /** The next partition or session deadline; `undefined` if there is none. */
   nextDeadlineMs(): number | undefined {
     const partitionMs = this.#watch.firstDeadlineMs();
     const sessionMs = this.sessions.firstDeadlineMs;
@@ -243,7 +241,6 @@ export class ShardTables {
     return sessionMs === undefined ? partitionMs : Math.min(partitionMs, sessionMs);
   }
 
-  /** Takes hold of everything as it is now. */
   capture(): MachineCapture {
     const { catalog, outbox, access: { numbers: access } } = this;
     const shards = this.shardNumbers?.capture();
@@ -280,7 +277,7 @@ export class ShardTables {
     ]);
   }
 
-  /** Takes over the first part of a snapshot. The tables must be empty. */
+  /** Restores the shard header of a snapshot. The tables must be empty. */
   restore(part: ShardPart): void {
     this.appliedIndex = part.appliedIndex;
     this.nowMs = part.timestampMs;
@@ -295,7 +292,7 @@ export class ShardTables {
     if (part.members !== undefined) this.members?.restore(part.members);
   }
 
-  /** Ends a restoration. */
+  /** Finishes restoring a snapshot. */
   restored(): void {
     for (const partition of this.partitions.busy) {
       this.#settle(partition);
@@ -347,7 +344,7 @@ export class ShardTables {
     invariant(consumers === 0, "The consumers of a session are known to their partitions");
   }
 
-  /** Has a partition looked at in time, or lets it be quiet. */
+  /** Watches a partition's next deadline, or quiesces it if it is idle. */
   #settle(partition: Partition): void {
     if (partition.copies?.areWaiting) this.#copying.add(partition);
     else if (this.#copying.size > 0) this.#copying.delete(partition);

@@ -1,22 +1,21 @@
 /**
  * A hash of plain data, to compare the state of replicas.
  *
- * It covers values, types, the order of lists, and the names of fields in the order in which the
- * code writes them. It has 64 bits, which are mixed but not cryptographic: not for anything that an
- * attacker could gain from.
+ * It covers values, types, list order, and field names in the order in which the code writes them.
+ * It has 64 bits and is not cryptographic: do not use it for security.
  *
  * @module
  */
 
 const TAG = { undefined: 1, null: 2, false: 3, true: 4, number: 5, string: 6, list: 7, record: 8 };
 
-/** To read the bits of a number, as two words. */
+/** Exposes the bits of a number as two words. */
 const float = new Float64Array(1);
 const words = new Uint32Array(float.buffer);
 
 /**
- * Hashes a sequence of numbers, strings, booleans, arrays, typed arrays and records, without having all of it in memory.
- * Throws a `TypeError` for anything else.
+ * Hashes a stream of numbers, strings, booleans, arrays, typed arrays and records. Throws a
+ * `TypeError` for anything else.
  */
 export function hashAll(values: Iterable<unknown>): string {
   const hasher = new Hasher();
@@ -24,7 +23,7 @@ export function hashAll(values: Iterable<unknown>): string {
   return hasher.digest();
 }
 
-/** Two words that see the same data and mix it differently. */
+/** Two 32-bit lanes that mix the same data differently. */
 class Hasher {
   #a = 0x2545_f491;
   #b = 0x6c07_8965;

@@ -1,6 +1,5 @@
 /**
- * The parts of a snapshot that each table of a shard makes of what was captured: as many things at a time as make a part
- * of limited size.
+ * Splits the captured tables of a shard into snapshot parts of limited size.
  *
  * @module
  */
@@ -22,7 +21,7 @@ import type { Redrive } from "../format/redrive.ts";
 import type { Schedule, ScheduledMessage } from "../format/schedule.ts";
 import type { Transfer } from "../format/transfer.ts";
 
-/** Some items at a time, so that no part gets large. */
+/** Groups items by weight, to limit the size of each part. */
 function* groups<T>(
   items: readonly T[],
   weightOf: (item: T) => number = () => 1,
@@ -75,7 +74,7 @@ export function* partsOfSchedules(all: readonly Schedule[]): Generator<SnapshotP
 }
 
 export function* partsOfRedrives(all: readonly Redrive[]): Generator<SnapshotPart> {
-  // A list of ids or of skipped letters fills a part.
+  // A list of ids or of skipped dead letters fills a part.
   const weightOf = ({ ids = [], skipped = [] }: Redrive): number =>
     ids.length + skipped.length > 0 ? PART_ITEMS_MAX : 1;
   for (const redrives of groups(all, weightOf)) yield { kind: "redrives", redrives };
@@ -102,7 +101,7 @@ export function* partsOfMarks(all: readonly TransferMark[]): Generator<SnapshotP
   for (const marks of groups(all)) yield { kind: "transferMarks", marks };
 }
 
-/** About how long a message is. Nearly all of it may be in the headers. */
+/** The approximate size of a message. Headers count, because they can be most of it. */
 function lengthOf({ key = "", headers, body }: ScheduledMessage): number {
   let length = key.length + body.length;
   for (const [name, value] of Object.entries(headers)) length += name.length + value.length;

@@ -11,7 +11,7 @@ import type { TermEnd } from "../format/machine_snapshot.ts";
 const TERMS_MAX = 64;
 
 export class TermHistory {
-  /** The oldest first. */
+  /** Oldest first. */
   #ends: { readonly term: number; lastIndex: number }[] = [];
 
   applied({ term, index }: CommandMeta): void {
