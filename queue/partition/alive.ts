@@ -1,5 +1,5 @@
 /**
- * Counts what is alive in all partitions of a shard, for those who watch it.
+ * Counts the live messages and the consumers of a shard, for monitoring.
  *
  * @module
  */
@@ -7,9 +7,8 @@
 import type { LongestWait, MessagePlace } from "./message_view.ts";
 import type { Partition } from "./partition.ts";
 
-/** What is alive in a shard. */
 export interface Alive {
-  /** Messages in queues for dead letters count only as dead. */
+  /** Messages in dead-letter queues count only as `dead`. */
   readonly ready: number;
   readonly leased: number;
   readonly delayed: number;
@@ -19,7 +18,7 @@ export interface Alive {
   readonly longestWait: LongestWait;
 }
 
-/** Counts over all partitions that have messages or consumers. */
+/** Sums over the partitions that have messages or consumers. */
 export function aliveIn(partitions: Iterable<Partition>): Alive {
   let [ready, leased, delayed, dead, consumers] = [0, 0, 0, 0, 0];
   let oldest: MessagePlace | undefined;
@@ -34,7 +33,7 @@ export function aliveIn(partitions: Iterable<Partition>): Alive {
     ready += waiting;
     leased += partition.leased;
     delayed += partition.delayed;
-    // It may need an older entry than that of its oldest message, and never a later one.
+    // `firstEntryIndex` is a lower bound for the entry of the partition's oldest message.
     const oldestIndex = oldest?.entryIndex ?? Infinity;
     if (waiting === 0 || partition.firstEntryIndex! >= oldestIndex) continue;
     const wait = partition.view().longestWait;

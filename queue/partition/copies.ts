@@ -1,17 +1,18 @@
 /**
- * Copies of the messages of a partition, for the queues that its queue feeds.
+ * Fan-out: copies of a partition's messages for other queues.
  *
- * Who gets one is decided when the message is published. The copies take the way through the outbox of the shard
- * (`outbox.ts`), which takes only some at a time for each partition that they go to. The others wait here: as offsets, in
- * their order, for each such partition. Their entries stay in the log. They go on when earlier ones have arrived.
+ * The targets are chosen at publish time. Copies go through the shard's outbox (`outbox.ts`), which
+ * accepts a limited number per target partition. The rest wait here, as ordered offsets per target
+ * partition, until earlier copies have arrived. Their entries stay in the log.
  *
  * ```text
  *   published ──▶ outbox ──────────────▶ a new message in the queue that is fed
  *       └──▶ waiting ──▶ outbox ──▶ …
  * ```
  *
- * When a target queue grows, a copy that waits for one partition may have the key of a later copy for a newer partition.
- * The later one then enters the outbox after it, and the outbox keeps that order.
+ * When a target queue grows, a copy that waits for one partition may have the same key as a later
+ * copy for a newer partition. The later one then enters the outbox after it, and the outbox keeps
+ * that order.
  *
  * @module
  */
@@ -27,15 +28,15 @@ import { laneKey, type Outbox } from "../tables/outbox.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { TransferTarget } from "../format/transfer.ts";
 
-/** A queue that is fed. */
+/** A fan-out target. */
 interface Fed {
   readonly queue: string;
   readonly partitions: number;
-  /** A message that fits one of them gets there, once. */
+  /** A message that matches any of these filters is copied once. */
   readonly feeds: Feed[];
 }
 
-/** Copies that wait for room in the outbox. */
+/** Copies that wait for outbox capacity. */
 export interface WaitingCopies {
   readonly target: TransferTarget;
   readonly offsets: OffsetSet;
@@ -43,11 +44,11 @@ export interface WaitingCopies {
   grownAt?: number;
 }
 
-/** The copies that one partition makes. */
+/** The fan-out state of one partition. */
 export class Copies {
   readonly #outbox: Pick<Outbox, "copy" | "isFullAbove">;
   #fed: readonly Fed[] = [];
-  /** By partition that they go to, in the order in which these had to begin to wait. */
+  /** By target partition, in the order in which they started to wait. */
   readonly #waiting = new Map<string, WaitingCopies>();
   /** The ones with `grownAt`. */
   readonly #outdated = new Set<WaitingCopies>();
@@ -56,22 +57,24 @@ export class Copies {
     this.#outbox = outbox;
   }
 
-  /** Whether its queue feeds none that exists, and nothing waits. */
+  /** Whether there is no existing target and no pending copy. */
   get isOver(): boolean {
     return this.#fed.length === 0 && this.#waiting.size === 0;
   }
 
-  /** What waits, by the partition that it goes to. */
+  /** The pending copies, grouped by target partition. */
   get waiting(): Iterable<WaitingCopies> {
     return this.#waiting.values();
   }
 
-  /** Whether something waits. */
   get areWaiting(): boolean {
     return this.#waiting.size > 0;
   }
 
-  /** Follows the settings of its queue, and what the catalog knows of the others. A missing queue gets nothing. */
+  /**
+   * Applies the queue's settings and the targets' partition counts. A missing target gets no
+   * copies.
+   */
   follow(
     { settings: { feeds }, feedPartitions = [] }: PartitionIdentity,
     nextOffset: number,
@@ -97,16 +100,16 @@ export class Copies {
   }
 
   /**
-   * Sends a new message to the queues that it is for. Gives `false` where there is none.
+   * Copies a new message to the matching targets. Returns `false` if none matches.
    *
-   * @param labels Of all messages that were published with it.
+   * @param labels The labels of the message's whole batch.
    */
   copy({ offset, entryIndex, position }: MessagePlace, labels: MessageLabels): boolean {
     let isTaken = false;
     for (const { queue, partitions, feeds } of this.#fed) {
       if (!feeds.some((feed) => fits(feed, labels, position))) continue;
       isTaken = true;
-      // Messages without a key are dealt out in turns.
+      // Messages without a key are distributed round-robin.
       const partition = labels.partitionOf(position, partitions) ?? offset % partitions;
       const target = { queue, partition };
       const lane = laneKey(target);
@@ -123,11 +126,12 @@ export class Copies {
     return isTaken;
   }
 
-  /** Sends on what waits, as far as there is room. */
+  /** Moves pending copies to the outbox while it has capacity. */
   sendOn(placeOf: (offset: number) => Pick<MessagePlace, "entryIndex" | "position">): void {
     for (const [lane, waiting] of this.#waiting) {
       const { target, offsets, grownAt } = waiting;
-      // Rerouting makes room in this lane, so outdated copies would otherwise pile up in a full one.
+      // Rerouting frees capacity in this lane, so outdated copies would otherwise pile up in a full
+      // one.
       if (grownAt !== undefined && this.#outbox.isFullAbove(target)) continue;
       const barrier = this.#barrierOf(target);
       while (offsets.size > 0 && offsets.lowest < barrier) {
@@ -154,27 +158,26 @@ export class Copies {
     return barrier;
   }
 
-  /** How many wait. A message counts for each partition that it goes to. */
+  /** The number of pending copies. A message counts once per target partition. */
   get size(): number {
     return this.#sets.reduce((sum, { size }) => sum + size, 0);
   }
 
-  /** The lowest offset that waits; `Infinity` for none. */
+  /** The lowest pending offset; `Infinity` for none. */
   get lowest(): number {
     return Math.min(Infinity, ...this.#sets.map(({ lowest }) => lowest));
   }
 
-  /** Finds the lowest message that waits, from one offset up to another; `Infinity` where there is none. */
+  /** The lowest pending offset in `[from, end)`; `Infinity` for none. */
   nextKept(from: number, end: number): number {
     return Math.min(Infinity, ...this.#sets.map((set) => set.next(from, end)));
   }
 
-  /** The offsets that wait. One may come several times. */
+  /** The pending offsets, possibly with duplicates. */
   *offsets(): Generator<number> {
     for (const set of this.#sets) yield* set;
   }
 
-  /** Takes hold of what waits. */
   capture(): readonly WaitingCopies[] {
     return Array.from(
       this.#waiting.values(),
@@ -182,7 +185,6 @@ export class Copies {
     );
   }
 
-  /** Takes over a part of a snapshot. */
   restore({ queue, partition, grownAt, ...runs }: CopiesPart): void {
     const target = { queue, partition };
     const waiting: WaitingCopies = this.#waiting.get(laneKey(target)) ??
@@ -194,7 +196,6 @@ export class Copies {
     this.#outdated.add(waiting);
   }
 
-  /** Checks what must hold between two commands. */
   checkInvariants(nextOffset: number): void {
     invariant(!this.isOver, "Copies that are over are not kept");
     for (const { offsets } of this.#waiting.values()) {
@@ -209,7 +210,7 @@ export class Copies {
   }
 }
 
-/** Whether a message is for a feed. */
+/** Whether a message matches a fan-out filter. */
 function fits({ key, headers }: Feed, labels: MessageLabels, position: number): boolean {
   if (key !== undefined) {
     const own = labels.keyOf(position);

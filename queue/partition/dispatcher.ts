@@ -1,15 +1,16 @@
 /**
- * Gives ready messages to consumers.
+ * Delivers ready messages to consumers.
  *
- * Consumers with credit get one message each, in turns (`consumer.ts`). A suspect (`outcomes.ts`) goes to a consumer
- * that gets nothing else beside it. If that one still holds other messages, the suspect is leased to it, and delivered
- * when it has settled them.
+ * Consumers with credit get one message each, round-robin (`consumer.ts`). A poison candidate
+ * (`outcomes.ts`) is delivered alone. If its consumer still holds other messages, the candidate is
+ * leased to it, but delivered only after those are settled.
  *
- * Whoever belongs to no session asks for messages, and gets loose leases (`lease_table.ts`). Consumers with credit
- * have been served by then.
+ * Callers without a session pull messages, and get sessionless leases (`lease_table.ts`). Consumers
+ * with credit are served first.
  *
- * In a queue with a rate, each delivery uses some of it (`partition_limits.ts`). A suspect that had to wait for its
- * consumer goes in any case, and others wait the longer.
+ * Each delivery counts against the queue's rate limit (`partition_limits.ts`). A poison candidate
+ * that waited for its consumer is delivered regardless of the limit, and later messages wait
+ * longer.
  *
  * @module
  */
@@ -34,17 +35,16 @@ import type { Tally } from "./tally.ts";
 interface Owner {
   readonly identity: PartitionIdentity;
   readonly tally: Tally;
-  /** Forgets messages that have ended. */
+  /** Frees the state of ended messages. */
   dropGone(): void;
 }
 
-/** What somebody without a session asks for. */
+/** The options of a sessionless receive. */
 export type ReceiveWish = Pick<
   CommandOf<"receive">,
   "countMax" | "leaseMs" | "shared" | "keyRuns"
 >;
 
-/** What it has to do with. */
 interface DispatcherTables {
   readonly ranges: MessageRanges;
   readonly messages: Messages;
@@ -55,16 +55,17 @@ interface DispatcherTables {
 
 type DispatcherPart = Pick<PartitionPart, "redelivered" | "delivered"> & RatePart;
 
-/** A lease of this length is over before anybody knows of it. So it ends at once, and the message is there for others. */
+/**
+ * A lease this short expires before the caller gets the response, so it ends immediately and the
+ * message stays available.
+ */
 const GLANCE_MS = 1;
 
-/** Gives the messages of one partition to its consumers. */
 export class Dispatcher {
-  /** How many deliveries there have been, with each delivery of a message counted. */
+  /** The total number of deliveries, including redeliveries. */
   delivered = 0;
-  /** Those of them that were not the first one of their message. */
   redelivered = 0;
-  /** How often messages may be delivered. */
+  /** The partition's share of the queue's rate limit. */
   readonly rate = new PartitionRate();
   readonly #partition: Owner;
   readonly #ranges: MessageRanges;
@@ -83,8 +84,8 @@ export class Dispatcher {
   }
 
   /**
-   * Delivers what is ready to consumers with credit, in turns, unless the queue is paused. Then
-   * tells the clients that want it that nothing is ready.
+   * Delivers ready messages round-robin to consumers with credit, unless the queue is paused. Then
+   * notifies draining consumers if nothing is ready.
    */
   dispatch(nowMs: number, effects: EffectBuffer): void {
     const { paused, settings: { starvationLimit } } = this.#partition.identity;
@@ -121,13 +122,16 @@ export class Dispatcher {
     if (this.available > 0) effects.available.push(this.#partition.identity.id);
   }
 
-  /** How many messages wait for somebody to ask for them, at most. */
+  /** An upper bound for the number of messages that `receive` can lease. */
   get available(): number {
     const isResting = this.rate.restsUntilMs < Infinity;
     return isResting || this.#partition.identity.paused ? 0 : this.#messages.available;
   }
 
-  /** Leases messages to no session. While a suspect may go, each message goes alone. */
+  /**
+   * Leases messages without a session. While a poison candidate is deliverable, leases one message
+   * per call.
+   */
   receive(wish: ReceiveWish, nowMs: number): ReceivedMessage[] {
     const { countMax, leaseMs, shared, keyRuns } = wish;
     const messages = this.#messages;
@@ -152,25 +156,24 @@ export class Dispatcher {
     return received;
   }
 
-  /** Its fields in the partition's own part of a snapshot. */
+  /** Its fields in the partition's snapshot header. */
   get part(): DispatcherPart {
     const { redelivered, delivered } = this;
     return { redelivered, delivered, ...this.rate.part };
   }
 
-  /** Takes over the fields of the partition's own part of a snapshot. */
   restore(part: PartitionPart): void {
     this.redelivered = part.redelivered;
     this.delivered = part.delivered ?? part.freshOffset + part.redelivered;
     this.rate.restore(part);
   }
 
-  /** Takes back a suspect that was not delivered yet. */
+  /** Releases a poison candidate that is leased but not yet delivered. */
   withdraw(consumer: Consumer, nowMs: number): void {
     this.#outcomes.withdraw(consumer.suspect, nowMs);
   }
 
-  /** Checks that nothing is left to do. */
+  /** Checks that no delivery is outstanding. */
   checkInvariants(): void {
     const { suspects } = this.#outcomes;
     for (const consumer of this.#consumers.all) {
@@ -190,8 +193,8 @@ export class Dispatcher {
   }
 
   /**
-   * Delivers the suspects whose consumers have settled all else, and takes back those whose
-   * consumers cannot get them.
+   * Delivers the poison candidates whose consumers have settled everything else, and releases those
+   * that cannot be delivered.
    */
   #deliverSuspects(nowMs: number, effects: EffectBuffer): void {
     const messages = this.#messages;
@@ -209,11 +212,11 @@ export class Dispatcher {
         this.#deliver(consumer, suspect, messages.deliveryCountOf(suspect), nowMs, effects);
       }
     }
-    // A message that was taken back may have expired.
+    // A released message may have expired.
     if (isWithdrawn) this.#partition.dropGone();
   }
 
-  /** Whether a suspect is ready, and waits for no others of its key. */
+  /** Whether a poison candidate is ready and not blocked by its key. */
   #maySuspectGo(nowMs: number): boolean {
     const { suspects } = this.#outcomes;
     const { table, keyed } = this.#messages;
@@ -224,8 +227,8 @@ export class Dispatcher {
   }
 
   /**
-   * Finds the messages that somebody may get who asks for them. Each has to be leased before the next one is looked
-   * for. With `keyRuns`, the key whose turn it is gives all that may go, where the order is by key.
+   * Yields messages for `receive`. The caller must lease each before pulling the next. With
+   * `keyRuns` and key order, the current key yields all of its deliverable messages.
    */
   *#offer(nowMs: number, keyRuns: boolean): Generator<number> {
     const { starvationLimit } = this.#partition.identity.settings;
@@ -243,17 +246,17 @@ export class Dispatcher {
     }
   }
 
-  /** Finds the message whose turn it is; `undefined` where all have to wait. */
+  /** The next message to deliver; `undefined` if all are blocked. */
   #next(starvationLimit: number, nowMs: number): number | undefined {
     return this.#mayGo(nowMs) ? this.#messages.next(starvationLimit, nowMs) : undefined;
   }
 
-  /** Whether the rate of the queue lets a message go. */
+  /** Whether the queue's rate limit allows a delivery. */
   #mayGo(nowMs: number): boolean {
     return !this.rate.isLimited || this.rate.allows(nowMs);
   }
 
-  /** Sees to it that time wakes the partition if something waits for its rate, and otherwise not. */
+  /** Sets the rate limit's wake-up time if a message waits for it, and clears it otherwise. */
   #rest(nowMs: number): void {
     if (this.#messages.ready > 0) this.rate.allows(nowMs);
     else this.rate.wake();

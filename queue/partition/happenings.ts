@@ -1,44 +1,47 @@
 /**
- * What happened to the messages of a partition, in the order of the log.
+ * The history events of a partition's messages, in log order.
  *
- * A happening is a place in each of a few typed arrays, in chunks that start small. Happenings
- * never change: new ones are added behind, and old ones are only passed over, until their chunk can
- * go. So a capture shares the chunks.
+ * Events are stored in columns of typed arrays, in chunks that start small. They are immutable: new
+ * events are appended, and old ones are skipped until their whole chunk can be freed. A capture can
+ * therefore share the chunks.
  *
  * @module
  */
 
 import { type HappeningsSnapshot, PART_LEASES_MAX } from "../format/machine_snapshot.ts";
 
-/** What may happen to a message. Stored as one byte: numbers keep their meaning. */
+/** The event kinds. Stored as one byte, so the numbers must not change. */
 export const HappeningKind = {
-  /** Of `count` messages at once. */
+  /** Covers `count` messages. */
   published: 1,
   /** Delivered to a consumer. */
   leased: 2,
   acked: 3,
-  /** A consumer wants it to be delivered again; the detail is its reason. */
+  /** A consumer requested redelivery; the detail is its reason. */
   nacked: 4,
-  /** A consumer does not want it to be delivered again; the detail is its reason. */
+  /** A consumer declined redelivery; the detail is its reason. */
   rejected: 5,
-  /** Came back without a failure: its consumer ended in good order, or gave it back; the detail is its reason. */
+  /**
+   * Released without a failure, explicitly or by a graceful close of its consumer; the detail is
+   * the reason.
+   */
   returned: 6,
   leaseExpired: 7,
   sessionTimedOut: 8,
-  /** Went to the dead-letter queue; the detail is the reason. */
+  /** Dead-lettered; the detail is the reason. */
   dead: 9,
   expired: 10,
   dropped: 11,
   /** Removed by its id. */
   removed: 12,
-  /** A purge, which removed those of the `count` messages that waited. */
+  /** A purge, which removed the waiting messages among the `count` covered. */
   purged: 13,
-  /** A copy of it is on its way back into the queue. */
+  /** A replay sent a copy back to the queue. */
   replayed: 14,
 } as const satisfies Record<HappeningName, number>;
 export type HappeningKind = (typeof HappeningKind)[keyof typeof HappeningKind];
 
-/** What can happen to a message. */
+/** The kind of an event in a message's history. */
 export type HappeningName =
   | "published"
   | "leased"
@@ -55,34 +58,34 @@ export type HappeningName =
   | "purged"
   | "replayed";
 
-/** Something that happened. */
+/** A history event. */
 export interface Happening {
   readonly kind: HappeningKind;
   /** The message, or the first of several. */
   readonly offset: number;
-  /** How many messages it happened to. */
+  /** The number of messages that it covers. */
   readonly count: number;
-  /** The log index of the command by which it happened. */
+  /** The log index of the command that caused it. */
   readonly index: number;
-  /** The time of the log. */
+  /** In log time. */
   readonly atMs: number;
-  /** The session of the client that did it, 0 for none. */
+  /** The session that caused it; 0 for none. */
   readonly sessionId: number;
-  /** The consumer that did it, 0 for none. */
+  /** The consumer that caused it; 0 for none. */
   readonly consumerId: number;
-  /** The delivery that it is about, 0 for none. */
+  /** The delivery that it refers to; 0 for none. */
   readonly deliveryCount: number;
-  /** For people. */
+  /** Human-readable. */
   readonly detail?: string;
 }
 
-/** About how much memory a happening takes, besides its detail. */
+/** The approximate memory use of an event, excluding its detail. */
 export const HAPPENING_BYTES = 50;
 
 const CHUNK_MIN = 16;
 const CHUNK_MAX = 1_024;
 
-/** Happenings `start <= i < length`. In all chunks but the first, `start` is 0. */
+/** Holds the events `start <= i < length`. `start` is 0 in all chunks but the first. */
 interface Chunk {
   readonly what: Uint8Array;
   readonly offset: Float64Array;
@@ -92,15 +95,15 @@ interface Chunk {
   readonly sessionId: Float64Array;
   readonly consumerId: Uint32Array;
   readonly deliveryCount: Uint32Array;
-  /** By place; made when there is one. */
+  /** By position; allocated on first use. */
   details: Map<number, string> | undefined;
   length: number;
 }
 
-/** The happenings of one partition, oldest first. */
+/** The history events of one partition, oldest first. */
 export class Happenings {
   #chunks: Chunk[] = [];
-  /** Where the first chunk begins. */
+  /** The position of the oldest event in the first chunk. */
   #start = 0;
   #size = 0;
 
@@ -108,12 +111,11 @@ export class Happenings {
     return this.#size;
   }
 
-  /** When the oldest happened, `undefined` where there is none. */
+  /** The time of the oldest event, if any. */
   get firstMs(): number | undefined {
     return this.#size === 0 ? undefined : this.#chunks[0]!.atMs[this.#start];
   }
 
-  /** Adds what happened last. */
   add(happening: Happening): void {
     let chunk = this.#chunks.at(-1);
     if (chunk === undefined || chunk.length === chunk.what.length) {
@@ -135,7 +137,7 @@ export class Happenings {
     this.#size++;
   }
 
-  /** Takes the oldest happening out. There must be one. */
+  /** Removes and returns the oldest event, which must exist. */
   shift(): Happening {
     const chunk = this.#chunks[0]!;
     const oldest = happeningAt(chunk, this.#start++);
@@ -153,7 +155,7 @@ export class Happenings {
     this.#size = 0;
   }
 
-  /** Goes over what happened to a message. */
+  /** Yields the events of a message. */
   *of(offset: number): Generator<Happening, void> {
     for (const [chunk, start] of this.#filled()) {
       for (let at = start; at < chunk.length; at++) {
@@ -165,8 +167,7 @@ export class Happenings {
   }
 
   /**
-   * Finds the messages that were acked since a time, by an entry up to `untilIndex`, in the order
-   * of the acks.
+   * Yields the messages acked at or after `sinceMs`, by an entry up to `untilIndex`, in ack order.
    */
   *acked(sinceMs: number, untilIndex: number): Generator<number, void> {
     for (const [chunk, start] of this.#filled()) {
@@ -180,19 +181,17 @@ export class Happenings {
     }
   }
 
-  /** Goes over all happenings, oldest first. */
   *[Symbol.iterator](): Generator<Happening, void> {
     for (const [chunk, start] of this.#filled()) {
       for (let at = start; at < chunk.length; at++) yield happeningAt(chunk, at);
     }
   }
 
-  /** Takes hold of the happenings as they are now. */
   capture(): HappeningsCapture {
     return new HappeningsCapture(this.#chunks.slice(), this.#start, this.#size);
   }
 
-  /** Adds the happenings of a snapshot. */
+  /** Appends the events of a snapshot part. */
   restore({ details = [], kind: _, ...columns }: HappeningsSnapshot): void {
     const texts = new Map(details);
     for (let at = 0; at < columns.what.length; at++) {
@@ -205,20 +204,22 @@ export class Happenings {
   }
 }
 
-/** The happenings of a partition at one moment. */
+/** A point-in-time capture of a partition's events. */
 export class HappeningsCapture {
   readonly #chunks: readonly Chunk[];
   readonly #start: number;
   readonly #size: number;
 
-  /** `start` is where the first chunk begins. The last chunk may get longer meanwhile. */
+  /**
+   * `start` is the first position in the first chunk. The last chunk may grow after the capture.
+   */
   constructor(chunks: readonly Chunk[], start: number, size: number) {
     this.#chunks = chunks;
     this.#start = start;
     this.#size = size;
   }
 
-  /** Makes parts of a snapshot. They are the same for the same happenings, whatever chunks these are in. */
+  /** Generates snapshot parts. They depend only on the events, not on the chunk layout. */
   *parts(): Generator<HappeningsSnapshot> {
     let chunkAt = 0;
     let at = this.#start;

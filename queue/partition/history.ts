@@ -1,19 +1,19 @@
 /**
- * The history of a partition: what happened to its messages within a window of time, and which acked
- * messages can be brought back.
+ * The history of a partition: its message events within a time window, and the acked messages that
+ * can be replayed.
  *
- * A queue whose `historyMs` is 0 has no history, and pays nothing. With a history, every happening is noted.
- * An acked message takes one bit: its entry stays in the log, and its batch in the index, until the ack falls
- * out of the window. The window is shorter where the memory for the histories of the shard is short.
+ * A queue whose `historyMs` is 0 has no history and no overhead. Otherwise every event is recorded.
+ * An acked message takes one bit: its entry stays in the log, and its batch in the index, until the
+ * ack leaves the window. The window shrinks when the shard's history memory runs out.
  *
  * ```text
  *   acked ──▶ replayable ── replay ──▶ replaying ── outbox ──▶ a new message in the same partition
  *                 └── the window has passed: forgotten
  * ```
  *
- * A replay takes all messages that were acked since some time and up to some entry of the log. So a replay
- * that is repeated finds nothing: if a message that it brought back is acked again, that ack comes later.
- * The messages go through the outbox of the shard (`outbox.ts`), the oldest first, as there is room.
+ * A replay selects all messages acked since a given time, up to a given log entry. A retry
+ * therefore finds nothing: if a replayed message is acked again, that ack has a later index. The
+ * messages go through the shard's outbox (`outbox.ts`), oldest first, as capacity allows.
  *
  * @module
  */
@@ -34,11 +34,11 @@ import { TextRoom } from "../messages/remembered_texts.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { type Tally, UNREAD } from "./tally.ts";
 
-/** What a partition, and its history, need of their shard. */
+/** The shard state that a partition and its history depend on. */
 export interface PartitionShard {
   /** The log index of the command that is being applied. */
   readonly appliedIndex: number;
-  /** The time of the log. */
+  /** Log time. */
   readonly nowMs: number;
   /** See `feature_level.ts`. */
   readonly level: number;
@@ -51,7 +51,7 @@ export interface PartitionShard {
   readonly tally: Tally;
 }
 
-/** The shard of a partition on its own, for tests. */
+/** A stub shard, for tests of a single partition. */
 export const NO_SHARD: PartitionShard = {
   appliedIndex: 0,
   nowMs: 0,
@@ -64,21 +64,21 @@ export const NO_SHARD: PartitionShard = {
   tally: UNREAD,
 };
 
-/** What a history holds. */
+/** Statistics of a history. */
 export interface HistoryReport {
-  /** It knows everything that happened since. */
+  /** The history is complete from this time on. */
   readonly sinceMs: number;
-  /** How many happenings these are. */
+  /** The number of events. */
   readonly happenings: number;
-  /** About how much memory they take. */
+  /** Their approximate memory use, in bytes. */
   readonly bytes: number;
-  /** Acked messages that can be brought back. */
+  /** Acked messages that can be replayed. */
   readonly replayable: number;
-  /** Messages that are being brought back, and are not in the outbox yet. */
+  /** Messages being replayed that are not in the outbox yet. */
   readonly replaying: number;
 }
 
-/** What is captured of a history. */
+/** A captured history. */
 export interface HistoryState {
   readonly part: HistoryPart;
   readonly happenings: HappeningsCapture;
@@ -86,51 +86,52 @@ export interface HistoryState {
   readonly replaying: OffsetSet;
 }
 
-/** A client that something was done by. */
+/** A client that caused events. */
 interface Client {
   readonly name: string;
-  /** How many happenings name it. */
+  /** The number of events that refer to it. */
   happenings: number;
 }
 
-/** About how much memory a client takes, besides its name. */
+/** The approximate memory use of a client, excluding its name. */
 const CLIENT_BYTES = 64;
 
-/** Happenings are forgotten in steps of this time. */
+/** The granularity of event expiry. */
 const STEP_MS = 1_000;
 
-/** This many offsets are passed one by one, before the next kept message is looked up. */
+/** The number of offsets to scan linearly before looking up the next retained message. */
 const STEPS_MAX = 1_000;
 
-/** The history of one partition. */
 export class History {
   readonly #shard: PartitionShard;
-  /** Called when something was forgotten early, as less of the log may be needed then. */
+  /** Called when events were evicted early, because less of the log may then be needed. */
   readonly #released: () => void;
   readonly #happenings = new Happenings();
   /** Messages that were acked within the window. */
   readonly #replayable = new OffsetSet();
-  /** Messages that are being brought back, and are not in the outbox yet. */
+  /** Messages being replayed that are not in the outbox yet. */
   readonly #replaying = new OffsetSet();
   /** By session. */
   readonly #clients = new Map<number, Client>();
   #windowMs = 0;
-  /** Everything that happened at this time or later is known, as far as the window reaches. */
+  /** The history is complete from this time on, within its window. */
   #beganMs: number;
   /** When the next messages go to the outbox, if there are any. */
   #feedMs = 0;
   #bytes = 0;
-  /** No message below is kept. */
+  /** A lower bound for the retained offsets. */
   #low = Infinity;
 
-  /** Begins a history that keeps nothing yet. `released` is called when something was forgotten early. */
+  /**
+   * Creates a history with an empty window. `released` is called when events were evicted early.
+   */
   constructor(shard: PartitionShard, released: () => void) {
     this.#shard = shard;
     this.#released = released;
     this.#beganMs = shard.nowMs;
   }
 
-  /** Whether nothing is kept, and no message is being brought back. */
+  /** Whether the history is disabled and no replay is in progress. */
   get isOver(): boolean {
     return this.#windowMs === 0 && this.#replaying.size === 0;
   }
@@ -139,7 +140,7 @@ export class History {
     return this.#bytes;
   }
 
-  /** How many acked messages are kept, to be brought back. */
+  /** The number of acked messages retained for replay. */
   get kept(): number {
     return this.#replayable.size + this.#replaying.size;
   }
@@ -148,7 +149,7 @@ export class History {
     return this.#replaying.size;
   }
 
-  /** When time brings something to it, `undefined` for never. */
+  /** The next deadline, if any. */
   get firstDeadlineMs(): number | undefined {
     const { firstMs } = this.#happenings;
     const passesMs = firstMs === undefined ? Infinity : this.#endMs(firstMs);
@@ -156,7 +157,7 @@ export class History {
     return first === Infinity ? undefined : first;
   }
 
-  /** Sets for how long happenings are kept, 0 for not at all. */
+  /** Sets how long events are retained; 0 disables the history. */
   setWindow(windowMs: number): void {
     if (windowMs > 0 && this.#windowMs === 0) this.#beganMs = this.#shard.nowMs;
     this.#windowMs = windowMs;
@@ -168,14 +169,14 @@ export class History {
     this.#bytes = 0;
   }
 
-  /** Gives its room to the others, as its partition is deleted. */
+  /** Releases its share of the memory budget, as when its partition is deleted. */
   leave(): void {
     this.#shard.historyRoom.leave(this);
   }
 
   /**
-   * Notes what happened to a message. `by` is the consumer that did it, `undefined` where time or
-   * the queue did.
+   * Records an event. `by` is the consumer that caused it; `undefined` for a timeout or the queue
+   * itself.
    */
   note(
     kind: HappeningKind,
@@ -189,17 +190,17 @@ export class History {
       this.#replayable.add(offset);
       this.#low = Math.min(this.#low, offset);
     }
-    // Whoever has a lease that belongs to no session is nobody in particular.
+    // Sessionless leases have no consumer to record.
     const consumer = sessionId === 0 ? 0 : consumerId;
     this.#add(kind, offset, 1, sessionId, consumer, deliveryCount, detail);
   }
 
-  /** Notes what happened to neighbours at once. */
+  /** Records one event for consecutive messages. */
   noteAll(kind: HappeningKind, offset: number, count: number, sessionId = 0): void {
     this.#add(kind, offset, count, sessionId, 0, 0, undefined);
   }
 
-  /** Forgets what has fallen out of the window. */
+  /** Evicts the events that have left the window. */
   passTime(): void {
     const { nowMs } = this.#shard;
     for (;;) {
@@ -209,7 +210,7 @@ export class History {
     }
   }
 
-  /** Forgets its oldest happenings, as far as it has more than its share of the room. */
+  /** Evicts the oldest events until the history fits its share of the memory budget. */
   trim(): void {
     const { share } = this.#shard.historyRoom;
     if (this.#bytes <= share) return;
@@ -220,13 +221,13 @@ export class History {
   }
 
   /**
-   * Begins to bring back the messages that were acked since a time, by an entry up to `untilIndex`,
-   * and counts them.
+   * Starts a replay of the messages acked at or after `sinceMs`, by an entry up to `untilIndex`.
+   * Returns their number.
    */
   replay(sinceMs: number, untilIndex: number): number {
     let count = 0;
     for (const offset of this.#happenings.acked(sinceMs, untilIndex)) {
-      // It was brought back before.
+      // Already replayed.
       if (!this.#replayable.has(offset)) continue;
       this.#replayable.delete(offset);
       this.#replaying.add(offset);
@@ -237,8 +238,8 @@ export class History {
   }
 
   /**
-   * Hands over messages that are being brought back, the oldest first, until `take` takes no more.
-   * It is asked again later then.
+   * Passes the messages being replayed to `take`, oldest first. If it returns `false`, the rest are
+   * retried later.
    */
   feed(countMax: number, take: (offset: number) => boolean): number {
     if (this.#replaying.size === 0 || this.#feedMs > this.#shard.nowMs) return 0;
@@ -256,8 +257,7 @@ export class History {
   }
 
   /**
-   * Finds an offset below which no entry has to be kept: up to `lowOffset`, the oldest message that
-   * is alive.
+   * The lowest offset whose entry must be retained. At most `lowOffset`, the oldest live message.
    */
   lowestKept(lowOffset: number): number {
     if (this.#replayable.size === 0 && this.#replaying.size === 0) return this.#low = lowOffset;
@@ -271,28 +271,28 @@ export class History {
     return Math.min(this.#low, lowOffset);
   }
 
-  /** Tells whether an acked message is kept, to be brought back. */
+  /** Whether an acked message is retained for replay. */
   keeps(offset: number): boolean {
     return this.#replayable.has(offset) || this.#replaying.has(offset);
   }
 
-  /** Finds the lowest message that is kept, from one offset up to another; `Infinity` where there is none. */
+  /** The lowest retained offset in `[from, end)`; `Infinity` for none. */
   nextKept(from: number, end: number): number {
     return Math.min(this.#replayable.next(from, end), this.#replaying.next(from, end));
   }
 
-  /** The messages that are kept, in no order. */
+  /** The retained offsets, unordered. */
   *keptOffsets(): Generator<number> {
     yield* this.#replayable;
     yield* this.#replaying;
   }
 
-  /** Tells what happened to a message. */
+  /** The events of a message. */
   of(offset: number): Happening[] {
     const found: Happening[] = [];
     let waits = true;
     for (const happening of this.#happenings.of(offset)) {
-      // A purge is noted for all messages, and removes only those that wait.
+      // A purge event covers all messages, but removes only the waiting ones.
       if (happening.kind === HappeningKind.purged && !waits) continue;
       waits = LEAVES_IT_WAITING.has(happening.kind);
       found.push(happening);
@@ -300,7 +300,7 @@ export class History {
     return found;
   }
 
-  /** The name of the client of a session, if it has done something here. */
+  /** The client name of a session that has events here. */
   clientName(sessionId: number): string | undefined {
     return this.#clients.get(sessionId)?.name;
   }
@@ -315,7 +315,6 @@ export class History {
     };
   }
 
-  /** Takes hold of the history as it is now. */
   capture(): HistoryState {
     return {
       part: {
@@ -329,7 +328,7 @@ export class History {
     };
   }
 
-  /** Takes over a part of a snapshot, before the happenings. */
+  /** Must be called before `restoreHappenings`. */
   restore({ beganMs, feedMs, clients }: HistoryPart): void {
     this.#beganMs = beganMs;
     this.#feedMs = feedMs;
@@ -358,7 +357,6 @@ export class History {
     this.#low = Math.min(this.#low, runs.firstOffset);
   }
 
-  /** Checks what must hold between two commands. */
   checkInvariants(isGone: (offset: number) => boolean): void {
     this.#replayable.checkInvariants();
     this.#replaying.checkInvariants();
@@ -444,13 +442,13 @@ export class History {
     return oldest;
   }
 
-  /** When a happening falls out of the window. */
+  /** When an event leaves the window. */
   #endMs(atMs: number): number {
     return Math.ceil((atMs + this.#windowMs) / STEP_MS) * STEP_MS;
   }
 }
 
-/** After these, a message waits. */
+/** The events after which a message is waiting. */
 const LEAVES_IT_WAITING: ReadonlySet<HappeningKind> = new Set([
   HappeningKind.published,
   HappeningKind.nacked,

@@ -1,13 +1,13 @@
 /**
- * The memory for the histories of a shard. All have the same share of it, and a history that has
- * more forgets its oldest.
+ * The memory budget for a shard's histories. Each gets an equal share, and evicts its oldest events
+ * when it exceeds it.
  *
  * @module
  */
 
 /** A history. */
 export interface RoomTaker {
-  /** Gives back what is over its share. */
+  /** Frees the memory above its share. */
   trim(): void;
 }
 
@@ -20,15 +20,15 @@ export class HistoryRoom {
   }
 
   /**
-   * How much each history may take. It is halved whenever their number has doubled, so that only
-   * then all have to be trimmed.
+   * The limit per history. It halves whenever their number doubles, so that only then must all be
+   * trimmed.
    */
   get share(): number {
     const count = Math.max(1, this.#takers.size);
     return Math.floor(this.#bytesMax / 2 ** (32 - Math.clz32(count - 1)));
   }
 
-  /** Gives a history its share, unless it has one. */
+  /** Registers a history. Idempotent. */
   join(taker: RoomTaker): void {
     if (this.#takers.has(taker)) return;
     const { share } = this;
@@ -37,7 +37,7 @@ export class HistoryRoom {
     else taker.trim();
   }
 
-  /** Takes the share of a history back, if it has one. */
+  /** Unregisters a history. Idempotent. */
   leave(taker: RoomTaker): void {
     this.#takers.delete(taker);
   }

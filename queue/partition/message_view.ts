@@ -1,5 +1,5 @@
 /**
- * What there is to see of a partition, as plain data: its messages, keys and consumers, and what happened.
+ * Plain data types for inspecting a partition: its messages, keys, consumers and history.
  *
  * @module
  */
@@ -8,12 +8,12 @@ import type { HappeningName } from "./happenings.ts";
 
 /**
  * - `ready`: waits for a consumer;
- * - `leased`: is with a consumer;
- * - `delayed`: waits for a time.
+ * - `leased`: is leased to a consumer;
+ * - `delayed`: waits for its due time.
  */
 export type LiveState = "ready" | "leased" | "delayed";
 
-/** `acked`: it has ended, and the history keeps it. */
+/** The state of an inspected message. An `acked` message is retained only by the history. */
 export type SeenState = LiveState | "acked";
 
 /** Where a message is in the log. */
@@ -21,7 +21,7 @@ export interface MessagePlace {
   readonly offset: number;
   /** The log index of the publish command that holds it. */
   readonly entryIndex: number;
-  /** Its place in that command. */
+  /** Its position in that command. */
   readonly position: number;
 }
 
@@ -33,69 +33,73 @@ export interface LongestWait {
   readonly requeuedAtMs: number;
 }
 
-/** A message that is alive, or that the history keeps. */
+/** A message that is live, or retained by the history. */
 export interface MessageView extends MessagePlace {
   readonly state: SeenState;
-  /** How often it was delivered, including the delivery under way. */
+  /** The number of deliveries, including one in progress. */
   readonly deliveryCount: number;
-  /** Of a leased message: who holds it, and until when. */
+  /** For a leased message: the holder and expiry. */
   readonly lease?: LeaseView;
-  /** Of a delayed message: when it is due. */
+  /** For a delayed message: the due time. */
   readonly dueAtMs?: number;
-  /** Of a ready message that waits for something besides a consumer: what that is. */
+  /** For a ready message: what blocks its delivery, if anything. */
   readonly block?: KeyBlockView;
 }
 
-/** What a ready message waits for, besides a consumer. */
+/** What blocks the delivery of a ready message, other than a lack of consumers. */
 export type KeyBlockView =
-  /** A consumer has a message of its key; of several, this one for the longest time. */
+  /** A message with the same key is leased. Of several, this is the longest held. */
   | { readonly by: "leased"; readonly offset: number; readonly lease: LeaseView }
   | KeyWait;
 
-/** What a ready message waits for, if that has nothing to do with a consumer. */
+/** What blocks the delivery of a ready message, other than a lease. */
 export type KeyWait =
-  /** A message of its key has come back, and is delayed. */
+  /** A message with the same key was requeued with a delay. */
   | { readonly by: "returned"; readonly offset: number; readonly untilMs: number }
-  /** As many messages of its key were delivered lately as are allowed; `ofQueue`: of its whole partition. */
+  /** The key's rate limit is reached or, with `ofQueue`, the partition's. */
   | { readonly by: "rate"; readonly untilMs: number; readonly ofQueue?: boolean }
-  /** Its queue is getting more partitions: messages of its key may be in another one. */
+  /**
+   * Partitions are being added to the queue, and messages with the same key may be in another one.
+   */
   | { readonly by: "growing" };
 
 export interface LeaseView {
-  /** 0 where the lease belongs to no session. */
+  /** 0 for a sessionless lease. */
   readonly sessionId: number;
   readonly consumerId: number;
-  /** When it began, was extended, or was renewed by a new leader, whichever was last. */
+  /** When it last started, was extended, or was renewed by a new leader. */
   readonly sinceMs: number;
   readonly endsAtMs: number;
 }
 
-/** Which messages of a partition to look at, and how far to look at once. */
+/** The filters and limits for one scan of a partition. */
 export interface LookOptions {
-  /** Only messages from here on. */
+  /** The first offset to scan. */
   readonly fromOffset: number;
   /** Only messages in this state. */
   readonly state?: LiveState;
-  /** Leaves out messages that are known to have another key: nearly all of them, where keys take turns. */
+  /**
+   * Skips messages known to have another key. With round-robin by key, nearly all keys are known.
+   */
   readonly key?: string;
   /** Only messages with this priority. */
   readonly priority?: number;
   readonly messagesMax: number;
-  /** How many offsets to go over, including those of messages that have ended. */
+  /** The maximum number of offsets to scan, including those of ended messages. */
   readonly offsetsMax: number;
 }
 
-/** Some messages, in the order of their offsets. */
+/** A page of messages, sorted by offset. */
 export interface MessagesSeen {
   readonly messages: readonly MessageView[];
-  /** Where to go on, `undefined` where there is nothing more. */
+  /** The start of the next page; `undefined` at the end. */
   readonly nextOffset: number | undefined;
 }
 
-/** What has gone through a partition, ever, and what is in it. */
+/** A partition's cumulative counters and current counts. */
 export interface PartitionFlow {
   readonly published: number;
-  /** Each delivery of a message counts. */
+  /** Includes redeliveries. */
   readonly delivered: number;
   readonly acked: number;
   readonly dead: number;
@@ -111,48 +115,48 @@ export interface ConsumerInfo {
   readonly clientName: string;
   readonly consumerId: number;
   readonly prefetch: number;
-  /** How many messages it holds. */
+  /** The number of leased messages. */
   readonly held: number;
-  /** Since when it has held the message that it has held longest: see `LeaseView`. */
+  /** The start of its oldest lease: see `LeaseView`. */
   readonly heldSinceMs: number | undefined;
   /** Whether it gets messages: it and its session are attached. */
   readonly receiving: boolean;
 }
 
-/** Something that happened to a message. */
+/** An event in a message's history. */
 export interface MessageHappening {
-  /** What has happened. */
+  /** The kind of event. */
   readonly what: HappeningName;
-  /** The time of the log. */
+  /** When it happened, in log time. */
   readonly atMs: number;
-  /** The log index of the command by which it happened. */
+  /** The log index of the command that caused it. */
   readonly index: number;
-  /** The session of the client that did it, absent where time or the queue did. */
+  /** The session that caused it; absent for a timeout or the queue itself. */
   readonly sessionId?: number;
-  /** The name that this client gave itself. */
+  /** The client name of that session. */
   readonly clientName?: string;
-  /** Which of its consumers. */
+  /** The id of the consumer within that session. */
   readonly consumerId?: number;
-  /** The delivery that it is about. */
+  /** The delivery that the event refers to. */
   readonly deliveryCount?: number;
-  /** Why, if somebody said so. */
+  /** The reason, if one was given. */
   readonly detail?: string;
 }
 
-/** What is known of a message. */
+/** The recorded history of a message. */
 export interface MessageHistory {
-  /** Nothing is known of the time before. */
+  /** Events before this time are not available. */
   readonly sinceMs: number;
-  /** Oldest first. */
+  /** The events, oldest first. */
   readonly happenings: readonly MessageHappening[];
 }
 
-/** A message that a consumer holds, so that it can be sent again. */
+/** A leased message, with the data needed to resend it. */
 export interface HeldMessage {
   readonly offset: number;
   readonly deliveryCount: number;
   /** The log index of the publish command that holds it. */
   readonly entryIndex: number;
-  /** Its place in that command. */
+  /** Its position in that command. */
   readonly position: number;
 }

@@ -1,15 +1,15 @@
 /**
- * What becomes of messages: they wait for their next delivery, or they end: acked, dead, expired,
- * dropped or removed. Each kind but the first is counted.
+ * Message outcomes. A message is requeued for another delivery, or it ends: acked, dead-lettered,
+ * expired, dropped or removed. Each ending except an ack has a counter.
  *
- * A message that has to go to the dead-letter queue while the outbox is full stays, and goes a
- * little later.
+ * If the outbox is full, a message that should be dead-lettered stays, and is retried shortly
+ * afterward.
  *
- * When a consumer is lost, or lets its leases run out, it has failed with one of the messages that
- * it held, and nobody knows with which. So each of them counts a failure, but a message dies of it
- * only if it was alone with the consumer. When such failures have brought a message to its last
- * delivery, it is a **suspect**: it is delivered alone, to a consumer that holds nothing else. If
- * that consumer is lost as well, it was this message.
+ * When a consumer is lost or its leases expire, any of its messages may be the cause. Each of them
+ * counts a failure, but is dead-lettered for it only if it was delivered alone. When such failures
+ * bring a message to its last delivery, it becomes a **poison candidate** (`suspects`): it is
+ * delivered to a consumer that holds nothing else. If that consumer is lost too, this message was
+ * the cause.
  *
  * @module
  */
@@ -33,26 +33,24 @@ import type { Retention } from "./retention.ts";
 import type { Tally } from "./tally.ts";
 import type { DeathReason } from "../format/transfer.ts";
 
-/** The partition whose messages these are. */
 interface Owner {
   readonly identity: PartitionIdentity;
-  /** Whether its queue is for dead letters: nothing dies there. */
+  /** Whether its queue is a dead-letter queue, whose messages are not dead-lettered again. */
   readonly isForDead: boolean;
-  /** Whether the machines of all nodes follow the rule about suspects. */
+  /** Whether all nodes support poison candidates. */
   readonly knowsSuspects: boolean;
   /** Whether dead letters get the stack trace of their error. */
   readonly storesStacks: boolean;
   readonly tally: Tally;
 }
 
-/** What it has to do with. */
 interface OutcomesTables {
   readonly ranges: MessageRanges;
   readonly messages: Messages;
   readonly retention: Retention;
 }
 
-/** A settle command, without what only routes it. Session 0 settles sessionless leases. */
+/** A settle command without its routing fields. Session 0 settles sessionless leases. */
 export type SettleRequest =
   & Omit<SettleCommand, "kind" | "partitionId" | "sessionId" | "consumerId">
   & Partial<Pick<SettleCommand, "sessionId" | "consumerId">>;
@@ -60,34 +58,32 @@ export type SettleRequest =
 /** Why a consumer lost a message that it did not settle. */
 export type Failure = "leaseExpired" | "sessionTimedOut";
 
-/** The fields of the partition's own part of a snapshot that are about failures and ended messages. */
+/** The fields of the partition's snapshot header for failures and ended messages. */
 type OutcomesPart = Pick<
   PartitionPart,
   "unfailed" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects"
 >;
 
-/** How a message ends. */
+/** The terminal state of a message. */
 export type Ending = "acked" | "dead" | "expired" | "dropped" | "removed";
 
 const NOTHING_ENDED: OutcomesPart = {};
 
-/** What becomes of the messages of one partition. */
 export class Outcomes {
-  /** Messages that went to the dead-letter queue. */
+  /** The number of dead-lettered messages. */
   dead = 0;
-  /** Messages that expired. */
   expired = 0;
-  /** Messages for which there was no room, or that were rejected in a dead-letter queue. */
+  /** Messages dropped because the queue was full, or rejected in a dead-letter queue. */
   dropped = 0;
-  /** Messages that somebody removed. */
+  /** Messages that were purged or removed by id. */
   purged = 0;
-  /** Messages that were not stored, as another one with their unique text was alive. */
+  /** Messages that were not stored because of deduplication. */
   repeated = 0;
-  /** Messages that are delivered alone. */
+  /** The poison candidates. */
   suspects: Set<number> = NO_SET;
   /**
-   * By message: deliveries that ended without a failure, because the consumer ended in good order.
-   * Few have any.
+   * By offset: the number of deliveries that were released without a failure. Few messages have
+   * any.
    */
   #unfailed: Map<number, number> = NO_MAP;
 
@@ -106,8 +102,8 @@ export class Outcomes {
   }
 
   /**
-   * Ends a message, whatever it does. All messages end here, but for those that a purge removes. The history gets
-   * to know who did it, and the delivery that it was about.
+   * Ends a message in any state. Every ending except a purge goes through here. `by` and
+   * `deliveryCount` are recorded in the history.
    */
   end(
     offset: number,
@@ -128,25 +124,25 @@ export class Outcomes {
     if (this.suspects.size > 0) this.suspects.delete(offset);
   }
 
-  /** Sends copies of the newest messages to other queues. With `feedsOnly`, those that some queue gets end here. */
+  /** Fans out the newest messages. With `feedsOnly`, those that match a target end here. */
   copy(copies: Copies, firstOffset: number, entryIndex: number, labels: MessageLabels): void {
     const { feedsOnly } = this.#partition.identity.settings;
     for (let offset = firstOffset; offset < this.#messages.nextOffset; offset++) {
-      // It is not stored, as another one has its unique text.
+      // Deduplicated, so not stored.
       if (!this.#messages.has(offset)) continue;
       const isTaken = copies.copy({ offset, entryIndex, position: offset - firstOffset }, labels);
       if (isTaken && feedsOnly) this.#handOn(offset);
     }
   }
 
-  /** Ends a new message that other queues get. It counts as acked, but no history brings it back. */
+  /** Ends a new message that was fanned out. It counts as acked, but cannot be replayed. */
   #handOn(offset: number): void {
     this.#retention.history?.noteAll(HappeningKind.acked, offset, 1);
     this.#partition.tally.acked++;
     this.#messages.end(offset);
   }
 
-  /** Ends all messages but those that consumers hold, and counts them. */
+  /** Ends all unleased messages, and returns their number. */
   purge(): number {
     const messages = this.#messages;
     const count = messages.endWaiting();
@@ -233,25 +229,25 @@ export class Outcomes {
     return true;
   }
 
-  /** Takes a message from a consumer that has not failed with it. */
+  /** Releases a message without counting a failure. */
   return(offset: number, consumer: Consumer, nowMs: number, detail?: string, delayMs = 0): void {
     this.#note(HappeningKind.returned, offset, consumer, detail);
     this.#setUnfailed(offset, (this.#unfailed.get(offset) ?? 0) + 1);
     this.#wait(offset, nowMs, delayMs);
   }
 
-  /** Takes a message from a consumer that never got it. */
+  /** Releases a message that was leased but never delivered. */
   withdraw(offset: number, nowMs: number): void {
     this.comeBack(offset, this.#messages.deliveryCountOf(offset) - 1, nowMs);
   }
 
-  /** Makes a message ready again that was leased or delayed, unless it has expired. */
+  /** Makes a leased or delayed message ready, unless it has expired. */
   comeBack(offset: number, deliveryCount: number, nowMs: number): void {
     if (this.#ranges.isExpired(offset, nowMs)) this.#expire(offset, deliveryCount, nowMs);
     else this.#messages.requeue(offset, deliveryCount, nowMs);
   }
 
-  /** Takes a message from a consumer that says that it failed with it. */
+  /** Releases a message and counts a failure. */
   nack(
     offset: number,
     consumer: Consumer,
@@ -265,8 +261,8 @@ export class Outcomes {
   }
 
   /**
-   * Takes a message from a consumer that was lost, or let its lease run out. It may have failed with another one of its
-   * messages.
+   * Releases a message whose consumer was lost or whose lease expired. Another message may have
+   * caused the failure.
    */
   lose(
     offset: number,
@@ -279,7 +275,7 @@ export class Outcomes {
     this.#fail(offset, nowMs, failure, delayMs, true);
   }
 
-  /** Ends a message that a consumer has rejected. If the outbox is full, it waits instead. */
+  /** Ends a rejected message. If the outbox is full, delays it instead. */
   reject(offset: number, consumer: Consumer, nowMs: number, detail?: string, stack?: string): void {
     this.#note(HappeningKind.rejected, offset, consumer, detail);
     if (this.#partition.isForDead) return this.end(offset, "dropped");
@@ -288,15 +284,15 @@ export class Outcomes {
     this.#messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount);
   }
 
-  /** Ends a message that waits and has expired. */
+  /** Ends a waiting message that has expired. */
   expireWaiting(offset: number, nowMs: number): void {
-    // A delayed message tries again when it is due, at the latest.
+    // For a delayed message, this is retried at its due time at the latest.
     const isDelayed = this.#messages.table.dueMsOf(offset) !== undefined;
     if (this.#letExpire(offset, 0, nowMs) || isDelayed) return;
     this.#messages.delay(offset, nowMs + FULL_RETRY_MS, 0, 0);
   }
 
-  /** Its fields in the partition's own part of a snapshot: those that are not 0. */
+  /** Its nonzero fields in the partition's snapshot header. */
   get part(): OutcomesPart {
     const { dead, expired, dropped, purged, repeated, suspects } = this;
     const unfailed = this.#unfailed;
@@ -313,7 +309,6 @@ export class Outcomes {
     };
   }
 
-  /** Takes over the fields of the partition's own part of a snapshot. */
   restore(part: OutcomesPart): void {
     const { dead = 0, expired = 0, dropped = 0, purged = 0, repeated = 0, suspects = [] } = part;
     const { unfailed = [] } = part;
@@ -328,7 +323,7 @@ export class Outcomes {
     this.repeated = repeated;
   }
 
-  /** Checks that it knows of nothing that has ended. */
+  /** Checks that no state refers to an ended message. */
   checkInvariants(isAlive: (offset: number) => boolean): void {
     for (const offset of this.#unfailed.keys()) {
       invariant(isAlive(offset), "Only of live messages it is known who failed");
@@ -338,7 +333,7 @@ export class Outcomes {
     }
   }
 
-  /** Notes in the history what happens to a message that a consumer holds. */
+  /** Records a history event for a leased message. */
   #note(kind: HappeningKind, offset: number, consumer: Consumer, detail?: string): void {
     const { history } = this.#retention;
     history?.note(kind, offset, consumer, this.#messages.deliveryCountOf(offset), detail);
@@ -354,7 +349,7 @@ export class Outcomes {
     this.suspects.add(offset);
   }
 
-  /** Makes a message wait for its next delivery. */
+  /** Requeues a message, after a delay if there is one. */
   #wait(offset: number, nowMs: number, delayMs: number): void {
     const deliveryCount = this.#messages.deliveryCountOf(offset);
     if (delayMs > 0 && !this.#ranges.isExpired(offset, nowMs)) {
@@ -362,7 +357,7 @@ export class Outcomes {
     } else this.comeBack(offset, deliveryCount, nowMs);
   }
 
-  /** The same after a failure, or sends it to the dead-letter queue. */
+  /** Requeues a message after a failure, or dead-letters it. */
   #fail(
     offset: number,
     nowMs: number,
@@ -378,7 +373,7 @@ export class Outcomes {
     const failures = deliveryCount - (this.#unfailed.get(offset) ?? 0);
     let waitMs = delayMs ?? backoffMs(settings, id, offset, failures);
     const isMortal = maxDeliveries > 0 && !this.#partition.isForDead;
-    // With a single delivery there is no second one, in which the message could be alone.
+    // With `maxDeliveries` of 1, there is no second delivery in which to isolate the message.
     const isUnclear = isLost && isMortal && maxDeliveries > 1 && this.#partition.knowsSuspects;
     const isSpared = isUnclear && !this.suspects.has(offset);
     if (isUnclear && failures >= maxDeliveries - 1) this.#suspect(offset);
@@ -393,11 +388,11 @@ export class Outcomes {
   /** Ends an expired message that was leased or delayed. */
   #expire(offset: number, deliveryCount: number, nowMs: number): void {
     if (this.#letExpire(offset, deliveryCount, nowMs)) return;
-    // It will not be delivered any more: when it is due, it is still expired.
+    // It is never delivered: it will still be expired when it is due.
     this.#messages.delay(offset, nowMs + FULL_RETRY_MS, deliveryCount, 0);
   }
 
-  /** Ends an expired message. Gives `false` where it has to stay, as the outbox is full. */
+  /** Ends an expired message. Returns `false` if it must stay because the outbox is full. */
   #letExpire(offset: number, deliveryCount: number, nowMs: number): boolean {
     const { isForDead, identity: { settings } } = this.#partition;
     if (settings.deadLetterExpired && !isForDead) {
@@ -407,10 +402,7 @@ export class Outcomes {
     return true;
   }
 
-  /**
-   * Sends a message to the dead-letter queue. Gives `false` where it has to stay, as the outbox is
-   * full.
-   */
+  /** Dead-letters a message. Returns `false` if it must stay because the outbox is full. */
   #bury(
     offset: number,
     deliveryCount: number,
@@ -440,7 +432,9 @@ export class Outcomes {
   }
 }
 
-/** Keys and values, in turns: one array, as a million small ones would be slow. */
+/**
+ * Flattens a map into one array of keys and values, because a million small arrays would be slow.
+ */
 function pairsOf(map: ReadonlyMap<number, number>): Float64Array {
   const pairs = new Float64Array(2 * map.size);
   let at = 0;

@@ -1,9 +1,9 @@
 /**
- * One partition: messages in the order of their offsets, and the consumers that share them.
+ * One partition: its messages in offset order, and the consumers that share them.
  *
- * `messages.ts` says what each message does, `dispatcher.ts` who gets it, and `outcomes.ts` what becomes of it. An
- * ended message takes no memory, and below the lowest offset that is alive nothing is known any more, except what
- * `retention.ts` keeps.
+ * `messages.ts` tracks the state of each message, `dispatcher.ts` delivers it, and `outcomes.ts`
+ * requeues or ends it. An ended message uses no memory, and nothing is stored below the lowest live
+ * offset except what `retention.ts` keeps.
  *
  * @module
  */
@@ -47,36 +47,31 @@ import { type Tally, UNREAD } from "./tally.ts";
 import { UniqueMessages } from "../messages/unique_messages.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** What may change of a partition's identity. */
+/** The mutable fields of a partition's identity. */
 export type QueueState = Pick<
   PartitionIdentity,
   "settings" | "paused" | "revision" | "growingFrom" | "movingTo" | "feedPartitions"
 >;
 
-/** A partition, and everything that may happen to it. */
 export class Partition {
   #identity: PartitionIdentity;
-  /** Belongs to `ShardTables`: it waits for a dispatch. */
+  /** Owned by `ShardTables`: set while a dispatch is pending. */
   touched = false;
-  /** Filled by `publish`: the messages that were not stored. */
+  /** Set by `publish`: the messages that were not stored. */
   repeats: Repeat[] | undefined;
-  /** Belongs to `DeadlineWatch`: when to look at this partition. */
+  /** Owned by `DeadlineWatch`: when to check this partition. */
   watchedMs = Infinity;
 
   readonly #consumers = new PartitionConsumers();
   readonly #ranges = new MessageRanges();
   readonly #messages = new Messages(this.#ranges);
   readonly #outcomes: Outcomes;
-  /** Gives ready messages to consumers. */
   readonly dispatcher: Dispatcher;
-  /** What it needs of its shard. */
   readonly #shard: PartitionShard;
-  /** Whether its queue is for dead letters. */
+  /** Whether its queue is a dead-letter queue. */
   isForDead = false;
   readonly #uniques: UniqueMessages;
-  /** What it keeps of messages that have ended. */
   readonly #retention: Retention;
-  /** How much may be in it. */
   readonly #limits = new PartitionLimits(this.#messages, this.#ranges.held);
   #growth: PartitionGrowth | undefined;
 
@@ -98,12 +93,12 @@ export class Partition {
     return this.#identity;
   }
 
-  /** The consumers, in the order in which they first attached. */
+  /** The consumers, in order of first attachment. */
   get consumers(): ReadonlySet<Consumer> {
     return this.#consumers.all;
   }
 
-  /** Whether suspects are delivered alone: see `outcomes.ts`. */
+  /** Whether poison candidates are delivered alone: see `outcomes.ts`. */
   get knowsSuspects(): boolean {
     return hasFeature(this.#shard.level, "poisonCandidates");
   }
@@ -113,59 +108,54 @@ export class Partition {
     return hasFeature(this.#shard.level, "errorStacks");
   }
 
-  /** Counts what happens to its messages. */
+  /** Counts message events. */
   get tally(): Tally {
     return this.isForDead ? UNREAD : this.#shard.tally;
   }
 
-  /** What happened to its messages, where that is kept. */
   get history(): History | undefined {
     return this.#retention.history;
   }
 
-  /** Its copies for other queues, where there are any. */
+  /** The fan-out state, if any. */
   get copies(): Copies | undefined {
     return this.#retention.copies;
   }
 
-  /** What it does while its queue is getting more partitions. */
+  /** Set while partitions are being added to its queue. */
   get growth(): PartitionGrowth | undefined {
     return this.#growth;
   }
 
-  /** The offset that the next message gets. */
   get nextOffset(): number {
     return this.#messages.nextOffset;
   }
 
-  /** How many messages could be delivered now. */
+  /** The number of ready messages. */
   get ready(): number {
     return this.#messages.ready;
   }
 
-  /** How many messages consumers hold. */
   get leased(): number {
     return this.#messages.leases.size;
   }
 
-  /** How many messages wait for a time. */
   get delayed(): number {
     return this.#messages.delayed;
   }
 
-  /** Whether it takes no more messages. */
   get isFull(): boolean {
     return this.#limits.isFull;
   }
 
-  /** The oldest entry of the log that it needs, `undefined` where it needs none. */
+  /** The oldest log entry that it needs, if any. */
   get firstEntryIndex(): number | undefined {
     return this.#ranges.batches.first;
   }
 
   /**
-   * When time brings something: a lease ends, a message is due or expires, or the history forgets
-   * something; `undefined` for never.
+   * The next deadline, if any: a lease expires, a message is due or expires, or the history evicts
+   * an event.
    */
   get firstDeadlineMs(): number | undefined {
     const first = Math.min(
@@ -178,9 +168,9 @@ export class Partition {
   }
 
   /**
-   * Adds a batch of messages, and gives the offset of the first. `repeats` has those that are not
-   * stored. Where there are too many messages then, the oldest are dropped. Without `labels`, the messages
-   * are not copied to other queues.
+   * Appends a batch, and returns its first offset. Sets `repeats` to the messages that were not
+   * stored. Drops the oldest messages if the partition overflows. Without `labels`, there is no
+   * fan-out.
    */
   publish(
     count: number,
@@ -213,19 +203,19 @@ export class Partition {
       this.dropGone();
     }
     if (this.#limits.isOverfull) this.#dropOldest();
-    // What was not stored may have been the lowest offset.
+    // A deduplicated message may have had the lowest offset.
     else if (this.repeats !== undefined) this.dropGone();
     return firstOffset;
   }
 
-  /** Moves the messages that wait for a date, after the calendar was set. */
+  /** Reschedules messages with a delivery date after the wall clock was adjusted. */
   moveDates(laterMs: number): boolean {
     return this.#messages.moveDates(laterMs);
   }
 
   /**
-   * Follows a change of the queue. If leases last another time now, those that run get all of it,
-   * so that they still end in the order in which they were given.
+   * Applies a change of the queue. If the lease duration changes, current leases restart with the
+   * new one, so that they still expire in the order granted.
    */
   update(state: QueueState, nowMs: number): void {
     const { growingFrom: before, movingTo: _, feedPartitions: __, ...identity } = this.#identity;
@@ -234,11 +224,11 @@ export class Partition {
     for (const consumer of this.consumers) this.setLease(consumer, consumer.leaseMs, nowMs);
     this.#applySettings();
     this.#applyRetroactively(identity.settings, nowMs);
-    // Nothing is lost on the way to another shard: the next publish drops what is too much.
+    // A move must not drop messages. The next publish drops the excess.
     if (this.#limits.isOverfull && state.movingTo === undefined) this.#dropOldest();
   }
 
-  /** Removes every message that nobody holds, or with `leased` every one, and counts them. */
+  /** Removes all unleased messages, or with `leased` all messages, and returns their number. */
   purge(leased = false): number {
     const low = this.#messages.lowOffset;
     const waiting = this.#outcomes.purge();
@@ -249,7 +239,7 @@ export class Partition {
     return waiting + held;
   }
 
-  /** Removes the messages that somebody holds. Later acks find that they are gone, and are fine. */
+  /** Removes the leased messages. Later acks for them succeed. */
   #endLeased(): number {
     const { leases } = this.#messages;
     const offsets = [...leases.offsets()].sort((a, b) => a - b);
@@ -261,17 +251,13 @@ export class Partition {
     return offsets.length;
   }
 
-  /** Adds a consumer. */
   attach(consumer: Consumer, nowMs: number): void {
     this.#consumers.add(consumer);
     this.setLease(consumer, consumer.leaseMs, nowMs);
     this.refresh(consumer);
   }
 
-  /**
-   * Sets how long the leases of a consumer last, 0 for as the queue says. If that is a change, the
-   * leases that it has are renewed.
-   */
+  /** Sets a consumer's lease duration; 0 uses the queue's setting. A change renews its leases. */
   setLease(consumer: Consumer, leaseMs: number, nowMs: number): void {
     consumer.leaseMs = leaseMs;
     const { leases } = this.#messages;
@@ -279,8 +265,7 @@ export class Partition {
   }
 
   /**
-   * Ends a consumer. What it holds is ready again. `failure` is why it ended, unless that was in
-   * good order.
+   * Removes a consumer and releases its messages. `failure` is `undefined` for a graceful close.
    */
   detach(consumer: Consumer, failure: Failure | undefined, nowMs: number): void {
     this.#consumers.remove(consumer);
@@ -288,27 +273,27 @@ export class Partition {
     const { leases } = this.#messages;
     for (const offset of leases.heldBy(consumer)) {
       if (failure === undefined) this.#outcomes.return(offset, consumer, nowMs);
-      // It counts as a failure, but the message need not wait, as it was the consumer that ended.
+      // Counts as a failure, but without backoff, because it was the consumer that ended.
       else this.#outcomes.lose(offset, consumer, nowMs, failure, 0);
     }
     leases.forget(consumer);
     this.dropGone();
   }
 
-  /** Puts a consumer into the ring or takes it out, after its credit may have changed. */
+  /** Updates a consumer's membership in the ring after its credit may have changed. */
   refresh(consumer: Consumer): void {
     this.#consumers.refresh(consumer);
   }
 
-  /** Notes whether a client wants to be told when nothing is ready. */
+  /** Sets whether the client is notified when no message is ready. */
   setDraining(consumer: Consumer, draining: boolean): void {
     this.#consumers.setDraining(consumer, draining);
   }
 
   /**
-   * Acks, nacks, extends, rejects or returns deliveries, one after the other: if a delivery comes twice, the
-   * second time finds what the first has left. A consumer that is not attached holds nothing, but its
-   * repeated acks get the right answer. Sessionless leases have no `consumer`.
+   * Acks, nacks, extends, rejects or releases deliveries in order, so a duplicate sees the effect
+   * of the first. An unknown consumer has no leases, but its retried acks get the right response.
+   * Sessionless leases have no `consumer`.
    */
   settle(consumer: Consumer | undefined, request: SettleRequest, nowMs: number): Uint8Array {
     const { operation, offsets, deliveryCounts } = request;
@@ -332,7 +317,7 @@ export class Partition {
     return statuses ?? allOk(offsets.length);
   }
 
-  /** Tells whether a consumer has this very delivery. */
+  /** Whether a consumer holds exactly this delivery. */
   isHeld(consumer: Consumer, offset: number, deliveryCount: number): boolean {
     const messages = this.#messages;
     const lease = messages.leaseOf(offset);
@@ -341,9 +326,8 @@ export class Partition {
   }
 
   /**
-   * Carries out what time brings: leases end, messages are due, messages expire. About `countMax`
-   * messages, and the others stay due. Leases count only on feature level 1: before, all end at
-   * once.
+   * Processes expired leases, due messages and expired messages: about `countMax` in total, leaving
+   * the rest due. Leases count toward the limit from feature level 1; below it, all expire at once.
    */
   passTime(nowMs: number, countMax: number, countsLeases = false): number {
     let count = 0;
@@ -374,12 +358,12 @@ export class Partition {
     return count;
   }
 
-  /** Gives every lease of a consumer its full time again. Loose ones end when they were to end. */
+  /** Restarts the leases of all consumers. Sessionless leases keep their deadlines. */
   renewLeases(nowMs: number): void {
     this.#messages.leases.extendAll(nowMs);
   }
 
-  /** Takes out a message that waits. Gives `false` where it does not. */
+  /** Removes a waiting message. Returns `false` if it is not waiting. */
   removeMessage(offset: number): boolean {
     if (!this.#messages.isWaiting(offset)) return false;
     this.#outcomes.end(offset, "removed");
@@ -406,8 +390,8 @@ export class Partition {
   }
 
   /**
-   * Ends a message that waits, as another queue gets it. Says where it is in the log; `undefined` where it does not wait.
-   * The caller calls {@linkcode dropGone}.
+   * Ends a waiting message that moves to another queue. Returns its log location, or `undefined` if
+   * it is not waiting. The caller must call {@linkcode dropGone}.
    */
   takeOut(offset: number): { entryIndex: number; position: number } | undefined {
     if (!this.#messages.isWaiting(offset)) return undefined;
@@ -418,15 +402,16 @@ export class Partition {
     return { entryIndex, position };
   }
 
-  /** Forgets what is known of messages that have ended. */
+  /** Frees the state of ended messages. */
   dropGone(): void {
     const hasMoved = this.#messages.moveOn();
-    // No message is alive, so no text is needed: they would stay until others come.
+    // Without live messages, no deduplication key is needed. They would otherwise stay until others
+    // are added.
     if (this.#messages.lowOffset === this.nextOffset) this.#uniques.forgetAlive();
     this.#retention.dropGone(hasMoved);
   }
 
-  /** Sends copies on that wait, as far as there is room in the outbox. */
+  /** Moves pending fan-out copies to the outbox while it has capacity. */
   sendCopies(): void {
     this.#retention.sendCopies();
     this.dropGone();
@@ -436,16 +421,17 @@ export class Partition {
     return this.#messages.leaseOf(offset) !== NO_SLOT;
   }
 
-  /** Gives back what it has of the shard's memory. */
+  /** Releases its share of the shard's memory budgets. */
   leave(): void {
     this.#retention.leave();
     this.#uniques.leave();
   }
 
   /**
-   * Stands still from now on: nobody gets anything any more.
+   * Freezes the partition: nothing more is delivered.
    *
-   * The last lease beside a suspect may have ended just now. Then its consumer seems to have got the suspect, and has not.
+   * The last other lease of a poison candidate's consumer may have just ended. The candidate would
+   * then appear delivered although it was not.
    */
   close(nowMs: number, level: number): void {
     for (const consumer of this.consumers) {
@@ -460,8 +446,8 @@ export class Partition {
   }
 
   /**
-   * Begins to live in this shard, with all that it had in another one. Leases of consumers get their full time.
-   * `laterMs` moves the messages that wait for a date.
+   * Activates the partition in its new shard, and restarts the leases of its consumers. `laterMs`
+   * shifts the messages that have a delivery date.
    */
   arrive(nowMs: number, laterMs: number): void {
     this.renewLeases(nowMs);
@@ -470,12 +456,12 @@ export class Partition {
     this.sendCopies();
   }
 
-  /** What there is to see of it, until the next command. */
+  /** A view that is valid until the next command. */
   view(nowMs = this.#shard.nowMs): PartitionView {
     return new PartitionView(this, { ...this.#tables, sessions: this.#shard.sessions }, nowMs);
   }
 
-  /** How many deliveries there have been, with each delivery of a message counted. */
+  /** The total number of deliveries, including redeliveries. */
   get delivered(): number {
     return this.dispatcher.delivered;
   }
@@ -493,12 +479,11 @@ export class Partition {
     );
   }
 
-  /** Takes hold of the partition as it is now. */
   capture(nowMs: number): PartitionState {
     return capturePartition(this.#tables, nowMs);
   }
 
-  /** Its own part of a snapshot, where that is all there is to know of it: see `partition_table.ts`. */
+  /** Its snapshot header, if that is its entire state: see `partition_table.ts`. */
   get quietPart(): PartitionPart | undefined {
     const { growingFrom, movingTo } = this.#identity;
     if (this.consumers.size > 0 || this.#messages.count > 0) return undefined;
@@ -509,7 +494,7 @@ export class Partition {
     return parts.next().done ? part : undefined;
   }
 
-  /** Makes a partition of its own part of a snapshot, still without consumers and messages. */
+  /** Builds a partition from its snapshot header, without consumers or messages. */
   static restore(part: PartitionPart, shard: PartitionShard = NO_SHARD): Partition {
     const { id, queueId, queueName, number, paused = false, revision = 0 } = part;
     const settings = sharedSettings(part.settings);
@@ -522,12 +507,11 @@ export class Partition {
     return partition;
   }
 
-  /** Gives what fills it with the other parts of its snapshot. */
+  /** Returns a restorer for the remaining parts of its snapshot. */
   restorer(sessions: RestoredSessions): PartitionRestorer {
     return new PartitionRestorer(this.#tables, sessions);
   }
 
-  /** Checks everything that must hold between two commands. */
   checkInvariants(): void {
     const messages = this.#messages;
     messages.checkInvariants(this.consumers);
@@ -546,7 +530,7 @@ export class Partition {
     this.dispatcher.checkInvariants();
   }
 
-  /** Notes why a message is not stored, if there is a reason. */
+  /** Records a deduplicated or rejected message, if there is one. */
   #isRepeat(repeat: Repeat | undefined): boolean {
     if (repeat === undefined) return false;
     this.repeats ??= [];
@@ -555,7 +539,7 @@ export class Partition {
     return true;
   }
 
-  /** What views read, and what snapshots are made of and fill. */
+  /** The tables that views and snapshots use. */
   get #tables(): PartitionTables {
     return {
       identity: this.#identity,
@@ -570,7 +554,7 @@ export class Partition {
     };
   }
 
-  /** Its queue begins to grow, or has grown. */
+  /** Called when its queue starts or finishes growing. */
   #followGrowth(): void {
     const isGrowing = this.#identity.growingFrom !== undefined;
     this.#growth = isGrowing
@@ -585,7 +569,7 @@ export class Partition {
     if (ratePerSecond > 0 || keyRatePerSecond > 0) this.#applySettings();
   }
 
-  /** Applies a changed TTL or delay to existing messages, if the queue asks for that. */
+  /** Applies a changed TTL or delay to existing messages, if the settings enable that. */
   #applyRetroactively(before: QueueSettings, nowMs: number): void {
     const { ttlMs, delayMs, retroactiveTtl, retroactiveDelay } = this.#identity.settings;
     if (retroactiveTtl && ttlMs !== before.ttlMs) {
@@ -615,13 +599,13 @@ export class Partition {
     const { queueName, settings, growingFrom = settings.partitions } = this.#identity;
     this.isForDead = isDeadLetterQueue(queueName, settings);
     this.#messages.limitKeys(settings, this.#shard.level);
-    // An old partition of a growing queue keeps the room and the rate that it had.
+    // An old partition of a growing queue keeps its previous capacity and rate limit.
     this.#limits.set(settings, growingFrom);
     this.dispatcher.rate.set(settings, growingFrom, this.#identity.number, this.#shard.level);
     this.#retention.follow();
   }
 
-  /** Drops the oldest messages that nobody holds, until there are no more than there may be. */
+  /** Drops the oldest ready messages until the partition is within its limits. */
   #dropOldest(): void {
     const messages = this.#messages;
     while (messages.ready > 0 && this.#limits.isOverfull) {
@@ -631,7 +615,9 @@ export class Partition {
   }
 }
 
-/** Mostly all is well. Then the answers share an array, as to make one takes longer than an ack. */
+/**
+ * Shared status arrays for the common all-ok case, because allocating one costs more than an ack.
+ */
 const ALL_OK: Uint8Array[] = [];
 
 function allOk(count: number): Uint8Array {

@@ -1,9 +1,9 @@
 /**
- * A partition at one moment. The parts of a snapshot are made of it afterwards, while the partition
- * goes on.
+ * A point-in-time capture of a partition. Snapshot parts are generated from it later, while the
+ * partition keeps changing.
  *
- * Capturing it costs as much as consumers hold, and not as much as waits: leases are copied, and
- * all that waits is shared.
+ * The cost of a capture grows with the leases, not with the backlog: leases are copied, and waiting
+ * messages are shared.
  *
  * @module
  */
@@ -36,7 +36,6 @@ import type { RankHeap } from "../structures/rank_heap.ts";
 import type { Retention } from "./retention.ts";
 import type { UniqueMessages, UniquesState } from "../messages/unique_messages.ts";
 
-/** The tables of a partition. */
 export interface PartitionTables {
   readonly identity: PartitionIdentity;
   readonly ranges: MessageRanges;
@@ -49,7 +48,7 @@ export interface PartitionTables {
   readonly growth: PartitionGrowth | undefined;
 }
 
-/** What is captured of a partition. Nothing changes it afterwards. */
+/** A captured partition. Immutable. */
 export interface PartitionState {
   readonly partition: PartitionPart;
   readonly consumers: readonly ConsumerSnapshot[];
@@ -59,11 +58,10 @@ export interface PartitionState {
   readonly uniques: UniquesState;
   /** Where there is one. */
   readonly history: HistoryState | undefined;
-  /** Copies that wait. */
+  /** Pending fan-out copies. */
   readonly copies: readonly WaitingCopies[];
 }
 
-/** Takes hold of a partition as it is now. */
 export function capturePartition(tables: PartitionTables, nowMs: number): PartitionState {
   const { identity, messages, dispatcher, outcomes, retention, growth } = tables;
   const { nextOffset, freshOffset, bytesPublished, ...rest } = messages.part;
@@ -88,7 +86,7 @@ export function capturePartition(tables: PartitionTables, nowMs: number): Partit
   };
 }
 
-/** Makes the parts of a snapshot, once, each when it is asked for. */
+/** Generates the snapshot parts lazily. Can be called only once per capture. */
 export function* partsOfPartition(state: PartitionState): Generator<SnapshotPart> {
   const { consumers, ring } = state;
   const { batches, expiries, sizes } = state.ranges;
@@ -162,10 +160,13 @@ export function* partsOfPartition(state: PartitionState): Generator<SnapshotPart
   }
 }
 
-/** So many offsets are never torn apart. Older versions had them in one piece of memory. */
+/**
+ * Aligned blocks of this many offsets are never split between parts. Older versions stored them
+ * contiguously.
+ */
 const KEYED_TOGETHER = 512;
 
-/** Goes over the messages with a key in the order of their offsets, some at a time. */
+/** Yields the keyed messages in groups, sorted by offset. */
 function* keyedIn(table: MessageTable): Generator<number[]> {
   let group: number[] = [];
   let end = 0;
@@ -196,7 +197,7 @@ function* partsOfKeys({ turns, rests, rates, runs }: KeysCapture): Generator<Sna
   }
 }
 
-/** Empties a heap of keys, and gives its keys and ranks in their order, some at a time. */
+/** Empties a heap of keys, and yields its keys and ranks in order, in groups. */
 function* timesIn(heap: RankHeap): Generator<KeyTimes> {
   while (heap.size > 0) {
     const length = Math.min(heap.size, PART_LEASES_MAX);
@@ -212,7 +213,7 @@ function* timesIn(heap: RankHeap): Generator<KeyTimes> {
 
 function* partsOfHistory(state: HistoryState): Generator<SnapshotPart> {
   const { clients, ...part } = state.part;
-  // At least one part, even if no client has done anything.
+  // Emit at least one part, even without clients.
   for (let at = 0; at === 0 || at < clients.length; at += PART_LEASES_MAX) {
     yield { kind: "history", ...part, clients: clients.slice(at, at + PART_LEASES_MAX) };
   }
@@ -221,7 +222,7 @@ function* partsOfHistory(state: HistoryState): Generator<SnapshotPart> {
   for (const runs of state.replaying.runs(PART_RUNS_MAX)) yield { kind: "replaying", ...runs };
 }
 
-/** What the table knows of some messages. A delivery under way is not counted. */
+/** Reads the table rows of some messages. A delivery in progress is not counted. */
 function rowsOf(table: MessageTable, offsets: ArrayLike<number>) {
   const { length } = offsets;
   const rows = {
@@ -248,7 +249,7 @@ function waitingIn({ offset, deliveryCount, priority }: WaitingSnapshot): Waitin
   return priority?.some((one) => one > 0) ? { ...waiting, priority } : waiting;
 }
 
-/** Some messages at a time. */
+/** Splits offsets into groups that fit in a part. */
 function* groups(offsets: Iterable<number>): Generator<number[]> {
   let group: number[] = [];
   for (const offset of offsets) {

@@ -1,9 +1,10 @@
 /**
- * What a partition does while its queue is getting more partitions.
+ * The state of a partition while partitions are being added to its queue.
  *
- * An old partition is drained: the messages that were in it when the queue grew have to end. Until all old partitions are
- * drained, the new ones hold back messages with a key, as older ones of the same key may be elsewhere. They also learn
- * which texts the old ones remember.
+ * An old partition drains: the messages that it had when the queue grew must end. Until all old
+ * partitions are drained, the new ones hold back keyed messages, because older messages with the
+ * same key may be elsewhere. The new partitions also inherit the deduplication windows of the old
+ * ones.
  *
  * @module
  */
@@ -17,26 +18,24 @@ import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { RememberedText } from "../messages/remembered_texts.ts";
 import type { UniqueMessages } from "../messages/unique_messages.ts";
 
-/** The partition, while `growingFrom` says how many partitions its queue had. */
+/** The partition. Its `growingFrom` is set. */
 interface Owner {
   readonly identity: PartitionIdentity;
 }
 
-/** The fields of the growth in the partition's own part of a snapshot. */
+/** The growth fields of the partition's snapshot header. */
 type GrowthPart = Pick<PartitionPart, "drainTo" | "inheritedFrom">;
 
-/** The growth of a queue, as one of its partitions sees it. */
 export class PartitionGrowth {
   readonly #partition: Owner;
   readonly #messages: Messages;
   readonly #uniques: UniqueMessages;
   readonly #shard: Pick<PartitionShard, "nowMs" | "level">;
-  /** In an old partition: messages with lower offsets have to end. */
+  /** In an old partition: the messages below this offset must end. */
   #drainTo: number | undefined;
-  /** In a new partition: the old ones that have passed all their texts on. */
+  /** In a new partition: the old ones that have sent all their deduplication window entries. */
   readonly #inheritedFrom = new Set<number>();
 
-  /** The queue begins to grow. */
   constructor(
     partition: Owner,
     messages: Messages,
@@ -50,31 +49,31 @@ export class PartitionGrowth {
     if (!this.isNew) this.#drainTo = messages.nextOffset;
   }
 
-  /** Whether the partition is one of those that its queue is getting. */
+  /** Whether the partition is one of those being added. */
   get isNew(): boolean {
     const { number, growingFrom } = this.#partition.identity;
     return number >= growingFrom!;
   }
 
-  /** Whether other partitions wait until its messages from before the queue grew have ended. */
+  /** Whether other partitions wait for this one to drain. */
   get isToDrain(): boolean {
     return this.#drainTo !== undefined;
   }
 
   /**
-   * Whether its messages from before the queue grew have ended. Those that were published with a delay need not: they
-   * have no place in the order of their key. But a message that is unique by a text has to, as it must be found where it
-   * is.
+   * Whether its messages from before the queue grew have ended. Messages published with a delay are
+   * exempt, because they have no position in their key's order. A message with a deduplication key
+   * is not exempt, because duplicates must be detected in its partition.
    */
   get isDrained(): boolean {
     const end = this.#drainTo;
     if (end === undefined) return false;
     const messages = this.#messages;
     if (messages.lowOffset >= end) return true;
-    // The quick checks come first: the last one may go over all delayed messages.
+    // The cheap checks come first: the last one may scan all delayed messages.
     const { nowMs } = this.#shard;
     if (this.#uniques.areAliveBelow(end, nowMs)) return false;
-    // What only waits as its queue says has its place in the order of its key.
+    // A message with only the queue's default delay does have a position in its key's order.
     const { delayMs } = this.#partition.identity.settings;
     const untilMs = delayMs > 0 ? nowMs + delayMs : 0;
     const { table } = messages;
@@ -85,14 +84,17 @@ export class PartitionGrowth {
       );
   }
 
-  /** Whether it takes messages that are unique for a time: a new partition first has to know the texts of all old ones. */
+  /**
+   * Whether it accepts messages with a deduplication window. A new partition must first inherit the
+   * entries of all old ones.
+   */
   get knowsTexts(): boolean {
     return !this.isNew || this.#inheritedFrom.size === this.#partition.identity.growingFrom;
   }
 
   /**
-   * Takes over texts that an old partition remembers. After the last ones, what comes once more is late: the time of these
-   * texts may be over.
+   * Adds deduplication window entries from an old partition. Commands after the last batch are late
+   * duplicates, whose entries may have expired, and are ignored.
    */
   inherit(from: number, texts: Iterable<RememberedText>, isLast: boolean): void {
     if (!this.isNew || this.#inheritedFrom.has(from)) return;
@@ -100,7 +102,7 @@ export class PartitionGrowth {
     if (isLast) this.#inheritedFrom.add(from);
   }
 
-  /** Its fields in the partition's own part of a snapshot. */
+  /** Its fields in the partition's snapshot header. */
   get part(): GrowthPart {
     const from = this.#inheritedFrom;
     return {
@@ -109,13 +111,11 @@ export class PartitionGrowth {
     };
   }
 
-  /** Takes over the fields of the partition's own part of a snapshot. */
   restore({ drainTo, inheritedFrom = new Uint32Array() }: GrowthPart): void {
     this.#drainTo = drainTo;
     for (const number of inheritedFrom) this.#inheritedFrom.add(number);
   }
 
-  /** Checks what must hold between two commands. */
   checkInvariants(): void {
     invariant(
       this.#messages.isHolding === this.isNew && !(this.isNew && this.isToDrain),

@@ -1,5 +1,5 @@
 /**
- * How much may be in one partition, and how often its messages may be delivered: its share of what its queue may.
+ * A partition's share of its queue's size limits and rate limit.
  *
  * @module
  */
@@ -11,15 +11,15 @@ import { Rate } from "../keys/key_limits.ts";
 import type { PartitionPart } from "../format/machine_snapshot.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
-/** The limits of one partition. */
+/** The size limits of one partition. */
 export class PartitionLimits {
   readonly #messages: Messages;
-  /** Counts only where bytes are limited. */
+  /** Tracked only with a byte limit. */
   readonly #held: HeldBytes;
-  /** With so many messages, or bytes, it takes no more. */
+  /** At this many messages or bytes, publishes are rejected. */
   #fullAt = Infinity;
   #fullAtBytes = Infinity;
-  /** With more messages, or bytes, it drops the oldest. */
+  /** Above this many messages or bytes, the oldest are dropped. */
   #dropAbove = Infinity;
   #dropAboveBytes = Infinity;
 
@@ -28,7 +28,7 @@ export class PartitionLimits {
     this.#held = held;
   }
 
-  /** Follows the settings. So many partitions share the limits. */
+  /** Applies the settings, dividing the limits by `partitions`. */
   set({ maxMessages, maxBytes, overflow }: QueueSettings, partitions: number): void {
     const share = (most: number) =>
       most === 0 ? Infinity : Math.max(1, Math.floor(most / partitions));
@@ -41,37 +41,36 @@ export class PartitionLimits {
     else this.#held.end();
   }
 
-  /** Whether it takes no more messages. */
   get isFull(): boolean {
     return this.#messages.count >= this.#fullAt || this.#held.bytes >= this.#fullAtBytes;
   }
 
-  /** Whether messages have to be dropped: never the last one, however large it is. */
+  /** Whether messages must be dropped. The last message is never dropped, whatever its size. */
   get isOverfull(): boolean {
     const live = this.#messages.count;
     return live > this.#dropAbove || (this.#held.bytes > this.#dropAboveBytes && live > 1);
   }
 }
 
-/** The fields of the rate in the partition's own part of a snapshot. */
+/** The rate limit fields of the partition's snapshot header. */
 export type RatePart = Pick<PartitionPart, "rateFullAtMs" | "restsUntilMs">;
 
 const UNUSED: RatePart = {};
 
-/** How often messages of one partition may be delivered. */
+/** The delivery rate limit of one partition. */
 export class PartitionRate {
   isLimited = false;
-  /** Something waits for the rate, until then; `Infinity` where nothing does. */
+  /** When throttled messages may resume; `Infinity` if there are none. */
   restsUntilMs = Infinity;
   #perSecond = 0;
   #rate = new Rate(0, 0, 0);
-  /** When its rate is unused again, or was. */
+  /** When the rate limit is or was fully replenished. */
   #fullAtMs = 0;
 
   /**
-   * Follows the settings. So many partitions share the rate. What was used of another rate is forgotten.
+   * Applies the settings, dividing the rate by `partitions`. A changed rate resets the usage.
    *
-   * @param number Of this partition.
+   * @param number The number of this partition.
    */
   set(settings: QueueSettings, partitions: number, number: number, level: number): void {
     const { ratePerSecond, rateBurst } = settings;
@@ -89,7 +88,7 @@ export class PartitionRate {
     this.restore(UNUSED);
   }
 
-  /** Whether a message may go now. If not, the partition rests until one may. */
+  /** Whether a delivery is allowed now. If not, the partition is throttled until one is. */
   allows(nowMs: number): boolean {
     if (this.restsUntilMs < Infinity) return false;
     const untilMs = this.freeAtMs;
@@ -97,22 +96,22 @@ export class PartitionRate {
     return untilMs <= nowMs;
   }
 
-  /** When the next message may go. */
+  /** When the next delivery is allowed. */
   get freeAtMs(): number {
     return this.#rate.freeAtMs(this.#fullAtMs);
   }
 
-  /** Notes a delivery. */
+  /** Records a delivery. */
   use(nowMs: number): void {
     this.#fullAtMs = this.#rate.use(this.#fullAtMs, nowMs);
   }
 
-  /** Nothing waits for it, or what does may go. */
+  /** Ends the throttling. */
   wake(): void {
     this.restsUntilMs = Infinity;
   }
 
-  /** Lets the partition go on that had used up its rate. */
+  /** Ends the throttling if its time has passed. */
   passTime(nowMs: number): void {
     if (this.restsUntilMs <= nowMs) this.wake();
   }

@@ -1,6 +1,5 @@
 /**
- * Fills the tables of a partition from the parts of a snapshot, in the order in which a capture
- * gives them.
+ * Fills a partition's tables from the parts of a snapshot, in capture order.
  *
  * @module
  */
@@ -20,11 +19,10 @@ export interface RestoredSessions {
   get(id: number): Pick<Session, "state" | "addConsumer"> | undefined;
 }
 
-/** Fills one partition. */
 export class PartitionRestorer {
   readonly #tables: PartitionTables;
   readonly #sessions: RestoredSessions;
-  /** In the order in which they came. */
+  /** In snapshot order. */
   readonly #consumers: Consumer[] = [];
 
   constructor(tables: PartitionTables, sessions: RestoredSessions) {
@@ -32,7 +30,6 @@ export class PartitionRestorer {
     this.#sessions = sessions;
   }
 
-  /** Takes the next part. */
   take(part: PartitionContent): void {
     const { messages, consumers } = this.#tables;
     switch (part.kind) {
@@ -104,7 +101,7 @@ export class PartitionRestorer {
     for (const [at, offset] of part.offset.entries()) {
       const consumer = this.#consumerAt(part.holder[at]!);
       if (suspects.has(offset)) consumer.suspect = offset;
-      // While the consumer holds anything else, the suspect has not been delivered.
+      // While the consumer holds other messages, the poison candidate has not been delivered.
       consumer.suspectWaits = consumer.suspect !== NO_SUSPECT && consumer.held > 1;
     }
   }

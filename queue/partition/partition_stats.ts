@@ -1,5 +1,5 @@
 /**
- * What has become of the messages of a partition, in numbers.
+ * The message counts of a partition.
  *
  * @module
  */
@@ -14,39 +14,42 @@ import type { PartitionFlow } from "./message_view.ts";
 export interface PartitionStats {
   /** The id of the partition. */
   readonly partitionId: number;
-  /** Ever published. */
+  /** The total number of messages published. */
   readonly published: number;
-  /** Ever acked. */
+  /** The total number of messages acked. */
   readonly acked: number;
-  /** Ever purged. */
+  /** The total number of messages purged. */
   readonly purged: number;
-  /** Waiting for a consumer. */
+  /** Messages waiting for a consumer. */
   readonly ready: number;
-  /** Held by consumers. */
+  /** Messages leased to consumers. */
   readonly leased: number;
-  /** Bytes ever published: keys, headers and bodies. */
+  /** The total bytes published: keys, headers and bodies. */
   readonly bytesPublished: number;
-  /** Bytes of the messages that wait or are held; only of queues that have a limit of bytes. */
+  /** Bytes of waiting and leased messages. Only for queues with a byte limit. */
   readonly bytesHeld?: number;
-  /** Deliveries of messages that had been delivered before. */
+  /** The total number of redeliveries. */
   readonly redelivered: number;
-  /** Consumers there are, attached or not. */
+  /** The number of consumers, attached or not. */
   readonly consumers: number;
-  /** The offset the next published message gets. */
+  /** The offset of the next published message. */
   readonly nextOffset: number;
-  /** Waiting for a time. */
+  /** Messages waiting for their due time. */
   readonly delayed: number;
-  /** Ever moved to the dead-letter queue. */
+  /** The total number of messages dead-lettered. */
   readonly dead: number;
-  /** Ever expired, and not moved there. */
+  /** The total number of messages that expired without being dead-lettered. */
   readonly expired: number;
-  /** Ever thrown away because the queue was full, or rejected in a dead-letter queue. */
+  /**
+   * The total number of messages dropped because the queue was full, or rejected in a dead-letter
+   * queue.
+   */
   readonly dropped: number;
-  /** Not stored, as one with the same unique text was alive. */
+  /** The total number of messages that were not stored because of deduplication. */
   readonly repeated: number;
 }
 
-/** What is counted of a partition itself. */
+/** The counters that a partition stores directly. */
 interface Counted {
   readonly id: number;
   readonly settings: QueueSettings;
@@ -56,15 +59,18 @@ interface Counted {
   readonly redelivered: number;
 }
 
-/** How many messages have ended without an ack. */
+/** Counts of messages that ended without an ack. */
 type Ended = Partial<Pick<PartitionStats, "dead" | "expired" | "dropped" | "purged" | "repeated">>;
 
-/** How many are alive, and how many consumers there are. */
+/** Counts of live messages and consumers. */
 type Alive = Pick<PartitionStats, "ready" | "delayed" | "leased" | "consumers">;
 
 const NOTHING_ALIVE: Alive = { ready: 0, delayed: 0, leased: 0, consumers: 0 };
 
-/** Makes the counts of a partition. What is neither alive nor has ended otherwise was acked. */
+/**
+ * Builds a partition's stats. `acked` is derived: all messages that are not live and did not end
+ * otherwise.
+ */
 export function statsOf(
   { id, settings, nextOffset, bytesPublished, bytesHeld = 0, redelivered }: Counted,
   { dead = 0, expired = 0, dropped = 0, purged = 0, repeated = 0 }: Ended,
@@ -91,7 +97,7 @@ export function statsOf(
   return settings.maxBytes === 0 ? stats : { ...stats, bytesHeld };
 }
 
-/** Picks those counts by which it can be seen how a partition fares. */
+/** Selects the counts used for monitoring. */
 export function flowOf(
   { published, acked, dead, ready, leased, delayed, consumers }: PartitionStats,
   delivered = 0,

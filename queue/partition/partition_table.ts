@@ -1,9 +1,9 @@
 /**
  * The partitions of a shard, by id.
  *
- * Of very many partitions most are **quiet**: nobody consumes, and no message is alive. All there is to know
- * of such a partition is its own part of a snapshot, which takes a tenth of the memory. So that part is kept,
- * and a command that needs the partition makes it anew.
+ * With many partitions, most are **idle**: they have no consumers and no live messages. The
+ * snapshot header of such a partition is its entire state, and takes a tenth of the memory. The
+ * table keeps only that header, and rebuilds the partition when a command needs it.
  *
  * @module
  */
@@ -17,11 +17,10 @@ import { flowOf, type PartitionStats, statsOf } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { sharedSettings } from "../format/settings.ts";
 
-/** The partitions that live in a shard. */
 export class PartitionTable {
-  /** In the order in which they were created here. */
+  /** In the order of their creation in this shard. */
   readonly #partitions = new Map<number, Partition | PartitionPart>();
-  /** Those that are not quiet, in no order that matters. */
+  /** The partitions that are not idle. The order is not significant. */
   readonly #busy = new Set<Partition>();
   readonly #restore: (part: PartitionPart) => Partition;
 
@@ -42,32 +41,30 @@ export class PartitionTable {
     return this.#busy;
   }
 
-  /** Finds a partition, unless it is quiet. */
+  /** Returns a partition, unless it is idle. */
   findBusy(id: number): Partition | undefined {
     const found = this.#partitions.get(id);
     return found instanceof Partition ? found : undefined;
   }
 
-  /** Finds a partition to look at. If it is quiet, it stays so. */
+  /** Returns a partition for reading, without waking it. */
   look(id: number): Partition | undefined {
     const found = this.#partitions.get(id);
     return found === undefined || found instanceof Partition ? found : this.#restore(found);
   }
 
-  /** Tells what a partition is: its ids, its queue and the settings of that. */
   identity(id: number): PartitionIdentity | undefined {
     const found = this.#partitions.get(id);
     return found instanceof Partition ? found.identity : found;
   }
 
-  /** Counts the messages of a partition. */
   stats(id: number): PartitionStats | undefined {
     const found = this.#partitions.get(id);
     if (found === undefined) return undefined;
     return found instanceof Partition ? found.stats() : statsOf(found, found);
   }
 
-  /** Counts what has gone through each partition, and is in it, but for those to which nothing was ever published. */
+  /** The counters of each partition, except those that never had a message. */
   *flows(): Generator<readonly [id: number, flow: PartitionFlow]> {
     for (const [id, one] of this.#partitions) {
       if (!(one instanceof Partition) && one.nextOffset === 0) continue;
@@ -75,19 +72,19 @@ export class PartitionTable {
     }
   }
 
-  /** All partitions to look at, in the order in which they were created here. */
+  /** All partitions for reading, in the order of their creation in this shard. */
   all(): IteratorObject<Partition, undefined> {
     return this.#partitions.keys().map((id) => this.look(id)!);
   }
 
-  /** Finds a partition, and keeps all of it until it is hushed. */
+  /** Returns a partition, and keeps it in memory until `hush`. */
   wake(id: number): Partition | undefined {
     const partition = this.look(id);
     if (partition !== undefined && !this.#busy.has(partition)) this.put(partition);
     return partition;
   }
 
-  /** Adds a partition, or puts it in the place of what was kept while it was quiet. */
+  /** Adds a partition, or replaces its idle form. */
   put(partition: Partition): void {
     const { id } = partition.identity;
     invariant(this.findBusy(id) === undefined, "A partition is there once");
@@ -95,7 +92,6 @@ export class PartitionTable {
     this.#busy.add(partition);
   }
 
-  /** Adds a new partition. */
   create(identity: PartitionIdentity): void {
     const nothing = {
       nextOffset: 0,
@@ -105,18 +101,18 @@ export class PartitionTable {
       delivered: 0,
     };
     this.keep({ kind: "partition", ...identity, ...nothing });
-    // It has a history from the beginning.
+    // Its history must start at its creation.
     if (identity.settings.historyMs > 0) this.wake(identity.id);
   }
 
-  /** Adds a partition of a snapshot, of which nothing else is known. */
+  /** Adds a partition in its idle form, from a snapshot header. */
   keep(part: PartitionPart): void {
     this.#partitions.set(part.id, { ...part, settings: sharedSettings(part.settings) });
-    // While its queue is growing, or it is moving, it has to be asked now and then.
+    // A growing or moving partition is polled, so it cannot be idle.
     if (part.growingFrom !== undefined || part.movingTo !== undefined) this.wake(part.id);
   }
 
-  /** Keeps only what there is to know of a partition, if it is quiet. */
+  /** Reduces a partition to its snapshot header, if it is idle. */
   hush(partition: Partition): boolean {
     const { quietPart } = partition;
     if (quietPart === undefined) return false;
@@ -130,7 +126,6 @@ export class PartitionTable {
     this.#busy.delete(partition);
   }
 
-  /** Takes hold of all partitions as they are now. */
   capture(nowMs: number): (PartitionState | PartitionPart)[] {
     return Array.from(
       this.#partitions.values(),
@@ -138,7 +133,7 @@ export class PartitionTable {
     );
   }
 
-  /** Checks that each partition is found by its id. */
+  /** Checks that each partition is stored under its id. */
   checkInvariants(isDeleted: (id: number) => boolean): void {
     let busy = 0;
     for (const [id, one] of this.#partitions) {

@@ -1,6 +1,6 @@
 /**
- * What there is to see of a partition, for clients, people and tools: its messages, who holds them, what
- * they wait for, and what happened to them.
+ * A read-only view of a partition for clients and tools: its messages, their lease holders, what
+ * blocks them, and their history.
  *
  * @module
  */
@@ -37,7 +37,7 @@ import type { RememberedText } from "../messages/remembered_texts.ts";
 import type { TextTime, UniqueMessages } from "../messages/unique_messages.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
-/** So many messages are looked at in one go, those with other keys included. */
+/** The maximum number of messages per scan, including those with other keys. */
 const STEPS_MAX = 16_384;
 
 const ALL_KEYS: KeyRange = { place: 0, count: Infinity };
@@ -46,7 +46,7 @@ const HAPPENING_NAMES = new Map<number, HappeningName>(
   Object.entries(HappeningKind).map(([name, kind]) => [kind, name as HappeningName]),
 );
 
-/** What a partition says of itself. */
+/** The partition members that the view reads. */
 interface VisiblePartition {
   readonly identity: PartitionIdentity;
   readonly consumers: ReadonlySet<Consumer>;
@@ -67,12 +67,12 @@ export interface VisibleTables {
   readonly sessions: PartitionShard["sessions"];
 }
 
-/** A partition at this moment: good until the next command. */
+/** A view of a partition, valid until the next command. */
 export class PartitionView {
   readonly #partition: VisiblePartition;
   readonly #tables: VisibleTables;
   readonly #nowMs: number;
-  /** By the hashes of keys: what holds them back. Found out for all keys when somebody asks. */
+  /** What blocks each key, by hash. Computed for all keys on first use. */
   #leased: ReadonlyMap<number, KeyBlockView> | undefined;
   #returned: ReadonlyMap<number, KeyBlockView> | undefined;
 
@@ -82,48 +82,47 @@ export class PartitionView {
     this.#nowMs = nowMs;
   }
 
-  /** Its ids, its queue and the settings of its queue. */
   get identity(): PartitionIdentity {
     return this.#partition.identity;
   }
 
-  /** Counts its messages. */
   stats(): PartitionStats {
     return this.#partition.stats();
   }
 
-  /** For how long the unique text of a message counts from now on; `undefined` if it does not any more. */
+  /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */
   textTimeOf(offset: number, text: string): TextTime | undefined {
     return this.#tables.uniques.timeOf(offset, text, this.identity.number, this.#nowMs);
   }
 
-  /** When a message expires, by the time of the log; `Infinity` for never. */
+  /** When a message expires, in log time; `Infinity` for never. */
   expiryOf(offset: number): number {
     return this.#tables.ranges.expiries.at(offset);
   }
 
-  /** The texts that are unique for a time. They stay as they are, whatever happens. */
+  /** A capture of the deduplication window entries, unaffected by later commands. */
   texts(): Iterable<RememberedText> {
     return this.#partition.capture(this.#nowMs).uniques.remembered?.entries() ?? [];
   }
 
-  /** Counts what has gone through it, and what is in it. */
   flow(): PartitionFlow {
     return flowOf(this.stats(), this.#partition.delivered);
   }
 
-  /** The log index of the oldest entry that it needs, `undefined` where it needs none. */
+  /** The oldest log entry that it needs, if any. */
   get firstEntryIndex(): number | undefined {
     return this.#partition.firstEntryIndex;
   }
 
-  /** The oldest message that is alive. */
+  /** The oldest live message. */
   get oldest(): MessagePlace | undefined {
     const { lowOffset, nextOffset } = this.#tables.messages;
     return lowOffset === nextOffset ? undefined : this.#placeOf(lowOffset);
   }
 
-  /** Looks only at the head of each list of ready messages, so the cost does not grow with the backlog. */
+  /**
+   * Reads only the head of each list of ready messages, so the cost does not grow with the backlog.
+   */
   get longestWait(): LongestWait {
     const { readyHeads, table } = this.#tables.messages;
     let [oldest, requeuedAtMs] = [Infinity, Infinity];
@@ -135,25 +134,24 @@ export class PartitionView {
     return { published: oldest === Infinity ? undefined : this.#placeOf(oldest), requeuedAtMs };
   }
 
-  /** Describes its consumers, in the order in which they first attached. */
+  /** Its consumers, in order of first attachment. */
   consumers(countMax = Infinity): ConsumerInfo[] {
     const { consumers } = this.#partition;
     return consumers.values().take(countMax).map((consumer) => this.#info(consumer)).toArray();
   }
 
-  /** Describes a consumer, if it is attached here. */
   consumer(sessionId: number, consumerId: number): ConsumerInfo | undefined {
     const consumer = this.#find(sessionId, consumerId);
     return consumer && this.#info(consumer);
   }
 
-  /** Lists what a consumer holds, in the order of the offsets; nothing where it is not attached here. */
+  /** A consumer's leases, sorted by offset; empty for an unknown consumer. */
   leases(sessionId: number, consumerId: number): HeldMessage[] {
     const consumer = this.#find(sessionId, consumerId);
     return consumer === undefined ? [] : this.heldBy(consumer);
   }
 
-  /** Lists what was delivered to a consumer and is not settled, in the order of the offsets. */
+  /** The messages delivered to a consumer and not yet settled, sorted by offset. */
   heldBy(consumer: Consumer): HeldMessage[] {
     const { messages } = this.#tables;
     return messages.leases.heldBy(consumer)
@@ -164,7 +162,7 @@ export class PartitionView {
       }));
   }
 
-  /** Tells whether a message is ready, delayed or leased; `undefined` where it is neither. */
+  /** Whether a message is ready, delayed or leased; `undefined` if it is not live. */
   stateOf(offset: number): LiveState | undefined {
     const { messages } = this.#tables;
     if (!messages.has(offset)) return undefined;
@@ -173,7 +171,7 @@ export class PartitionView {
     return state === MessageState.delayed ? "delayed" : "ready";
   }
 
-  /** Looks at messages that are alive. */
+  /** Scans the live messages. */
   look({ fromOffset, state, key, priority, messagesMax, offsetsMax }: LookOptions): MessagesSeen {
     const { lowOffset, nextOffset } = this.#tables.messages;
     const first = Math.max(fromOffset, lowOffset);
@@ -195,8 +193,8 @@ export class PartitionView {
   }
 
   /**
-   * Lists messages that are needed, in the order of their offsets: those that are alive, those that were acked and are
-   * kept by the history, and those whose copies wait.
+   * The messages that are still needed, sorted by offset: live, retained by the history, or with
+   * pending fan-out copies.
    */
   needed(fromOffset: number, countMax: number): MessagePlace[] {
     const live = this.#tables.messages.offsets(fromOffset).take(countMax);
@@ -206,7 +204,7 @@ export class PartitionView {
       .map((offset) => this.#placeOf(offset));
   }
 
-  /** Looks at one message that is alive, or that was acked and is kept by the history. */
+  /** Returns a message that is live, or acked and retained by the history. */
   find(offset: number): MessageView | undefined {
     const [live] = this.look({ fromOffset: offset, messagesMax: 1, offsetsMax: 1 }).messages;
     if (live?.offset === offset) return live;
@@ -216,17 +214,16 @@ export class PartitionView {
     return { ...this.#placeOf(offset), state: "acked", deliveryCount };
   }
 
-  /** Counts the keys that wait, or some of them; `undefined` where keys mean nothing. */
+  /** Counts the waiting keys in a range; `undefined` if the queue ignores keys. */
   keyCounts(range: KeyRange = ALL_KEYS): SomeKeyCounts | undefined {
     return this.#tables.messages.keyed?.counts(this.#nowMs, range);
   }
 
-  /** What its history holds, where it has one. */
   get history(): HistoryReport | undefined {
     return this.#partition.history?.report;
   }
 
-  /** Tells what happened to a message, as far as the history reaches; `undefined` where there is none. */
+  /** The retained events of a message; `undefined` if the partition has no history. */
   historyOf(offset: number): MessageHistory | undefined {
     const { history } = this.#partition;
     if (history === undefined) return undefined;
@@ -247,12 +244,12 @@ export class PartitionView {
     return { sinceMs: history.report.sinceMs, happenings };
   }
 
-  /** Takes hold of its state, and gives the parts of a snapshot, also while commands are applied. */
+  /** Captures its state. The parts can be read while further commands are applied. */
   capture(): Generator<SnapshotPart> {
     return partsOfPartition(this.#partition.capture(this.#nowMs));
   }
 
-  /** Goes over messages that are kept for something else than a delivery, ascending. */
+  /** Yields the offsets retained for replay or fan-out, ascending. */
   *#keptFrom(
     from: number,
     keeper: { nextKept(from: number, end: number): number } | undefined,
@@ -276,7 +273,9 @@ export class PartitionView {
     return { sessionId, clientName, consumerId, prefetch, held, heldSinceMs, receiving };
   }
 
-  /** Whether a message may have the key with a hash. Only where keys take turns is the key known. */
+  /**
+   * Whether a message may have the key with this hash. Keys are known only with round-robin by key.
+   */
   #mayHaveKey(offset: number, hash: number): boolean {
     if (hash === NO_KEY) return true;
     const known = this.#tables.messages.table.hashOf(offset);
@@ -310,7 +309,7 @@ export class PartitionView {
     return { sessionId, consumerId, sinceMs: endsAtMs - leases.durationAt(slot), endsAtMs };
   }
 
-  /** What a ready message waits for, besides a consumer. */
+  /** What blocks a ready message, other than a lack of consumers. */
   #blockOf(offset: number): KeyBlockView | undefined {
     const { messages } = this.#tables;
     if (messages.isHeldBack(offset)) return { by: "growing" };
@@ -325,7 +324,7 @@ export class PartitionView {
     return blocks.get(messages.table.hashOf(offset));
   }
 
-  /** A message of the same key goes first. */
+  /** The block caused by an earlier message with the same key. */
   #waitFor(offset: number): KeyBlockView {
     const { table } = this.#tables.messages;
     const untilMs = table.dueMsOf(offset);
@@ -334,13 +333,13 @@ export class PartitionView {
       : { by: "returned", offset, untilMs };
   }
 
-  /** Whether the queue has reached its rate. */
+  /** The block caused by the queue's rate limit, if any. */
   get #blockOfQueue(): KeyBlockView | undefined {
     const untilMs = this.#partition.dispatcher.rate.freeAtMs;
     return untilMs > this.#nowMs ? { by: "rate", untilMs, ofQueue: true } : undefined;
   }
 
-  /** Of each key, the message that has been with a consumer longest. */
+  /** For each key, the message that has been leased longest. */
   #longestHeld(): ReadonlyMap<number, KeyBlockView> {
     const { table, leases } = this.#tables.messages;
     const longest = new Map<number, KeyBlockView & { readonly by: "leased" }>();
@@ -354,7 +353,7 @@ export class PartitionView {
     return longest;
   }
 
-  /** Of each key, the delayed message that is due last. */
+  /** For each key, the delayed message that is due last. */
   #lastToReturn(offsets: Iterable<number>): ReadonlyMap<number, KeyBlockView> {
     const { table } = this.#tables.messages;
     const last = new Map<number, KeyBlockView & { readonly by: "returned" }>();

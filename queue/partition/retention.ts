@@ -1,8 +1,9 @@
 /**
- * What a partition keeps of messages that have ended.
+ * What a partition retains of ended messages.
  *
- * The history can bring acked messages back, and copies for other queues may still wait. Both need to know where such a
- * message is in the log, and that its entry stays there. All else about ended messages is forgotten.
+ * The history can replay acked messages, and fan-out copies may still be pending. Both need the
+ * message's log location, and its entry must stay in the log. All other state of ended messages is
+ * freed.
  *
  * @module
  */
@@ -15,12 +16,10 @@ import type { IsNeeded, MessageRanges } from "../messages/message_ranges.ts";
 import type { Messages } from "../messages/messages.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 
-/** The partition whose messages these were. */
 interface Owner {
   readonly identity: PartitionIdentity;
 }
 
-/** What one partition keeps. */
 export class Retention {
   readonly #partition: Owner;
   readonly #shard: PartitionShard;
@@ -41,27 +40,27 @@ export class Retention {
     this.#messages = messages;
   }
 
-  /** Where the settings ask for a history, or some of its messages are still being brought back. */
+  /** Set while history is enabled, or a replay is in progress. */
   get history(): History | undefined {
     return this.#history;
   }
 
-  /** Where its queue feeds others, or some copies still wait. */
+  /** Set while the queue has fan-out targets, or copies are pending. */
   get copies(): Copies | undefined {
     return this.#copies;
   }
 
-  /** Gives the history, and begins one where there is none. */
+  /** Returns the history, creating it if needed. */
   beginHistory(): History {
     return this.#history ??= new History(this.#shard, () => this.#dropUnneeded());
   }
 
-  /** Gives the copies, and begins with them where there are none. */
+  /** Returns the fan-out state, creating it if needed. */
   beginCopies(): Copies {
     return this.#copies ??= new Copies(this.#shard.outbox);
   }
 
-  /** Follows the settings of the queue. */
+  /** Applies the queue's settings. */
   follow(): void {
     const { identity } = this.#partition;
     const { historyMs, feeds } = identity.settings;
@@ -72,12 +71,12 @@ export class Retention {
     this.#endWhatIsOver();
   }
 
-  /** Forgets what has fallen out of the window of the history, and brings messages back that somebody replays. */
+  /** Evicts expired history events, and advances a replay. */
   passTime(countMax: number): number {
     if (this.#history === undefined) return 0;
     this.#history.passTime();
     const { queueName: queue, number: partition } = this.#partition.identity;
-    // More messages may have expired than one command may end.
+    // `countMax` is negative if expiry already exceeded the limit per command.
     const count = this.#history.feed(Math.max(0, countMax), (offset) => {
       const { entryIndex, position } = this.#locate(offset);
       return this.#shard.outbox.revive({ queue, partition }, offset, entryIndex, position);
@@ -86,13 +85,15 @@ export class Retention {
     return count;
   }
 
-  /** Sends copies on that wait, as far as there is room in the outbox. */
+  /** Moves pending fan-out copies to the outbox while it has capacity. */
   sendCopies(): void {
     this.#copies?.sendOn((offset) => this.#locate(offset));
     this.#endWhatIsOver();
   }
 
-  /** Forgets what nobody will ask for any more. `hasMoved` says whether the oldest messages that were alive have ended. */
+  /**
+   * Frees state that is no longer needed. `hasMoved` is whether the lowest live offset advanced.
+   */
   dropGone(hasMoved: boolean): void {
     const history = this.#history;
     const copies = this.#copies;
@@ -101,12 +102,11 @@ export class Retention {
     if (this.#ranges.hasGaps(this.#messages.count + keptCount)) this.#dropGaps();
   }
 
-  /** Gives back what it has of the shard's memory. */
+  /** Releases its share of the shard's memory budget. */
   leave(): void {
     this.#history?.leave();
   }
 
-  /** Checks what must hold between two commands. */
   checkInvariants(): void {
     const messages = this.#messages;
     const { nextOffset } = messages;
@@ -120,27 +120,27 @@ export class Retention {
     );
   }
 
-  /** Finds a message in the log. It is good until the next search. */
+  /** Returns a message's log location, valid until the next lookup. */
   #locate(offset: number): Pick<MessagePlace, "entryIndex" | "position"> {
     const { batches } = this.#ranges;
     batches.locate(offset);
     return batches;
   }
 
-  /** Ends what is not wanted any more, and keeps nothing. */
+  /** Discards the history and the fan-out state once they are disabled and empty. */
   #endWhatIsOver(): void {
     if (this.#history?.isOver) this.#history = undefined;
     if (this.#copies?.isOver) this.#copies = undefined;
     this.#dropUnneeded();
   }
 
-  /** Forgets where messages are in the log that nobody will ask for any more. */
+  /** Drops the log locations that are no longer needed. */
   #dropUnneeded(): void {
     const { lowOffset, nextOffset } = this.#messages;
     this.#ranges.dropBelow(lowOffset, this.#keptOffset, nextOffset);
   }
 
-  /** Forgets what is known of ranges without a message that is needed. */
+  /** Drops the ranges that contain no needed message. */
   #dropGaps(): void {
     const messages = this.#messages;
     const known = Float64Array.from([
@@ -158,7 +158,7 @@ export class Retention {
     this.#ranges.dropGaps(isNeeded, messages.nextOffset);
   }
 
-  /** The lowest offset whose place in the log is needed. */
+  /** The lowest offset whose log location is needed. */
   get #keptOffset(): number {
     const { lowOffset } = this.#messages;
     const keptOffset = this.#history?.lowestKept(lowOffset) ?? lowOffset;

@@ -1,14 +1,13 @@
 /**
- * What happens to the messages of a shard, counted for those who watch it. These counts are no part of the state: they
- * begin at 0 in every process, and never go down when a queue is deleted.
+ * Counters of a shard's message events, for monitoring. They are not replicated state: they start
+ * at 0 in every process, and do not decrease when a queue is deleted.
  *
  * @module
  */
 
-/** Messages in queues for dead letters do not count here: they were counted in the queue where they died. */
+/** Excludes messages in dead-letter queues, which were counted in their source queue. */
 export class Tally {
   published = 0;
-  /** Deliveries of messages that had been delivered before. */
   redelivered = 0;
   acked = 0;
   dead = 0;
@@ -16,5 +15,5 @@ export class Tally {
   dropped = 0;
 }
 
-/** For what nobody wants to know. */
+/** A sink for counts that are never read. */
 export const UNREAD: Tally = new Tally();
