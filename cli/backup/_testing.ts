@@ -1,5 +1,5 @@
 /**
- * For tests: what is in a backup.
+ * Test helper that reads the contents of a backup.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { BackupReader } from "../../broker/backup/backup_reader.ts";
 import { decodeMessage, decodeUtf8, messageBoundsIn } from "../../wire/mod.ts";
 
-/** Reads the messages in a backup that wait, are leased, or are on their way. */
+/** Returns the bodies of the waiting, leased and in-transfer messages in a backup. */
 export async function textsIn(bytes: Uint8Array): Promise<string[]> {
   const backup = await BackupReader.open([bytes], "a backup");
   const positions = backup.machines.map(() => new Map<number, number[]>());

@@ -1,5 +1,5 @@
 /**
- * What is in the file of a backup, for people and programs.
+ * Summarizes the contents of a backup file, for text and JSON output.
  *
  * @module
  */
@@ -8,7 +8,6 @@ import { BackupFileError, BackupReader } from "../../broker/backup/backup_reader
 import type { QueueInfo } from "../../queue/mod.ts";
 import { CommandError } from "../terminal/failures.ts";
 
-/** A queue as a backup has it. */
 export interface QueueContents {
   readonly name: string;
   readonly partitions: number;
@@ -18,7 +17,6 @@ export interface QueueContents {
   readonly schedules: number;
 }
 
-/** All of a backup. */
 export interface BackupContents {
   readonly program: string;
   readonly takenAt: string;
@@ -26,16 +24,16 @@ export interface BackupContents {
   readonly shards: number;
   /** Sorted by name. */
   readonly queues: readonly QueueContents[];
-  /** Messages that had left one queue, and were not in the next one. */
+  /** Messages in transfer between two queues. */
   readonly onTheirWay: number;
   readonly users: number;
 }
 
 /**
- * Reads a backup to its end, and so finds out whether it is whole.
+ * Reads a backup to the end, which verifies its integrity.
  *
- * @param name What errors call it.
- * @throws {CommandError} If it is not whole, or no backup.
+ * @param name The name of the backup in error messages.
+ * @throws {CommandError} If the input is damaged, truncated or not a backup.
  */
 export async function readContents(
   source: AsyncIterable<Uint8Array>,

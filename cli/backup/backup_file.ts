@@ -9,7 +9,7 @@ import { CommandError } from "../terminal/failures.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 
 export interface BackupFile {
-  /** The name that messages use. */
+  /** The name of the backup in error messages. */
   readonly name: string;
   readonly bytes: ReadableStream<Uint8Array>;
   /** Only a regular file can be read a second time. */

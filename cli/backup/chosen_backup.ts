@@ -1,5 +1,5 @@
 /**
- * What somebody wants to have back of a backup, ready to be brought into a cluster.
+ * Selects the parts of a backup to restore.
  *
  * @module
  */
@@ -9,11 +9,12 @@ import { Restorer } from "../../broker/restore/restoration.ts";
 import type { RestoreChoice } from "../../broker/restore/restore_plan.ts";
 
 /**
- * Reads a backup as far as its messages.
+ * Reads a backup up to the start of its messages.
  *
- * @param name What errors call it.
- * @throws {BackupFileError} If it is no backup, damaged, cut off, or of a later version.
- * @throws {RestoreChoiceError} If it does not have what is wanted.
+ * @param name The name of the backup in error messages.
+ * @throws {BackupFileError} If the input is not a backup, is damaged or truncated, or has a newer
+ *   format.
+ * @throws {RestoreChoiceError} If the backup does not contain the selection.
  */
 export async function readChosen(
   source: AsyncIterable<Uint8Array>,

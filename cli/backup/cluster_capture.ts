@@ -1,8 +1,8 @@
 /**
- * The states of all shards of a cluster at one moment, as one node reads them from its own replicas.
+ * Captures a consistent state of all shards, which one node reads from its local replicas.
  *
- * `broker/backup/shard_backups.ts` says how these states come to fit together. If a leader changes in between, or a queue is
- * just changing over to another shard, all begins anew.
+ * `broker/backup/shard_backups.ts` explains how the states are kept consistent. The capture
+ * restarts if a leader changes or a queue is switching to another shard.
  *
  * @module
  */
@@ -15,44 +15,42 @@ import { ErrorCode, type ReplyTo } from "../../wire/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 
-/** The next bytes of the state of a shard, or of its log. */
+/** A chunk of a shard's state or log. */
 export type CapturedPiece = ReplyTo<"readCapture">;
 
 type Captured = ReplyTo<"captureState">;
 
-/** What to back up, and how long to try. */
 export interface CaptureOptions {
-  /** Names and patterns of queues; none for all. */
+  /** Queue names and patterns. Empty means all queues. */
   readonly queues: readonly string[];
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
-/** Marks are random numbers up to this one, so that two backups do not share one. */
+/** Upper bound of the random marks, large enough that two backups do not collide. */
 const markMax = 2 ** 52;
 
-/** The leaders wait for two seconds at most. */
+/** Must stay below two seconds, the longest that a leader holds its shard. */
 const holdMs = 1_500;
 
-/** A pause before the next attempt. */
+/** Delay between attempts. */
 const pauseMs = 250;
 
-/** How many pieces are asked for before the first of them has come. */
+/** Number of read requests kept in flight. */
 const piecesUnderWay = 3;
 
-/** These will not pass. */
+/** Errors that are not worth retrying. */
 const lasting: ReadonlySet<number> = new Set([
   ErrorCode.permissionDenied,
   ErrorCode.loginFailed,
   ErrorCode.loginRequired,
 ]);
 
-/** Captured states, which the node keeps until they have been read, or the connection ends. */
+/** Captured shard states. The node keeps them until they are read or the connection closes. */
 export class ClusterCapture {
   readonly clusterId: string;
-  /** When the states were captured. */
   readonly takenMs: number;
-  /** How long the cluster put off what its shards ask of each other. */
+  /** How long the cluster deferred requests between shards. */
   readonly heldMs: number;
   readonly #connection: Connection;
   readonly #mark: number;
@@ -73,9 +71,10 @@ export class ClusterCapture {
   }
 
   /**
-   * Captures the states.
+   * Captures the states, retrying until the timeout.
    *
-   * @throws {CommandError} If a queue does not arrive, or the cluster does not answer, in time.
+   * @throws {CommandError} If a queue move does not finish, or the cluster does not respond, in
+   *   time.
    */
   static async take(core: ClientCore, options: CaptureOptions): Promise<ClusterCapture> {
     const { clock } = core.runtime;
@@ -104,7 +103,7 @@ export class ClusterCapture {
     }
   }
 
-  /** Gives the reason if that did not work. */
+  /** Returns the capture, or the reason why this attempt failed. */
   static async #attempt(
     core: ClientCore,
     { queues, signal }: CaptureOptions,
@@ -115,7 +114,7 @@ export class ClusterCapture {
     const wanted = { kind: "captureState", mark, ...(queues.length > 0 && { queues }) } as const;
     const states = Promise.all(shards.map(({ id }) => connection.request(wanted, id)));
     states.catch(() => {});
-    // A node takes requests in order. When it answers this one, it waits for the mark.
+    // A node handles requests in order, so this response means that it is waiting for the mark.
     await connection.request({ kind: "ping" }, 0);
     const { clock } = core.runtime;
     const beganMs = clock.monotonic();
@@ -141,7 +140,7 @@ export class ClusterCapture {
     return this.#states.length;
   }
 
-  /** The highest feature level of a shard. */
+  /** The highest feature level of any shard. */
   get level(): number {
     return Math.max(...this.#states.map(({ level }) => level));
   }
@@ -150,12 +149,12 @@ export class ClusterCapture {
     return this.#states[0]!.queues!;
   }
 
-  /** Messages that wait or are leased. */
+  /** Number of waiting and leased messages. */
   get messageCount(): number {
     return this.#states.reduce((sum, { messages }) => sum + messages, 0);
   }
 
-  /** Reads the state of a shard, or the entries of its log that the state needs. */
+  /** Reads a shard's state, or the log entries that the state references. */
   async *read(shard: number, what: "state" | "entries"): AsyncGenerator<CapturedPiece, void> {
     const ask = () => {
       const piece = this.#connection.request(

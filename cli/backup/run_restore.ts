@@ -34,7 +34,10 @@ export interface RestoreOptions {
   onProgress(): void;
 }
 
-/** Restores all planned queues or none. A {@linkcode CommandError} says which state the cluster was left in. */
+/**
+ * Restores all planned queues or none. On failure, the {@linkcode CommandError} reports the state
+ * in which the cluster was left.
+ */
 export async function runRestore(
   client: Client,
   restorer: Restorer,
@@ -146,7 +149,7 @@ async function deleteAndRestore(
     } catch (error) {
       if (!replace || !hasCode(error, ErrorCode.queueExists)) throw error;
     }
-    // A publisher or a dead letter has created it again.
+    // A publish or a dead letter has recreated the queue.
     await client.deleteQueue(queue.name);
   }
 }

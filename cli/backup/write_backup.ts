@@ -1,5 +1,5 @@
 /**
- * Writes the file of a backup, as the node gives what it has captured.
+ * Streams a capture from a node into a backup file.
  *
  * @module
  */
@@ -9,11 +9,10 @@ import { version } from "../../broker/common/version.ts";
 import type { CapturedPiece, ClusterCapture } from "./cluster_capture.ts";
 
 /**
- * Writes all of it.
+ * Writes a complete backup to `sink`.
  *
- * @param queues Names and patterns by which its queues were chosen; none for all.
- * @param sink Takes the next bytes.
- * @param told Hears how far it is.
+ * @param queues The names and patterns that selected the queues. Empty means all queues.
+ * @param told Progress callback, called after each piece.
  */
 export async function writeBackup(
   capture: ClusterCapture,
