@@ -1,6 +1,6 @@
 /**
- * Where a workload is measured: the cluster, with connections and queues that are removed afterwards. It
- * times the measurement, watches the nodes, and does harm to them if that is wanted.
+ * The environment of a benchmark run. It owns the connections and queues and removes them
+ * afterward. It also times the run, meters the nodes and injects faults on request.
  *
  * @module
  */
@@ -14,54 +14,48 @@ import { type FaultKind, harmLeader } from "./faults.ts";
 import type { BenchLoad } from "./load.ts";
 import { NodeMeter, type NodesUsage } from "./node_meter.ts";
 
-/** A queue that was made for a measurement. */
 export interface ArenaQueue {
   readonly name: string;
-  /** Number of its first partition, counted over all queues of the arena. */
+  /** Index of the queue's first partition, counted across all queues of the arena. */
   readonly firstPartition: number;
 }
 
-/** The cluster, and what to do during the measurement. */
 export interface ArenaOptions {
   readonly servers: readonly string[];
-  /** How clients log in, and encrypt. */
+  /** Client credentials and TLS settings. */
   readonly access: ClientAccess;
-  /** Only a temporary cluster, which may be harmed. */
+  /** Set only for a temporary cluster, the only kind that allows fault injection. */
   readonly cluster: LocalCluster | undefined;
-  /** The process of each node at the moment, as far as they can be seen. */
+  /** Returns the current process ID of each node, where known. */
   readonly pids: () => readonly (number | undefined)[];
   readonly checker?: Checker | undefined;
-  /** Faults in the middle of the measurement, in turn; empty where there shall be none. */
+  /** Faults to inject in rotation during the measurement. Empty means none. */
   readonly faultKinds: readonly FaultKind[];
-  /** How long a client tries to connect, and how long a request may take. */
+  /** Timeout for connecting and for each request. */
   readonly timeoutMs: number;
-  /** Stops everything. */
   readonly signal: AbortSignal;
 }
 
-/** How long a client may take to say goodbye. */
+/** Timeout for closing a client gracefully. */
 const closeMs = 10_000;
-/** Queues are made and removed a few at a time. */
+/** Queues are created and deleted this many at a time. */
 const queuesAtOnce = 64;
 
-/** Where one run takes place. */
 export class Arena implements AsyncDisposable {
-  /** Messages that are done, for the progress line. */
+  /** Completed messages, for the progress line. */
   done = 0;
   readonly servers: readonly string[];
   readonly checker: Checker | undefined;
   readonly signal: AbortSignal;
-  /** Which faults are wanted. */
   readonly faultKinds: readonly FaultKind[];
-  /** What the nodes used in the time that counts, where they can be seen. */
+  /** Resource usage of the nodes during the timed phase, if available. */
   usage: NodesUsage | undefined;
-  /** Faults in the time that counts. */
+  /** Faults injected during the timed phase. */
   faults: Partial<Record<FaultKind, number>> = {};
   readonly #options: ArenaOptions;
   readonly #stack = new AsyncDisposableStack();
   #partitions = 0;
 
-  /** Makes an arena; nothing is connected yet. */
   constructor(options: ArenaOptions) {
     this.#options = options;
     this.servers = options.servers;
@@ -70,7 +64,7 @@ export class Arena implements AsyncDisposable {
     this.faultKinds = options.faultKinds;
   }
 
-  /** Connects clients, which are closed with the arena. */
+  /** Connects `count` clients, which are closed with the arena. */
   async connectAll(count: number, role: string): Promise<Client[]> {
     const clients: Client[] = [];
     for (let i = 0; i < count; i++) clients.push(await this.connect(`${role} ${i + 1}`));
@@ -85,12 +79,12 @@ export class Arena implements AsyncDisposable {
       signal,
       `flowmq bench ${name}`,
     );
-    // After Ctrl-C the cluster may have stopped already: do not wait for it.
+    // After Ctrl-C the cluster may already have stopped, so do not wait for it.
     this.#stack.defer(() => client.close({ timeoutMs: signal.aborted ? 1 : closeMs }));
     return client;
   }
 
-  /** Makes the queues of a load, which are removed with the arena. */
+  /** Creates the queues for a load. They are deleted with the arena. */
   async createQueues({ queues, partitions }: BenchLoad): Promise<ArenaQueue[]> {
     const admin = await this.connect("admin");
     const id = crypto.randomUUID();
@@ -108,8 +102,8 @@ export class Arena implements AsyncDisposable {
   }
 
   /**
-   * Times the work, and meanwhile meters the nodes and harms them. With `calm` only the work itself does
-   * harm.
+   * Times `work` while metering the nodes and injecting faults. With `calm`, the only faults are
+   * those that `work` injects itself.
    */
   async time<T>(
     work: () => Promise<T>,
@@ -131,7 +125,7 @@ export class Arena implements AsyncDisposable {
     }
   }
 
-  /** Makes what harms the leader, for temporary clusters only. */
+  /** Returns a function that injects a fault into the leader. Requires a temporary cluster. */
   async saboteur(): Promise<Harm> {
     const { cluster, signal } = this.#options;
     if (cluster === undefined) throw new TypeError("Cannot do harm to a cluster that is not ours");
@@ -144,7 +138,7 @@ export class Arena implements AsyncDisposable {
   }
 }
 
-/** Works on all queues, a few at a time. */
+/** Runs `work` on every item, with bounded concurrency. */
 async function forEachOf<T>(all: readonly T[], work: (one: T) => Promise<unknown>): Promise<void> {
   for (let i = 0; i < all.length; i += queuesAtOnce) {
     await Promise.all(all.slice(i, i + queuesAtOnce).map(work));

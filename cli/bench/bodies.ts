@@ -1,32 +1,30 @@
 /**
- * The bodies of the bench: each says when it was published, by whom, and which of that publisher's
- * messages it is.
+ * Benchmark message bodies. Each encodes its publish time, publisher and sequence number.
  *
- * The first 8 bytes are the time (a float of milliseconds), the next 4 the publisher, the next 4 its
- * number of the message; all that follows repeats one byte that depends on them. A body that is too
- * short for the time or the name goes without.
+ * Layout: 8 bytes of time (a float, in milliseconds), 4 bytes of publisher, 4 bytes of sequence
+ * number, then a fill byte derived from the last two. A body that is too short for a field omits
+ * it.
  *
  * @module
  */
 
-/** Bytes of a body that say when it was published. */
+/** Size of the timestamp. */
 export const timeBytes = 8;
-/** Bytes of a body that say when, and which message it is: the least that can be checked. */
+/** Size of the timestamp and the message name: the smallest body that can be checked. */
 export const nameBytes = 16;
 
-/** Which message a body is. */
+/** Identifies a message. */
 export interface MessageName {
   readonly publisher: number;
-  /** From 0. */
+  /** Sequence number, starting at 0. */
   readonly number: number;
 }
 
-/** The byte that a message is filled up with. */
 function filling(publisher: number, number: number): number {
   return (publisher * 31 + number * 7) & 0xff;
 }
 
-/** Makes a body. It needs a name only for a check. */
+/** Creates a body. `name` is needed only for `--check`. */
 export function makeBody(size: number, publishedAt: number, name?: MessageName): Uint8Array {
   const body = new Uint8Array(size);
   const view = new DataView(body.buffer);
@@ -39,10 +37,10 @@ export function makeBody(size: number, publishedAt: number, name?: MessageName):
   return body;
 }
 
-/** Reads when a body was published; `undefined` where it is too short to say. */
+/** Returns the publish time, or `undefined` if the body is too short to hold one. */
 export function publishedAtOf(body: Uint8Array): number | undefined {
   if (body.length < timeBytes) return undefined;
-  // A view of each body would make garbage for every message, and take time from the nodes on this machine.
+  // A `DataView` per body would allocate for every message and take CPU time from local nodes.
   for (let i = 0; i < timeBytes; i++) timeCopy[i] = body[i]!;
   return timeView.getFloat64(0);
 }
@@ -50,7 +48,7 @@ export function publishedAtOf(body: Uint8Array): number | undefined {
 const timeCopy = new Uint8Array(timeBytes);
 const timeView = new DataView(timeCopy.buffer);
 
-/** Reads which message a body is; `undefined` where it is damaged. */
+/** Returns the message name, or `undefined` if the body is corrupted. */
 export function nameOf(body: Uint8Array, size: number): MessageName | undefined {
   if (body.length !== size || size < nameBytes) return undefined;
   const view = new DataView(body.buffer, body.byteOffset);

@@ -1,5 +1,5 @@
 /**
- * Faults in the middle of a measurement, one after the other, with calm between them.
+ * Injects faults during a measurement, one at a time, with a recovery period between them.
  *
  * @module
  */
@@ -7,18 +7,17 @@
 import { sleep } from "../terminal/waiting.ts";
 import type { FaultKind } from "./faults.ts";
 
-/** Before the first fault: work has begun. */
+/** Delay before the first fault, so that the workload has started. */
 const firstCalmMs = 250;
-/** Between two faults, and how long each one lasts. */
+/** The delay between two faults, and the duration of each. */
 const calmMs = 750;
 const harmMs = 750;
 
-/** Does harm once; `meanwhile` says how long it lasts. */
+/** Injects one fault, which lasts until `meanwhile` resolves. */
 export type Harm = (kind: FaultKind, meanwhile: () => Promise<void>) => Promise<void>;
 
-/** The faults of one measurement. */
 export class Chaos {
-  /** How often each kind was done. */
+  /** Number of faults injected, by kind. */
   readonly counts: Partial<Record<FaultKind, number>> = {};
   readonly #kinds: readonly FaultKind[];
   readonly #harm: Harm;
@@ -32,7 +31,7 @@ export class Chaos {
     this.#done.catch(() => {}); // `stop()` throws it
   }
 
-  /** Ends, and heals a fault that is under way. Throws if a fault could not be done or healed. */
+  /** Stops injecting and heals the active fault. Throws if injecting or healing failed. */
   async stop(): Promise<void> {
     this.#over.abort();
     await this.#done;

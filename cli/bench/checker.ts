@@ -1,9 +1,8 @@
 /**
- * Checks a measurement while it runs: nothing lost, nothing stored or delivered twice, nothing
- * damaged, and each publisher's messages in its order in every partition.
+ * Verifies a running benchmark: no message is lost, corrupted, or stored or delivered twice, and
+ * each publisher's messages keep their order within a partition.
  *
- * Not checked: the order between publishers, in which order several consumers get messages, and how
- * evenly.
+ * It does not check ordering across publishers or across consumers, nor fairness.
  *
  * @module
  */
@@ -12,34 +11,32 @@ import { DeliveryLedger, type Verdict } from "./delivery_ledger.ts";
 import { CommandError } from "../terminal/failures.ts";
 import type { MessageName } from "./bodies.ts";
 
-/** What the check found. */
 export interface CheckVerdict extends Verdict {
-  /** Stored, or delivered for the first time, behind a later message of the same publisher. */
+  /** Messages stored, or first delivered, after a later message from the same publisher. */
   readonly reordered: number;
 }
 
-/** Where a message is. */
 export interface CheckedPlace {
-  /** Counted over all queues. */
+  /** Counted across all queues. */
   readonly partition: number;
   readonly offset: number;
 }
 
-/** The checker needs memory for each message: a longer run must be checked in parts. */
+/** The checker uses memory per message, so a longer run must be checked in parts. */
 const checkedMessagesMax = 100_000_000;
-/** A place as one number: offsets stay below this, as messages are fewer. */
+/** Packs partition and offset into one number. `checkedMessagesMax` keeps offsets below this. */
 const partitionStride = 2 ** 32;
-/** Partitions of all queues together, so that a place is an exact number. */
+/** Limit on the total partition count, so that a packed position is a safe integer. */
 export const checkedPartitionsMax = 2 ** 20;
 const nowhere = -1;
 
-/** Follows messages, which are named by publisher and number. */
+/** Tracks messages by publisher and sequence number. */
 export class Checker {
   readonly #publishers: number;
   readonly #ledger = new DeliveryLedger();
-  /** The next number of each publisher. */
+  /** The next sequence number of each publisher. */
   readonly #next: number[];
-  /** Places by message. */
+  /** Packed position of each message. */
   #places = new Float64Array(1_024).fill(nowhere);
   readonly #reordered = new Set<number>();
   #storedTwice = 0;
@@ -49,12 +46,12 @@ export class Checker {
     this.#next = new Array(publishers).fill(0);
   }
 
-  /** Different messages whose ack is confirmed so far. */
+  /** Distinct messages with a confirmed ack. */
   get acked(): number {
     return this.#ledger.acked;
   }
 
-  /** A publisher, counted from 0, is about to publish its next message. */
+  /** Names and records the next message of a publisher (zero-based). */
   publish(publisher: number): MessageName {
     const name = { publisher, number: this.#next[publisher]!++ };
     const message = this.#messageOf(name);
@@ -68,14 +65,14 @@ export class Checker {
     return name;
   }
 
-  /** A publisher has got a receipt. */
+  /** Records a publish receipt. */
   confirm(name: MessageName, place: CheckedPlace): void {
     const message = this.#messageOf(name);
     this.#ledger.confirm(message);
     this.#locate(message, place);
   }
 
-  /** A message has come to a consumer. Its body says which one it is, unless it is damaged. */
+  /** Records a delivery. `name` is `undefined` if the body is corrupted. */
   deliver(
     consumer: ConsumerOrder,
     name: MessageName | undefined,
@@ -96,12 +93,11 @@ export class Checker {
     else consumer.set(stream, name.number);
   }
 
-  /** The ack of a message was confirmed. */
+  /** Records a confirmed ack. */
   ack(name: MessageName | undefined): void {
     if (name !== undefined) this.#ledger.ack(this.#messageOf(name));
   }
 
-  /** Sums up. */
   verdict(): CheckVerdict {
     this.#findStoredOutOfOrder();
     const verdict = this.#ledger.verdict();
@@ -118,7 +114,7 @@ export class Checker {
     return number * this.#publishers + publisher;
   }
 
-  /** Receipts and deliveries must name the same place for a message. */
+  /** Receipts and deliveries must agree on the position of a message. */
   #locate(message: number, { partition, offset }: CheckedPlace): void {
     if (message >= this.#places.length) {
       const larger = new Float64Array(Math.max(message + 1, this.#places.length * 2)).fill(nowhere);
@@ -130,10 +126,10 @@ export class Checker {
     else if (this.#places[message] !== place) this.#storedTwice++;
   }
 
-  /** Goes through each publisher's messages from its last one: none may lie behind a later one. */
+  /** Scans each publisher's messages backward for any that are stored after a later one. */
   #findStoredOutOfOrder(): void {
     for (let publisher = 0; publisher < this.#publishers; publisher++) {
-      const first = new Map<number, number>(); // the lowest place of those behind, by partition
+      const first = new Map<number, number>(); // lowest position of later messages, by partition
       for (let number = this.#next[publisher]! - 1; number >= 0; number--) {
         const message = this.#messageOf({ publisher, number });
         const place = this.#places[message] ?? nowhere;
@@ -146,5 +142,5 @@ export class Checker {
   }
 }
 
-/** What one consumer has seen: the last number of each publisher in each partition. */
+/** The last sequence number that one consumer saw from each publisher in each partition. */
 export type ConsumerOrder = Map<number, number>;

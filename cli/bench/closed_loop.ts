@@ -1,28 +1,27 @@
 /**
- * Publishing in a closed loop: a number of calls are always under way, and the end of one is the start
- * of the next. Measures how much a cluster takes; how long a message takes under a given load is asked
- * by the open loop of `schedule.ts`.
+ * Closed-loop publishing: a fixed number of calls is in flight, and each completion starts the next
+ * call. This measures throughput. The open loop in `schedule.ts` measures latency at a given load.
  *
  * @module
  */
 
-/** When a loop ends. */
+/** The stop conditions of a loop. */
 export interface LoopEnd {
-  /** Calls of this loop; `Infinity` where only the time counts. */
+  /** Number of calls to make, or `Infinity` for a time-limited loop. */
   readonly calls: number;
-  /** Whether there shall be no more calls. */
+  /** Returns true to stop making calls. */
   over(): boolean;
 }
 
 /**
- * Makes one call, and says how it ended. Not a promise: there are hundreds of thousands of calls a
- * second, on the processor that the nodes need as well.
+ * Makes one call and reports the outcome. Uses callbacks instead of a promise, because there are
+ * hundreds of thousands of calls per second on a CPU that is shared with the nodes.
  */
 export type Call = (done: () => void, failed: (error: unknown) => void) => void;
 
 /**
- * Keeps so many calls under way until there were enough. Returns how many calls were made, when all have
- * ended.
+ * Keeps `underWayMax` calls in flight until `end`. Resolves with the number of calls once all have
+ * completed.
  */
 export function keepUnderWay(
   call: Call,

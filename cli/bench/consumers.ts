@@ -1,5 +1,5 @@
 /**
- * The consumers of the bench: they ack what comes, measure how long it took, and check what it is.
+ * Benchmark consumers. They ack each message, measure delivery latency and feed the checker.
  *
  * @module
  */
@@ -16,16 +16,15 @@ import type { BenchLoad } from "./load.ts";
 import { nameOf, publishedAtOf } from "./bodies.ts";
 import { shareOf } from "./publishers.ts";
 
-/** Longer than any lease or session that can hold a message back. */
+/** Longer than any lease or session timeout that can delay a message. */
 const stallMs = 45_000;
-/** A message that comes twice needs some time to come: a check waits for it. */
+/** How long a checked run waits for late duplicates. */
 const lingerMs = 200;
 
-/** The consumers of a measurement. */
 export class Consumers implements AsyncDisposable {
-  /** From the call that publishes to the delivery. */
+  /** Latency from the publish call to delivery. */
   readonly delivery = new Histogram();
-  /** Acks that were confirmed. */
+  /** Confirmed acks. */
   acked = 0;
   readonly #arena: Arena;
   readonly #load: BenchLoad;
@@ -41,7 +40,7 @@ export class Consumers implements AsyncDisposable {
     this.#failure.promise.catch(() => {}); // until() throws it
   }
 
-  /** Connects consumers, which begin to take messages. Each has its share of the queues. */
+  /** Connects and starts the consumers, dividing the queues among them. */
   static async start(
     arena: Arena,
     load: BenchLoad,
@@ -59,8 +58,8 @@ export class Consumers implements AsyncDisposable {
   }
 
   /**
-   * Waits until so many messages are acked. Throws when no message is acked any more. With a check it
-   * returns then: the verdict says what is missing.
+   * Waits until `messages` messages are acked. Throws if acks stall, except in a checked run, where
+   * it returns and the verdict reports what is missing.
    */
   async until(messages: number): Promise<void> {
     this.#goal = messages;
@@ -78,12 +77,12 @@ export class Consumers implements AsyncDisposable {
     const { checker, signal } = this.#arena;
     if (checker !== undefined) await sleep(lingerMs, signal);
     this.#closing = true;
-    // After Ctrl-C the cluster may have stopped already: do not wait for it.
+    // After Ctrl-C the cluster may already have stopped, so do not wait for it.
     if (signal.aborted) return;
     await Promise.all(this.#consumers.map((consumer) => consumer.close()));
   }
 
-  /** How many messages are acked. Without a checker, a message that is acked twice counts twice. */
+  /** Acked messages. Without a checker, a message that is acked twice counts twice. */
   get #count(): number {
     return this.#arena.checker?.acked ?? this.acked;
   }
@@ -95,7 +94,7 @@ export class Consumers implements AsyncDisposable {
     let measured: number | undefined;
     const measure = ({ body }: Delivery): void => {
       const publishedAt = publishedAtOf(body);
-      // What comes to one consumer of a batch counts once, which saves asking for the time.
+      // Measure each published batch once per consumer, which saves clock reads.
       if (publishedAt === undefined || publishedAt === measured) return;
       measured = publishedAt;
       this.delivery.record(performance.now() - publishedAt);
@@ -133,7 +132,7 @@ export class Consumers implements AsyncDisposable {
     }, this.#onNotAcked);
   }
 
-  /** One for all messages: the nodes need the processor as well. */
+  /** One closure shared by all messages, to leave CPU time to the nodes. */
   readonly #onOneAcked = (): void => this.#onAcked(1);
 
   #onAcked(count: number): void {
@@ -143,7 +142,7 @@ export class Consumers implements AsyncDisposable {
   }
 
   readonly #onNotAcked = (error: unknown): void => {
-    // A message whose lease has expired comes again.
+    // A message whose lease has expired is redelivered.
     if (!(error instanceof LeaseExpiredError)) this.#fail(error);
   };
 
@@ -151,7 +150,7 @@ export class Consumers implements AsyncDisposable {
     if (!this.#closing) this.#failure.reject(error);
   }
 
-  /** Ends the wait when nothing has moved for long, or the measurement is given up. */
+  /** Ends the wait when acks have stalled or the measurement is aborted. */
   async #stall(over: AbortSignal): Promise<void> {
     const { signal, checker } = this.#arena;
     const either = AbortSignal.any([over, signal]);
@@ -168,7 +167,7 @@ export class Consumers implements AsyncDisposable {
   }
 }
 
-/** With a check, consumes what a workload has only published. */
+/** In a checked run, consumes the messages of a publish-only workload. */
 export async function readBack(
   arena: Arena,
   load: BenchLoad,

@@ -1,41 +1,40 @@
 /**
- * Follows every message of a run from publish to ack, and says in the end which were lost and which came
- * twice. It knows only what a program that uses the queue can see.
+ * Tracks every message of a run from publish to ack, and reports losses and duplicates. It uses
+ * only what a client can observe.
  *
  * @module
  */
 
-/** How far a message has come. A message moves up only. */
+/** The progress of a message. It never moves backward. */
 const Stage = { none: 0, published: 1, confirmed: 2 } as const;
 
-/** What became of all messages. */
 export interface Verdict {
-  /** Handed to the client. */
+  /** Messages passed to the client. */
   readonly published: number;
-  /** Promised to be safe. */
+  /** Messages that the cluster confirmed as durable. */
   readonly confirmed: number;
-  /** Different messages that came to a consumer. */
+  /** Distinct messages delivered. */
   readonly delivered: number;
-  /** Deliveries of a message that had come before and was not acked yet: allowed. */
+  /** Repeat deliveries of unacked messages, which are allowed. */
   readonly redelivered: number;
-  /** Different messages whose ack was confirmed. */
+  /** Distinct messages with a confirmed ack. */
   readonly acked: number;
   /** Confirmed, but never delivered: must be 0. */
   readonly lost: number;
   /** Delivered again after its ack was confirmed: must be 0. */
   readonly duplicated: number;
-  /** Delivered with another body than was published, or never published at all: must be 0. */
+  /** Delivered with the wrong body, or never published: must be 0. */
   readonly corrupted: number;
-  /** Whether the queue kept its promises and the run came to its end. */
+  /** True if the run completed and no guarantee was violated. */
   readonly ok: boolean;
 }
 
-/** Follows messages that are numbered from 0. */
+/** Tracks messages numbered from 0. */
 export class DeliveryLedger {
-  /** How many messages there will be, where that is known. */
+  /** The expected number of messages, if known. */
   readonly #count: number | undefined;
   #stages: Uint8Array;
-  /** Deliveries of a message, up to 255. */
+  /** Delivery count per message, capped at 255. */
   #deliveries: Uint8Array;
   #acked: Uint8Array;
   #published = 0;
@@ -54,17 +53,17 @@ export class DeliveryLedger {
     this.#acked = new Uint8Array(size);
   }
 
-  /** Messages promised to be safe so far. */
+  /** Messages confirmed as durable so far. */
   get confirmed(): number {
     return this.#confirmed;
   }
 
-  /** Different messages whose ack is confirmed so far. */
+  /** Distinct messages with a confirmed ack. */
   get acked(): number {
     return this.#ackedCount;
   }
 
-  /** A message was handed to the client. */
+  /** Records that a message was passed to the client. */
   publish(number: number): void {
     if (this.#count === undefined && number >= this.#stages.length) this.#grow(number + 1);
     if (this.#stages[number] !== Stage.none) {
@@ -74,13 +73,12 @@ export class DeliveryLedger {
     this.#published++;
   }
 
-  /** The publish of a message was confirmed. */
+  /** Records a publish confirmation. */
   confirm(number: number): void {
     this.#stages[number] = Stage.confirmed;
     this.#confirmed++;
   }
 
-  /** A message came to a consumer. */
   deliver(number: number, intact: boolean): void {
     if (!Number.isSafeInteger(number) || number < 0 || number >= this.#stages.length) {
       this.#corrupted++;
@@ -97,20 +95,19 @@ export class DeliveryLedger {
     if (this.#deliveries[number]! < 255) this.#deliveries[number]!++;
   }
 
-  /** The ack of a message was confirmed. */
+  /** Records a confirmed ack. */
   ack(number: number): void {
     if (this.#acked[number] === 1) return;
     this.#acked[number] = 1;
     this.#ackedCount++;
   }
 
-  /** Whether the run may end: every message is confirmed and acked. */
+  /** True once every message is confirmed and acked. */
   get complete(): boolean {
     const count = this.#count ?? this.#published;
     return this.#confirmed === count && this.#ackedCount >= count;
   }
 
-  /** Sums up. */
   verdict(): Verdict {
     let lost = 0;
     for (let number = 0; number < this.#stages.length; number++) {
@@ -136,7 +133,7 @@ export class DeliveryLedger {
   }
 }
 
-/** A copy with room for more: twice as much at least, so that growing is rare. */
+/** Returns a larger copy. The size at least doubles, so that resizing is rare. */
 function larger(bytes: Uint8Array, size: number): Uint8Array {
   const copy = new Uint8Array(Math.max(size, bytes.length * 2));
   copy.set(bytes);

@@ -1,5 +1,5 @@
 /**
- * The harm that the bench can do to the leader of a temporary cluster.
+ * The faults that the benchmark can inject into the leader of a temporary cluster.
  *
  * @module
  */
@@ -9,19 +9,18 @@ import { waitForApplied, waitForLeader } from "../messages/cluster_view.ts";
 import type { LocalCluster } from "../local_cluster/local_cluster.ts";
 import type { LocalNode } from "../local_cluster/local_node.ts";
 
-/** The kinds, as they are asked for. */
+/** Fault names as given on the command line. */
 export const faultKinds = ["kill-leader", "pause", "restart"] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
-/** One kind. */
 interface Fault {
-  /** One line for people. */
+  /** One-line description for the help text. */
   readonly summary: string;
   harm(node: LocalNode): Promise<void> | void;
   heal(node: LocalNode): Promise<void> | void;
 }
 
-/** What is done to the leader, and what heals it. */
+/** How each fault is injected and healed. */
 export const faults: Readonly<Record<FaultKind, Fault>> = {
   "kill-leader": {
     summary: "SIGKILL to the leader, and a new start",
@@ -40,10 +39,12 @@ export const faults: Readonly<Record<FaultKind, Fault>> = {
   },
 };
 
-/** The shard whose leader is harmed. */
+/** The shard whose leader is targeted. */
 const shard = 0;
 
-/** Does harm to the leader, waits for `meanwhile`, heals, and waits until that node has caught up. */
+/**
+ * Injects a fault into the leader, awaits `meanwhile`, heals the node and waits for it to catch up.
+ */
 export async function harmLeader(
   cluster: LocalCluster,
   watcher: Client,

@@ -1,5 +1,5 @@
 /**
- * The figures of a run as plain numbers, and the middle of several runs.
+ * Reduces a run to plain numbers, and several runs to their medians.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { BenchLoad } from "./load.ts";
 import type { NodesUsage } from "./node_meter.ts";
 import type { RunResult } from "./run.ts";
 
-/** Of latencies. */
+/** Latency percentiles. */
 export interface Percentiles {
   readonly p50Ms: number;
   readonly p90Ms: number;
@@ -18,7 +18,7 @@ export interface Percentiles {
   readonly maxMs: number;
 }
 
-/** Of the longest times without a confirmation around faults of one kind. */
+/** Statistics of the longest confirmation gap around each fault of one kind. */
 export interface GapFigures {
   readonly count: number;
   readonly medianMs: number;
@@ -26,14 +26,13 @@ export interface GapFigures {
   readonly maxMs: number;
 }
 
-/** Messages and the time they took. */
 export interface RateFigures {
   readonly messages: number;
   readonly seconds: number;
   readonly messagesPerSecond: number;
 }
 
-/** What the processes used together. */
+/** Combined resource usage of the processes. */
 export interface UsageFigures {
   readonly cpuSeconds: number;
   readonly cpuSecondsPerMillion: number;
@@ -57,7 +56,6 @@ export interface Figures extends RateFigures {
   readonly limitCpuRatio?: number;
 }
 
-/** Works out the figures of a run. */
 export function figuresOf(load: BenchLoad, result: RunResult): Figures {
   const { measurement, usage, limit } = result;
   const { confirm, delivery, lateness, fill, gaps } = measurement;
@@ -81,12 +79,12 @@ export function figuresOf(load: BenchLoad, result: RunResult): Figures {
       },
       limitRatio: ratio(rateOf(measurement), rateOf(limit)),
     }),
-    // The pipeline has confirmations only.
+    // The bare pipeline measures only confirmation latency.
     ...(limit && confirm?.count && {
       limitP50Ratio: ratio(confirm.percentileMs(0.5), limit.latency.percentileMs(0.5)),
       limitP99Ratio: ratio(confirm.percentileMs(0.99), limit.latency.percentileMs(0.99)),
     }),
-    // A short run may end before the system has counted any.
+    // A short run may end before the OS has accounted any CPU time.
     ...(usage && limit?.usage?.cpuSeconds && {
       limitCpuRatio: ratio(
         usage.cpuSeconds / measurement.messages,
@@ -96,12 +94,11 @@ export function figuresOf(load: BenchLoad, result: RunResult): Figures {
   };
 }
 
-/** Takes the median of each figure, over at least one run. */
+/** Returns the median of each figure. Requires at least one run. */
 export function medianFigures(runs: readonly Figures[]): Figures {
   return medians(runs as unknown as Tree[]) as unknown as Figures;
 }
 
-/** Numbers under names. */
 type Tree = { readonly [name: string]: number | Tree };
 
 function medians(trees: readonly Tree[]): Tree {
@@ -116,7 +113,7 @@ function medians(trees: readonly Tree[]): Tree {
   return result;
 }
 
-/** The middle of one or more values. */
+/** Requires at least one value. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   const middle = sorted.length >> 1;
@@ -154,7 +151,7 @@ function percentiles(latency: Histogram): Percentiles {
   };
 }
 
-/** By the nearest rank: with few faults the 99th percentile is the longest gap. */
+/** Uses the nearest-rank method, so with few faults p99 equals the longest gap. */
 function gapFigures(gapsMs: readonly number[]): GapFigures {
   const sorted = gapsMs.toSorted((a, b) => a - b);
   return {

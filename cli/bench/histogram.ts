@@ -1,8 +1,8 @@
 /**
- * Percentiles of many latencies in little memory.
+ * A compact latency histogram.
  *
- * Values fall into buckets whose width grows with the value, so that each is known to within one
- * part in 64 from one microsecond up to hours.
+ * Bucket width grows with the value, which gives a precision of 1/64 from one microsecond up to
+ * hours.
  *
  * @module
  */
@@ -11,23 +11,21 @@ const subBuckets = 64;
 /** Doublings beyond the first 64 microseconds, up to 38 hours. */
 const doublings = 31;
 
-/** Counts of values by size. */
 export class Histogram {
   readonly #counts = new Float64Array((doublings + 1) * subBuckets);
   #count = 0;
   #max = 0;
 
-  /** How many values were recorded. */
   get count(): number {
     return this.#count;
   }
 
-  /** The largest value, exactly; 0 where there is none. */
+  /** The exact maximum, or 0 if the histogram is empty. */
   get maxMs(): number {
     return this.#max;
   }
 
-  /** Records a latency. Below 0 it counts as 0: two clocks may disagree a little. */
+  /** Records a latency. Negative values count as 0, because two clocks may differ slightly. */
   record(ms: number): void {
     const value = Math.max(0, ms);
     this.#counts[bucketOf(value)]!++;
@@ -36,7 +34,7 @@ export class Histogram {
   }
 
   /**
-   * The value that a share of all values do not exceed, at most one part in 64 too large.
+   * Returns the quantile `share` (0 to 1). The result is at most 1/64 too high.
    *
    * @example
    * ```ts
@@ -58,7 +56,7 @@ export class Histogram {
   }
 }
 
-/** Buckets of one microsecond up to 64, then 64 to each doubling. */
+/** Buckets are one microsecond wide up to 64 microseconds. After that there are 64 per doubling. */
 function bucketOf(ms: number): number {
   const microseconds = Math.ceil(ms * 1_000);
   if (microseconds < subBuckets) return microseconds;

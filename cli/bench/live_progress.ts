@@ -1,5 +1,5 @@
 /**
- * The line on the terminal that says how far a measurement is.
+ * The progress line of a running benchmark.
  *
  * @module
  */
@@ -8,10 +8,10 @@ import { formatCount } from "../terminal/format.ts";
 import { ProgressLine } from "../terminal/progress.ts";
 import type { Output } from "../terminal/terminal.ts";
 
-/** How often the line changes, and the stretch of time that its rate is about, in milliseconds. */
+/** The refresh interval, which is also the window over which the rate is computed. */
 const intervalMs = 500;
 
-/** Shows one stage of the work after the other. */
+/** Shows the current stage and its progress. */
 export class LiveProgress implements Disposable {
   readonly #line: ProgressLine;
   readonly #timer: number | undefined;
@@ -21,11 +21,11 @@ export class LiveProgress implements Disposable {
 
   constructor(output: Output) {
     this.#line = new ProgressLine(output);
-    // A number in some versions of Deno, in others an object that stands for one.
+    // `setInterval()` returns a number in some versions of Deno and an object in others.
     if (output.isTerminal) this.#timer = Number(setInterval(() => this.#show(), intervalMs));
   }
 
-  /** A stage begins. */
+  /** Starts a new stage. */
   stage(what: string, done: () => number): void {
     this.#what = what;
     this.#done = done;

@@ -1,45 +1,44 @@
 /**
- * What `flowmq bench` is asked to send, and how.
+ * The load parameters of `flowmq bench`.
  *
  * @module
  */
 
 import { formatBytes, formatMany, formatMs } from "../terminal/format.ts";
 
-/** One measurement. Which of these a workload looks at, its own file says. */
+/** The parameters of one measurement. Each workload declares which of them it uses. */
 export interface BenchLoad {
-  /** The name of the workload. */
   readonly workload: string;
-  /** Bytes a body. */
+  /** Body size in bytes. */
   readonly size: number;
-  /** Connections that publish. */
+  /** Number of publishing connections. */
   readonly clients: number;
-  /** Connections that consume; 0 where the workload does not. */
+  /** Number of consuming connections. 0 if the workload does not consume. */
   readonly consumers: number;
-  /** Messages of one `publishBatch()`, and at most of a consumed batch; 1 stands for one by one. */
+  /** Messages per `publishBatch()`, and the maximum per consumed batch. 1 disables batching. */
   readonly batch: number;
-  /** Messages of one connection that are not confirmed yet. */
+  /** Maximum unconfirmed messages per connection. */
   readonly window: number;
-  /** Messages a second, of all connections together; 0 stands for as many as go. */
+  /** Messages per second across all connections. 0 means unlimited. */
   readonly rate: number;
-  /** All messages of the measurement; 0 stands for as many as fit into the time. */
+  /** Total number of messages. 0 means that only the duration limits the run. */
   readonly messages: number;
-  /** How long messages are published; 0 stands for as long as the messages take. */
+  /** How long to publish. 0 means that only the message count limits the run. */
   readonly durationMs: number;
-  /** Queues that the messages are spread over. */
+  /** Number of queues that the messages are spread over. */
   readonly queues: number;
-  /** Partitions of each queue. */
+  /** Partitions per queue. */
   readonly partitions: number;
-  /** Messages that one consumer holds of a queue. */
+  /** Maximum leased messages per consumer and queue. */
   readonly prefetch: number;
-  /** How often the failover workload does harm. */
+  /** Number of faults that the failover workload injects. */
   readonly faults: number;
 }
 
-/** The parts that a flag can set. */
+/** The parameters that a flag can set. */
 export type LoadKey = Exclude<keyof BenchLoad, "workload">;
 
-/** What workloads start from. */
+/** Defaults shared by all workloads. */
 export const commonLoad = {
   size: 256,
   clients: 1,
@@ -55,10 +54,10 @@ export const commonLoad = {
   faults: 0,
 };
 
-/** After this time V8 has compiled the busy code of all processes. */
+/** Long enough for V8 to compile the hot code in every process. */
 const warmUpMsMax = 3_000;
 
-/** The same load for three seconds at most, to warm up. */
+/** Returns the same load, limited to three seconds, for the warm-up. */
 export function warmUpLoad(load: BenchLoad): BenchLoad {
   return { ...load, durationMs: Math.min(warmUpMsMax, load.durationMs || Infinity) };
 }

@@ -1,42 +1,40 @@
 /**
- * Meters what nodes, or the processes of the bare pipeline, use during a measurement. Some of them may be
- * killed and started again.
+ * Meters the CPU and memory usage of nodes or bare pipeline processes, which may be killed and
+ * restarted during a measurement.
  *
- * A process that has ended cannot be asked, so all are looked at again and again. What a killed one used
- * after the last look is not counted.
+ * A process cannot be queried after it exits, so all are sampled periodically. Usage between the
+ * last sample and a kill is not counted.
  *
  * @module
  */
 
 import { type ProcessUsage, processUsage } from "../local_cluster/local_processes.ts";
 
-/** What the nodes used together. */
+/** Combined resource usage of the nodes. */
 export interface NodesUsage {
   readonly cpuSeconds: number;
-  /** In the end. */
+  /** Memory in use at the end. */
   readonly memoryBytes: number;
-  /** The sum of each node's highest since its start. */
+  /** The sum of each node's peak since it started. */
   readonly memoryPeakBytes: number;
 }
 
-/** How often the processes are looked at. A look takes time that the processes do not get. */
+/** The sampling interval. Each sample takes CPU time from the measured processes. */
 const intervalMs = 500;
 
-/** One process, over the time. */
 interface Observed {
   readonly node: number;
   readonly cpuSecondsAtFirst: number;
   last: ProcessUsage;
 }
 
-/** Looks at the processes of nodes. */
 export class NodeMeter implements Disposable {
   readonly #pids: () => readonly (number | undefined)[];
   readonly #look: (pid: number) => ProcessUsage | undefined;
   readonly #observed = new Map<number, Observed>();
   readonly #timer: number;
 
-  /** Begins. `pids` tells the process that each node has at the moment, if any. */
+  /** Starts sampling. `pids` returns the current process of each node, if any. */
   constructor(
     pids: () => readonly (number | undefined)[],
     look: (pid: number) => ProcessUsage | undefined = (pid) => processUsage([pid]),
@@ -44,11 +42,10 @@ export class NodeMeter implements Disposable {
     this.#pids = pids;
     this.#look = look;
     this.sample();
-    // A number in some versions of Deno, in others an object that stands for one.
+    // `setInterval()` returns a number in some versions of Deno and an object in others.
     this.#timer = Number(setInterval(() => this.sample(), intervalMs));
   }
 
-  /** Looks once more. */
   sample(): void {
     for (const [node, pid] of this.#pids().entries()) {
       if (pid === undefined) continue;
@@ -59,14 +56,14 @@ export class NodeMeter implements Disposable {
         observed.last = usage;
         continue;
       }
-      // A process that was not there at the beginning has worked for this measurement only.
+      // A process that was restarted during the measurement spent all its CPU time on it.
       const isLate = [...this.#observed.values()].some((other) => other.node === node);
       const cpuSecondsAtFirst = isLate ? 0 : usage.cpuSeconds;
       this.#observed.set(pid, { node, cpuSecondsAtFirst, last: usage });
     }
   }
 
-  /** What was used since the start; `undefined` where the system does not tell. */
+  /** Returns the usage since the start, or `undefined` if the OS does not report it. */
   usage(): NodesUsage | undefined {
     this.sample();
     if (this.#observed.size === 0) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Measures the bare pipeline: starts its three processes and is their client.
+ * Measures the bare pipeline: starts its three processes and acts as their client.
  *
  * @module
  */
@@ -12,23 +12,21 @@ import { NodeMeter, type NodesUsage } from "./node_meter.ts";
 import { sendOnSchedule } from "./schedule.ts";
 import { selfCommand } from "../local_cluster/self_command.ts";
 
-/** What is sent. A frame has the messages of a batch. */
+/** The load to send. One frame carries one batch of messages. */
 type PipelineLoad = Pick<
   BenchLoad,
   "size" | "batch" | "window" | "clients" | "messages" | "rate"
 >;
 
-/** What came of it. */
 export interface PipelineResult {
   readonly messages: number;
   readonly seconds: number;
-  /** From sending a frame, or from the time at which it was due, to its confirmation. */
+  /** From the time a frame was sent, or was due, to its confirmation. */
   readonly latency: Histogram;
-  /** What its three processes used, where the system tells. */
+  /** Resource usage of the three processes, if the OS reports it. */
   readonly usage: NodesUsage | undefined;
 }
 
-/** A role of the pipeline as a process. */
 interface RoleProcess {
   readonly child: Deno.ChildProcess;
   readonly port: number;
@@ -100,14 +98,14 @@ export class Pipeline implements AsyncDisposable {
   }
 }
 
-/** A frame that says when it was sent, or due: the confirmation says so again. */
+/** Creates a frame stamped with its send or due time, which the confirmation echoes. */
 function frameOf({ batch, size }: PipelineLoad, from: number): Uint8Array {
   const frame = new Uint8Array(confirmationBytes + batch * size);
   new DataView(frame.buffer).setFloat64(0, from, true);
   return frame;
 }
 
-/** Reads confirmations until there were enough. */
+/** Reads confirmations until `frames` have arrived. */
 async function readConfirmations(
   connection: FramedConnection,
   frames: number,
@@ -125,7 +123,7 @@ async function readConfirmations(
   await done.promise;
 }
 
-/** One client: keeps its window full until every frame is confirmed. */
+/** Closed loop: keeps one client's window full until every frame is confirmed. */
 async function sendInWindow(
   connection: FramedConnection,
   load: PipelineLoad,
@@ -144,7 +142,10 @@ async function sendInWindow(
   await confirmed;
 }
 
-/** All clients: send in turn when a frame is due, whatever became of the ones before. */
+/**
+ * Open loop: the clients take turns sending each frame when it is due, without waiting for
+ * confirmations.
+ */
 async function sendAtRate(
   connections: readonly FramedConnection[],
   load: PipelineLoad,

@@ -1,19 +1,19 @@
 /**
- * The processes of the bare pipeline: what a replicated, synced write costs with no queue, no
- * consensus and no protocol around it.
+ * The processes of the bare pipeline, a baseline for the cost of a replicated, synced write without
+ * a queue, consensus or protocol.
  *
- * A leader takes frames from clients. It appends each to its file and sends it to two followers at
- * the same time; they append it to theirs. Whatever waits while a file is being synced shares the
- * next sync. A frame is confirmed as soon as two of the three files hold it.
+ * The leader appends each client frame to its file and concurrently sends it to two followers,
+ * which append it to theirs. Frames that arrive during a sync share the next sync. A frame is
+ * confirmed once two of the three files hold it.
  *
- * A frame is a `u32` length, little-endian, and that many bytes; the first 12 of them come back as
- * the confirmation. A follower answers with the `u32` number of frames that are on its disk. Nothing
- * here is shared with the broker, so that a slow part of the broker cannot hide in its own yardstick.
+ * A frame is a little-endian `u32` length and a payload, whose first 12 bytes are echoed as the
+ * confirmation. A follower responds with the `u32` number of frames on its disk. No code is shared
+ * with the broker, so that slow broker code cannot also slow down the baseline.
  *
  * @module
  */
 
-/** Bytes of a frame that are its confirmation. */
+/** Number of leading payload bytes that are echoed as the confirmation. */
 export const confirmationBytes = 12;
 
 const loopback = "127.0.0.1";
@@ -30,14 +30,14 @@ export class FramedConnection {
     this.#connection = connection;
   }
 
-  /** Connects to the role that listens on a port of this machine. */
+  /** Connects to a role on a loopback port. */
   static async open(port: number): Promise<FramedConnection> {
     return new FramedConnection(await Deno.connect({ hostname: loopback, port }));
   }
 
   /**
-   * Sends a frame, which must not change until then. Frames that wait for a write to end go out together in
-   * the next one.
+   * Queues a frame, which must not be modified until it is written. Frames queued during a write
+   * are combined into the next one.
    */
   send(frame: Uint8Array): void {
     const length = new Uint8Array(4);
@@ -47,10 +47,10 @@ export class FramedConnection {
     if (!this.#writing) void this.#write();
   }
 
-  /** Reads until the other side closes. `onFrame` may keep its frames. */
+  /** Reads until the peer closes. `onFrame` may retain its argument. */
   async read(onFrame: (frame: Uint8Array) => void): Promise<void> {
     let buffer = new Uint8Array(1 << 20);
-    let held = 0; // bytes at the start of the buffer that are no whole frame yet
+    let held = 0; // bytes of an incomplete frame at the start of the buffer
     for (;;) {
       const count = await this.#connection.read(buffer.subarray(held)).catch(() => null);
       if (count === null) return;
@@ -92,13 +92,13 @@ export class FramedConnection {
         }
       }
     } catch {
-      // The other process has ended; this one will soon be ended too.
+      // The peer has exited, and this process is about to be killed too.
     }
     this.#writing = false;
   }
 }
 
-/** A file whose appends are synced, as many at once as wait. */
+/** An append-only file with group commit. */
 class SyncedFile {
   readonly #file: Deno.FsFile;
   #waiting: Uint8Array[] = [];
@@ -107,7 +107,7 @@ class SyncedFile {
   #syncing = false;
   readonly #onSynced: (appends: number) => void;
 
-  /** Makes an empty file. `onSynced` hears how many appends are on disk. */
+  /** Creates an empty file. `onSynced` receives the number of durable appends. */
   constructor(path: string, onSynced: (appends: number) => void) {
     this.#file = Deno.openSync(path, { write: true, create: true, truncate: true });
     this.#onSynced = onSynced;
@@ -156,7 +156,7 @@ async function serve(
   for (;;) onConnection(new FramedConnection(await listener.accept()));
 }
 
-/** Runs a follower until the process ends. `onPort` is told where it listens. */
+/** Runs a follower until the process exits. `onPort` receives the listening port. */
 export async function runFollower(path: string, onPort: (port: number) => void): Promise<never> {
   let leader: FramedConnection | undefined;
   const file = new SyncedFile(path, (appends) => {
@@ -170,7 +170,7 @@ export async function runFollower(path: string, onPort: (port: number) => void):
   });
 }
 
-/** Runs the leader of two followers until the process ends. */
+/** Runs the leader of two followers until the process exits. */
 export async function runLeader(
   path: string,
   followerPorts: readonly number[],
@@ -178,7 +178,7 @@ export async function runLeader(
 ): Promise<never> {
   const onDisk = [0, 0, 0];
   let waiting: { readonly client: FramedConnection; readonly confirmation: Uint8Array }[] = [];
-  let first = 0; // place in `waiting` of the oldest frame that is not confirmed
+  let first = 0; // index in `waiting` of the oldest unconfirmed frame
   let confirmed = 0;
 
   function confirm(place: number, frames: number): void {

@@ -1,5 +1,5 @@
 /**
- * The publishers of the bench: what one call publishes, what is measured of it and what is checked.
+ * Benchmark publishers. They publish, measure confirmation latency and feed the checker.
  *
  * @module
  */
@@ -11,28 +11,31 @@ import { Histogram } from "./histogram.ts";
 import type { BenchLoad } from "./load.ts";
 import { makeBody } from "./bodies.ts";
 
-/** What else to do when messages are published. */
 export interface PublishersOptions {
-  /** Whether they are consumed meanwhile: bodies say when they were published, and are done once acked. */
+  /**
+   * Set if consumers run concurrently. Bodies then carry a timestamp, and a message counts as done
+   * when it is acked.
+   */
   readonly areConsumed?: boolean;
-  /** Ends the loops before their time. */
+  /** Returns true to stop the loops early. */
   readonly stopped?: () => boolean;
   /** Called at every confirmation. */
   readonly onConfirmed?: () => void;
 }
 
-/** Publishes a message or a batch, and calls `done` or `failed`. Latency counts from `from`. */
+/**
+ * Publishes a message or a batch, and calls `done` or `failed`. Latency is measured from `from`.
+ */
 export type PublishCall = (
   from: number,
   done: () => void,
   failed: (error: unknown) => void,
 ) => void;
 
-/** The publishers of a measurement. */
 export class Publishers {
-  /** From the call to the confirmation. */
+  /** Latency from the call to the confirmation. */
   readonly confirm = new Histogram();
-  /** Messages that were confirmed. */
+  /** Confirmed messages. */
   confirmed = 0;
   readonly #arena: Arena;
   readonly #load: BenchLoad;
@@ -51,7 +54,7 @@ export class Publishers {
     this.#clients = clients;
   }
 
-  /** Connects publishers. They do nothing yet. */
+  /** Connects the publishers without starting them. */
   static async connect(
     arena: Arena,
     load: BenchLoad,
@@ -61,7 +64,7 @@ export class Publishers {
     return new Publishers(arena, load, options, clients);
   }
 
-  /** Publishes everything in closed loops, one for each connection, which has its share of the queues. */
+  /** Runs one closed loop per connection, dividing the queues among them. */
   async publishAll(queues: readonly ArenaQueue[]): Promise<number> {
     const { batch, window } = this.#load;
     const end = this.#loopEnd();
@@ -80,7 +83,7 @@ export class Publishers {
     return made.reduce((sum, calls) => sum + calls, 0) * batch;
   }
 
-  /** Makes the call with which one connection publishes to one queue. */
+  /** Returns a function that publishes to one queue over one connection. */
   call(at: ArenaQueue, publisher: number): PublishCall {
     const { batch } = this.#load;
     const queue = this.#clients[publisher]!.queue(at.name);
@@ -102,7 +105,7 @@ export class Publishers {
     };
   }
 
-  /** Bodies that say no more than when they were published, or nothing. */
+  /** Returns a factory for bodies that carry at most a timestamp. */
   #uncheckedBodies(): (from: number) => Uint8Array {
     const { size } = this.#load;
     if (this.#options.areConsumed) return (from) => makeBody(size, from);
@@ -110,7 +113,7 @@ export class Publishers {
     return () => same;
   }
 
-  /** Every message has a name, and every receipt is written down. */
+  /** Names every message and records every receipt in the checker. */
   #checkedCall(queue: Queue, at: ArenaQueue, publisher: number): PublishCall {
     const { batch, size } = this.#load;
     const checker = this.#arena.checker!;
@@ -134,7 +137,7 @@ export class Publishers {
     this.#options.onConfirmed?.();
   }
 
-  /** Each connection publishes its share of the messages, or all publish until the time is over. */
+  /** Each connection stops after its share of the messages, or at the deadline. */
   #loopEnd(): LoopEnd {
     const { clients, batch, messages, durationMs } = this.#load;
     const calls = messages === 0 ? Infinity : Math.max(1, Math.round(messages / clients / batch));
@@ -145,8 +148,8 @@ export class Publishers {
 }
 
 /**
- * The queues that one of several connections works with: every `count`th one. If there are fewer queues than
- * connections, connections share them.
+ * Returns the queues of one connection: every `count`th queue. With fewer queues than connections,
+ * connections share queues.
  */
 export function shareOf<T>(queues: readonly T[], index: number, count: number): readonly T[] {
   if (queues.length <= count) return [queues[index % queues.length]!];

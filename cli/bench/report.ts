@@ -1,5 +1,5 @@
 /**
- * What `flowmq bench` prints, for people and for programs.
+ * The text and JSON output of `flowmq bench`.
  *
  * @module
  */
@@ -18,22 +18,21 @@ import { type Figures, figuresOf, median, medianFigures, type Percentiles } from
 import { type BenchLoad, describeLoad } from "./load.ts";
 import type { RunResult } from "./run.ts";
 
-/** Everything about one load. */
+/** The results of one load. */
 export interface BenchReport {
   readonly load: BenchLoad;
-  /** One for each run. */
   readonly runs: readonly Figures[];
   /** The median of each figure. */
   readonly figures: Figures;
-  /** The sum of all runs. */
+  /** Summed over all runs. */
   readonly check: CheckVerdict | undefined;
-  /** Faults in the middle of the measurements, all runs together. */
+  /** Injected faults, summed over all runs. */
   readonly faults: Readonly<Record<string, number>>;
-  /** With encryption: how much of the rate without is left, run by run. */
+  /** The ratio of TLS throughput to plaintext throughput in each run. */
   readonly tlsRatios?: readonly number[];
 }
 
-/** Puts the runs with encryption beside those without. */
+/** Builds the report of the TLS runs, compared with the plaintext runs. */
 export function encryptedReport(plain: BenchReport, results: readonly RunResult[]): BenchReport {
   const report = reportOf(plain.load, results);
   const tlsRatios = report.runs.map(({ messagesPerSecond }, i) => {
@@ -42,7 +41,7 @@ export function encryptedReport(plain: BenchReport, results: readonly RunResult[
   return { ...report, tlsRatios };
 }
 
-/** Puts the runs of a load together, one or more. */
+/** Combines one or more runs of a load. */
 export function reportOf(load: BenchLoad, results: readonly RunResult[]): BenchReport {
   const runs = results.map((result) => figuresOf(load, result));
   const verdicts = results.flatMap(({ check }) => check ?? []);
@@ -66,12 +65,11 @@ function together(a: CheckVerdict, b: CheckVerdict): CheckVerdict {
   return { ...sum, ok: a.ok && b.ok } as unknown as CheckVerdict;
 }
 
-/** The latency that matters most, where a workload has several. */
+/** The headline latency of a workload that measures several. */
 function mainLatency({ delivery, confirm }: Figures): Percentiles | undefined {
   return delivery ?? confirm;
 }
 
-/** Describes a report for programs. */
 export function benchJson(report: BenchReport): Record<string, unknown> {
   const { load, runs, figures, check, faults, tlsRatios } = report;
   const { workload, ...amounts } = load;
@@ -97,7 +95,7 @@ export function benchJson(report: BenchReport): Record<string, unknown> {
 
 const right = { align: "right" } as const;
 
-/** Describes reports for people: a table of rates, a table of latencies, a line for each check. */
+/** Formats reports as a throughput table, a latency table and one line per check. */
 export function benchTables(reports: readonly BenchReport[], paint: Paint): string[] {
   const tables = [rateTable(reports, paint), latencyTable(reports, paint)];
   const checks = reports.flatMap((report) => checkLine(report, paint) ?? []);
@@ -105,7 +103,7 @@ export function benchTables(reports: readonly BenchReport[], paint: Paint): stri
     .flatMap((lines, i) => i === 0 ? lines : ["", ...lines]);
 }
 
-/** A column that is shown where any report has something for it. */
+/** A column that is shown only if some report has a value for it. */
 interface FigureColumn extends Column {
   cell(report: BenchReport): string | undefined;
 }
@@ -113,7 +111,6 @@ interface FigureColumn extends Column {
 const times = (ratio: number | undefined) => ratio === undefined ? "" : `${ratio.toFixed(2)} ×`;
 const percent = (share: number | undefined) => share && `${(100 * share).toFixed(0)} %`;
 
-/** Which workload it is, and whether it was encrypted. */
 function labelOf({ load, tlsRatios }: BenchReport): string {
   return tlsRatios === undefined ? load.workload : `${load.workload}, TLS`;
 }

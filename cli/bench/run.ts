@@ -1,6 +1,6 @@
 /**
- * One run of a workload: a fresh cluster where none was named, a warm-up, the measurement, and the
- * bare pipeline with the same load.
+ * Runs a workload once: starts a temporary cluster unless servers are given, warms up, measures,
+ * and optionally sends the same load through the bare pipeline.
  *
  * @module
  */
@@ -18,41 +18,39 @@ import type { NodesUsage } from "./node_meter.ts";
 import { Pipeline, type PipelineResult } from "./pipeline.ts";
 import type { Measurement, Workload } from "./workload.ts";
 
-/** What is wanted of every run. */
+/** Settings shared by all runs. */
 export interface RunSettings {
-  /** The cluster that is measured; `undefined` stands for a temporary one. */
+  /** The cluster to measure, or `undefined` for a temporary one. */
   readonly servers: readonly string[] | undefined;
-  /** How clients log in, and encrypt, where the cluster is not a temporary one. */
+  /** Client credentials and TLS settings for an existing cluster. */
   readonly access: ClientAccess;
-  /** Whether the temporary cluster encrypts all connections, and has its clients log in. */
+  /** Whether the temporary cluster uses TLS and requires authentication. */
   readonly secure: boolean;
-  /** Of the temporary cluster. */
+  /** Size of the temporary cluster. */
   readonly nodes: number;
   readonly shards: number;
-  /** Of each node that the bench starts. */
+  /** Threads per node of the temporary cluster. */
   readonly threads: number;
   readonly check: boolean;
-  /** Faults in the middle of the measurement; empty where there shall be none. */
+  /** Faults to inject during the measurement. Empty means none. */
   readonly faultKinds: readonly FaultKind[];
-  /** How long a client tries to connect, and how long a request may take. */
+  /** Timeout for connecting and for each request. */
   readonly timeoutMs: number;
-  /** Whether the bare pipeline is measured as well. */
+  /** Whether to measure the bare pipeline too. */
   readonly limit: boolean;
-  /** Called when a part of the work begins. `done` counts its messages. */
+  /** Called at the start of each stage. `done` returns the stage's completed messages. */
   onStage(stage: string, done: () => number): void;
-  /** Stops everything. */
   readonly signal: AbortSignal;
 }
 
-/** What one run brought. */
 export interface RunResult {
   readonly measurement: Measurement;
-  /** What the nodes used, where they can be seen. */
+  /** Resource usage of the nodes, if available. */
   readonly usage: NodesUsage | undefined;
-  /** Faults in the middle of it. */
+  /** Number of injected faults, by kind. */
   readonly faults: Partial<Record<FaultKind, number>>;
   readonly check: CheckVerdict | undefined;
-  /** The bare pipeline's part. */
+  /** The result of the bare pipeline. */
   readonly limit: PipelineResult | undefined;
 }
 
@@ -81,7 +79,7 @@ async function measureCluster(
 ): Promise<Omit<RunResult, "limit"> & { warmUpMessages: number }> {
   const { servers, nodes, shards, threads, secure, signal, check, timeoutMs } = settings;
   const serveArguments = [`--shards=${shards}`, `--threads=${threads}`];
-  // The workload that does harm kills the leader, unless --chaos says otherwise.
+  // A workload that injects faults kills the leader, unless --chaos selects other faults.
   const isFaulty = workload.injectsFaults === true;
   const faultKinds = isFaulty && settings.faultKinds.length === 0
     ? ["kill-leader"] as const
@@ -98,7 +96,7 @@ async function measureCluster(
     await (cluster === undefined ? findNodes(survey) : electAll(survey, cluster, shards));
   const at = { ...unseen, pids };
   let warmUpMessages = 0;
-  // A smaller run comes first, so that nothing is measured that happens only once.
+  // A short warm-up keeps one-time costs out of the measurement.
   if (!isFaulty) {
     await using arena = new Arena({ ...at, faultKinds: [] });
     settings.onStage("warming up", () => arena.done);
@@ -120,8 +118,8 @@ async function measureCluster(
 }
 
 /**
- * Waits for a leader of each shard: elections are no part of a measurement. Returns what tells the
- * processes.
+ * Waits until every shard has a leader, to keep elections out of the measurement. Returns a
+ * function that lists the nodes' process IDs.
  */
 async function electAll(
   arena: Arena,
@@ -136,17 +134,17 @@ async function electAll(
   return () => cluster.nodes.map((node) => node.pid);
 }
 
-/** Finds the processes of a cluster that is not ours, if all of its nodes run on this machine. */
+/** Finds the processes of an existing cluster, provided that all its nodes run on this machine. */
 async function findNodes(arena: Arena): Promise<() => number[]> {
   await using _ = arena;
   const { nodes } = await (await arena.connect("watcher")).metadata();
   const addresses = nodes.flatMap(({ address }) => address ?? []);
-  // Figures of some nodes would look like those of all.
+  // Usage figures for only some nodes would be mistaken for the total.
   const pids = addresses.length < nodes.length ? [] : processesListeningOn(addresses) ?? [];
   return () => pids;
 }
 
-/** Measures the bare pipeline with as many messages, in new processes. */
+/** Measures the bare pipeline in new processes, with the same number of messages. */
 async function measureLimit(
   load: BenchLoad,
   { warmUpMessages, messages }: { warmUpMessages: number; messages: number },

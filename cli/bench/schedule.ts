@@ -1,40 +1,36 @@
 /**
- * When each message is due in an open loop: at an even rate, whatever became of the ones before.
+ * Open-loop scheduling: messages are due at a constant rate, regardless of earlier responses.
  *
- * A loop that waits for an answer before it sends again measures a slow second once, however many
- * messages would have suffered from it (coordinated omission). Here a message that could not be sent
- * in time is sent late, and its latency counts from the time at which it was due.
+ * A loop that waits for each response records a stall only once, however many messages it would
+ * have delayed (coordinated omission). Here, a message that misses its slot is sent late, and its
+ * latency counts from its due time.
  *
  * @module
  */
 
 import { sleep } from "../terminal/waiting.ts";
 
-/** The time as the loop sees it. */
 export interface ScheduleClock {
-  /** A monotonic time in milliseconds. */
+  /** Monotonic time in milliseconds. */
   now(): number;
-  /** Waits, perhaps longer than it was asked to; the signal ends the wait. */
+  /** Sleeps, possibly longer than requested. The signal ends the sleep early. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
 }
 
-/** The time of this machine. */
 const realTime: ScheduleClock = { now: () => performance.now(), sleep };
 
-/** What is to be sent. */
 export interface Pace {
   readonly ratePerSecond: number;
   readonly messages: number;
-  /** Stops sending. */
   readonly signal?: AbortSignal;
   readonly clock?: ScheduleClock;
 }
 
 /**
- * Sends messages when they are due.
+ * Sends each message at its due time.
  *
- * @param send Gets the number of the message and the time at which it was due; must not wait.
- * @returns How many were sent, once the last one is.
+ * @param send Receives the message number and its due time. Must not block.
+ * @returns The number of messages sent.
  */
 export async function sendOnSchedule(
   { ratePerSecond, messages, signal, clock = realTime }: Pace,

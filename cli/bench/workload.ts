@@ -1,5 +1,5 @@
 /**
- * What a workload is: a name, a load, and a function that measures.
+ * The interface of a benchmark workload: a name, a default load and a function that runs it.
  *
  * @module
  */
@@ -9,37 +9,33 @@ import type { BenchLoad, LoadKey } from "./load.ts";
 import type { Histogram } from "./histogram.ts";
 import type { FaultKind } from "./faults.ts";
 
-/** What came of a load. */
 export interface Measurement {
-  /** How many messages the rate counts. */
+  /** The number of messages from which the rate is computed. */
   readonly messages: number;
-  /** How long they took. */
   readonly seconds: number;
-  /** From the call, or from the time a message was due, to its confirmation. */
+  /** Latency from the call, or from the message's due time, to the confirmation. */
   readonly confirm?: Histogram;
-  /** From the same moment to the delivery to a consumer. */
+  /** Latency from the same starting point to the delivery. */
   readonly delivery?: Histogram;
-  /** How far behind its schedule the bench itself was when it sent. */
+  /** How far the benchmark itself was behind schedule at each send. */
   readonly lateness?: Histogram;
-  /** What was published before the measurement. */
+  /** The backlog that was published before the measurement. */
   readonly fill?: { readonly messages: number; readonly seconds: number };
   /** The longest time without a confirmation around each fault, in milliseconds. */
   readonly gaps?: ReadonlyMap<FaultKind, readonly number[]>;
 }
 
-/** Something that can be measured. */
 export interface Workload {
   readonly name: string;
-  /** What it does, for the help: a clause that follows the name and a colon. */
+  /** Description for the help text: a clause that follows the name and a colon. */
   readonly summary: string;
-  /** What is sent where nothing else is asked for. */
   readonly defaults: BenchLoad;
-  /** Parts of the load that flags may change, beside its size. */
+  /** The load parameters that flags may change, in addition to the size. */
   readonly takes: readonly LoadKey[];
-  /** Why there is no bare pipeline to compare with; `undefined` where there is one. */
+  /** Why the bare pipeline is no baseline for this workload, or `undefined` if it is one. */
   readonly noLimit?: string;
-  /** The faults are part of the workload, so that it needs a cluster that can be harmed. */
+  /** Set if the workload injects faults itself, and so needs a temporary cluster. */
   readonly injectsFaults?: boolean;
-  /** Measures once. */
+  /** Runs one measurement. */
   run(arena: Arena, load: BenchLoad): Promise<Measurement>;
 }

@@ -1,6 +1,6 @@
 /**
- * `drain`: a queue is filled, and then consumers take everything out of it. Shows how fast a backlog
- * goes away, once whoever was down is up again.
+ * `drain`: fills a queue, then consumes all of it. Measures how fast a backlog clears after a
+ * consumer outage.
  *
  * @module
  */
@@ -25,7 +25,6 @@ async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
   return { messages, seconds, fill };
 }
 
-/** The workload. */
 export const drain: Workload = {
   name: "drain",
   summary: "a backlog is filled, then drained; the rate is the drain's",

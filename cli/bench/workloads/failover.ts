@@ -1,6 +1,6 @@
 /**
- * `failover`: the leader is harmed again and again while publishers have as much under way as they
- * may, and the longest time without a confirmation around each fault is what counts.
+ * `failover`: repeatedly injects faults into the leader while publishers keep their windows full.
+ * Measures the longest gap between confirmations around each fault.
  *
  * @module
  */
@@ -15,13 +15,13 @@ import { type BenchLoad, commonLoad } from "../load.ts";
 import { Publishers } from "../publishers.ts";
 import type { Measurement, Workload } from "../workload.ts";
 
-/** Confirmations before the first fault: everything is warm. */
+/** Confirmations to wait for before the first fault, as a warm-up. */
 const runUpMessages = 5_000;
-/** Confirmations after a fault that say that work goes on. */
+/** Confirmations after a fault that show that publishing has resumed. */
 const progressMessages = 200;
-/** What is still counted as the gap of a fault once work goes on. */
+/** Gaps within this time after publishing resumes still count toward the fault. */
 const aftermathMs = 500;
-/** Publishing that takes longer to go on has failed. */
+/** The run fails if publishing takes longer than this to resume. */
 const outageMsMax = 60_000;
 
 async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
@@ -38,7 +38,7 @@ async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
   const gaps = new Map<FaultKind, number[]>(kinds.map((kind) => [kind, []]));
   await using consumers = await Consumers.start(arena, load, queues);
 
-  /** Waits until work has gone on for some messages. */
+  /** Waits for `messages` more confirmations. */
   async function progress(messages: number): Promise<void> {
     const goal = publishers.confirmed + messages;
     const count = () => over ? Infinity : publishers.confirmed;
@@ -61,7 +61,7 @@ async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
 
   const { value: messages, seconds } = await arena.time(async () => {
     const publishingAll = publishers.publishAll(queues);
-    // Where one of the two fails, the other has nothing to go on for.
+    // If either task fails, stop the other.
     const end = () => over = true;
     publishingAll.catch(end);
     const harming = harmInTurn().finally(end);
@@ -72,7 +72,6 @@ async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
   return { messages, seconds, confirm: publishers.confirm, gaps };
 }
 
-/** The workload. */
 export const failover: Workload = {
   name: "failover",
   summary: "the leader of the temporary cluster is harmed again and again under load",

@@ -1,6 +1,6 @@
 /**
- * `latency-at-rate`: messages at an even rate, whatever becomes of them, with latency from the time at
- * which each was due. Shows what a user waits for under a load that is below the most that goes.
+ * `latency-at-rate`: publishes in an open loop at a constant rate, and measures latency from each
+ * message's due time. Shows the latency that users see below saturation.
  *
  * @module
  */
@@ -13,7 +13,6 @@ import { Publishers } from "../publishers.ts";
 import { sendOnSchedule } from "../schedule.ts";
 import type { Measurement, Workload } from "../workload.ts";
 
-/** How many messages a schedule has. */
 function scheduledMessages({ rate, messages, durationMs }: BenchLoad): number {
   const inTime = durationMs === 0 ? Infinity : Math.ceil(rate * durationMs / 1_000);
   return Math.min(messages === 0 ? Infinity : messages, inTime);
@@ -59,7 +58,6 @@ async function measure(arena: Arena, load: BenchLoad): Promise<Measurement> {
   };
 }
 
-/** The workload. */
 export const latencyAtRate: Workload = {
   name: "latency-at-rate",
   summary: "messages at an even rate, timed from the moment at which each was due",

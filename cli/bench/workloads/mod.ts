@@ -1,5 +1,5 @@
 /**
- * All workloads, in the order in which they are shown.
+ * All workloads, in display order.
  *
  * @module
  */
@@ -12,7 +12,6 @@ import { latencyAtRate } from "./latency_at_rate.ts";
 import { fanIn, latency, publish } from "./publish.ts";
 import { manyQueues, publishConsume } from "./publish_consume.ts";
 
-/** Everything that can be measured. */
 export const workloads: readonly Workload[] = [
   publish,
   publishConsume,
@@ -24,7 +23,7 @@ export const workloads: readonly Workload[] = [
   failover,
 ];
 
-/** What is measured where no workload is named. */
+/** The loads that run when no workload is selected. */
 export const suite: readonly BenchLoad[] = [
   publish.defaults,
   { ...publish.defaults, clients: 4, batch: 32, window: 1_024, messages: 400_000 },
@@ -37,7 +36,6 @@ export const suite: readonly BenchLoad[] = [
   failover.defaults,
 ];
 
-/** Finds a workload. */
 export function workloadNamed(name: string): Workload {
   return workloads.find((workload) => workload.name === name)!;
 }

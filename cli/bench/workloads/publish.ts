@@ -1,11 +1,11 @@
 /**
- * Workloads that only publish:
+ * Publish-only workloads:
  *
- * - `publish`: how many messages a cluster confirms, with a number of them under way all the time;
- * - `latency`: one message at a time. Shows what a single publish costs on an idle cluster, and nothing
- *   about a busy one: see `latency_at_rate.ts`;
- * - `fan-in`: many connections publish into one queue, each with little under way. Shows what a connection
- *   costs, and how well a leader gathers what comes from all of them.
+ * - `publish`: confirmed throughput with a constant number of messages in flight;
+ * - `latency`: one message at a time. Measures a single publish on an idle cluster. For a busy
+ *   cluster, see `latency_at_rate.ts`;
+ * - `fan-in`: many connections with small windows publish to one queue. Measures the cost per
+ *   connection, and how well the leader batches across connections.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import { type BenchLoad, commonLoad } from "../load.ts";
 import { Publishers } from "../publishers.ts";
 import type { Measurement, Workload } from "../workload.ts";
 
-/** Publishes everything; with a check, reads it back when the time is over. */
+/** Publishes the load. A checked run reads it back after the timed phase. */
 async function measurePublish(arena: Arena, load: BenchLoad): Promise<Measurement> {
   const queues = await arena.createQueues(load);
   const publishers = await Publishers.connect(arena, load);
@@ -25,7 +25,6 @@ async function measurePublish(arena: Arena, load: BenchLoad): Promise<Measuremen
   return { messages, seconds, confirm: publishers.confirm };
 }
 
-/** See above. */
 export const publish: Workload = {
   name: "publish",
   summary: "confirmations a second",
@@ -34,7 +33,6 @@ export const publish: Workload = {
   run: measurePublish,
 };
 
-/** See above. */
 export const latency: Workload = {
   name: "latency",
   summary: "one message at a time",
@@ -43,7 +41,6 @@ export const latency: Workload = {
   run: measurePublish,
 };
 
-/** See above. */
 export const fanIn: Workload = {
   name: "fan-in",
   summary: "many connections publish into one queue",

@@ -1,8 +1,8 @@
 /**
- * Workloads that publish, deliver and ack at the same time, as fast as all three go together:
+ * Workloads that publish, deliver and ack concurrently, at the highest sustainable rate:
  *
  * - `publish-consume`: through one queue;
- * - `many-queues`: through many queues, each of them with little to do. Shows what a queue costs.
+ * - `many-queues`: through many lightly loaded queues. Measures the cost per queue.
  *
  * @module
  */
@@ -13,7 +13,6 @@ import { type BenchLoad, commonLoad } from "../load.ts";
 import { Publishers } from "../publishers.ts";
 import type { Measurement, Workload } from "../workload.ts";
 
-/** Publishes everything while consumers ack it. */
 async function measurePublishConsume(arena: Arena, load: BenchLoad): Promise<Measurement> {
   const queues = await arena.createQueues(load);
   await using consumers = await Consumers.start(arena, load, queues);
@@ -26,7 +25,6 @@ async function measurePublishConsume(arena: Arena, load: BenchLoad): Promise<Mea
   return { messages, seconds, confirm: publishers.confirm, delivery: consumers.delivery };
 }
 
-/** See above. */
 export const publishConsume: Workload = {
   name: "publish-consume",
   summary: "publish, deliver and ack at the same time",
@@ -52,7 +50,6 @@ export const publishConsume: Workload = {
   run: measurePublishConsume,
 };
 
-/** See above. */
 export const manyQueues: Workload = {
   name: "many-queues",
   summary: "publish, deliver and ack, spread over many queues",
