@@ -1,5 +1,5 @@
 /**
- * `flowmq bench`: how fast a cluster is, and whether it keeps its promises meanwhile.
+ * `flowmq bench`: measures a cluster's performance, and optionally verifies its guarantees.
  *
  * @module
  */
@@ -20,7 +20,7 @@ import { defineCommand } from "../flags/command.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 
-/** Measures one load, as often as `runs` says; if it is to be secure, each time without that first. */
+/** Measures one load `runs` times. With `secure`, each TLS run follows a plaintext run. */
 async function measure(
   load: BenchLoad,
   settings: Omit<RunSettings, "onStage">,
@@ -95,12 +95,12 @@ export const bench = defineCommand({
       for (const load of loads) {
         for (const report of await measure(load, settings, values.runs, terminal)) {
           reports.push(report);
-          // A program may read each report at once.
+          // Stream each report, so that a script can read it immediately.
           if (values.json) terminal.stdout.line(JSON.stringify(benchJson(report)));
         }
       }
     } finally {
-      // Also after Ctrl-C or a failure: what was measured until then is worth something.
+      // Print the results so far even after Ctrl-C or a failure.
       if (!values.json && reports.length > 0) {
         terminal.stdout.text(benchTables(reports, terminal.stdout.paint).join("\n") + "\n");
       }

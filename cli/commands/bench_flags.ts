@@ -1,5 +1,5 @@
 /**
- * The flags of `flowmq bench`, and which loads they ask for.
+ * The flags of `flowmq bench`, and their translation into loads.
  *
  * @module
  */
@@ -24,17 +24,16 @@ import { nameBytes, timeBytes } from "../bench/bodies.ts";
 import { suite, workloadNamed, workloads } from "../bench/workloads/mod.ts";
 
 const positive = { minimum: 1, maximum: 1_000_000_000 };
-/** All clients live in this one process. */
+/** Limited because all clients run in this process. */
 const connectionsMax = 1_000;
-/** The client sends no larger batch at once. */
+/** The largest batch that the client sends in one request. */
 const batchBytesMax = 8 * 1024 * 1024;
 const queuesMax = 100_000;
-/** How long a workload with chaos takes, unless a flag says it. */
+/** Default duration of a workload with `--chaos`. */
 const chaosMs = 10_000;
-/** The fewest nodes that go on while one is away. */
+/** The smallest cluster that keeps a quorum with one node down. */
 const chaosNodesMin = 3;
 
-/** The flags. */
 export const benchFlags = {
   workload: choiceFlag(["all", ...workloads.map(({ name }) => name)], {
     help: "What is measured; each is described above.",
@@ -133,12 +132,10 @@ export const benchFlags = {
   }),
 };
 
-/** What was asked for. */
 export type BenchFlagValues = FlagValues<typeof benchFlags>;
-/** The flags that were given. */
 export type GivenFlags = ReadonlyMap<keyof typeof benchFlags, unknown>;
 
-/** Flags that set a part of the load, for workloads that have such a part. */
+/** Maps flags to the load parameters that they set. */
 const loadFlags: readonly (readonly [keyof typeof benchFlags, LoadKey])[] = [
   ["clients", "clients"],
   ["consumers", "consumers"],
@@ -153,7 +150,7 @@ const loadFlags: readonly (readonly [keyof typeof benchFlags, LoadKey])[] = [
   ["faults", "faults"],
 ];
 
-/** Works out the loads to measure, in order. Refuses flags that do not go together. */
+/** Returns the loads to measure, in order. Rejects incompatible flags. */
 export function loadsOf(values: BenchFlagValues, given: GivenFlags): BenchLoad[] {
   const isOurs = !given.has("server");
   checkChaos(values, isOurs);
@@ -174,7 +171,7 @@ function suiteOf(values: BenchFlagValues, given: GivenFlags, isOurs: boolean): B
     );
     throw new UsageError(`--${special[0]} needs a workload: --workload ${names.join(", ")}`);
   }
-  // Workloads that harm the leader are left out if the cluster is not ours, or too small to go on without it.
+  // Skip fault-injecting workloads on an existing cluster, or on one too small to lose a node.
   const harmless = !isOurs || values.nodes < chaosNodesMin;
   return suite.filter(({ workload }) => !harmless || !workloadNamed(workload).injectsFaults);
 }
@@ -189,7 +186,7 @@ function namedLoad(values: BenchFlagValues, given: GivenFlags, isOurs: boolean):
     );
   }
   const load: Record<LoadKey, number> & { workload: string } = { ...workload.defaults };
-  // One of the two is enough to say how much there is.
+  // Either flag alone replaces both default limits.
   if (given.has("messages") !== given.has("duration")) load.messages = load.durationMs = 0;
   for (const [flag, key] of loadFlags) {
     const value = values[flag];
@@ -202,7 +199,7 @@ function namedLoad(values: BenchFlagValues, given: GivenFlags, isOurs: boolean):
   return load;
 }
 
-/** Faults need time to happen. */
+/** Makes a load time-limited by default, so that it lasts long enough for faults to occur. */
 function withChaosTime(load: BenchLoad, given: GivenFlags): BenchLoad {
   const isSaid = given.has("messages") || given.has("duration");
   if (isSaid || !workloadNamed(load.workload).takes.includes("durationMs")) return load;
@@ -213,7 +210,7 @@ function checkChaos(values: BenchFlagValues, isOurs: boolean): void {
   if (values.chaos.length > 0) checkVictim("--chaos", values, isOurs);
 }
 
-/** Harm is only for temporary clusters, and only if they can go on without a node. */
+/** Fault injection requires a temporary cluster that can lose a node. */
 function checkVictim(what: string, values: BenchFlagValues, isOurs: boolean): void {
   if (!isOurs) {
     throw new UsageError(

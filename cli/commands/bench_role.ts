@@ -1,6 +1,6 @@
 /**
- * `flowmq bench-role`: a process of the bare pipeline that `flowmq bench --limit` measures against.
- * Not for people.
+ * `flowmq bench-role`: an internal command that runs one process of the bare pipeline for `flowmq
+ * bench --limit`.
  *
  * @module
  */
@@ -31,7 +31,7 @@ export const benchRole = defineCommand({
     function tellPort(port: number): void {
       terminal.stdout.line(String(port));
     }
-    // When stdin ends, the program that started this one has ended.
+    // End of stdin means that the parent process has exited.
     void (async () => {
       for await (const _ of terminal.stdin) { /* dropped */ }
       Deno.exit(0);

@@ -25,7 +25,7 @@ export const completion = defineCommand({
     if (!shells.includes(shell as Shell)) {
       throw new UsageError(`SHELL is one of ${shells.join(", ")}, not ${JSON.stringify(shell)}`);
     }
-    // Loaded here, as the list of commands has this one, too.
+    // Imported lazily to break a cycle: the command list includes this command.
     const { commands } = await import("./mod.ts");
     terminal.stdout.text(completionScript(shell as Shell, commands));
     return ExitCode.ok;

@@ -1,5 +1,5 @@
 /**
- * `flowmq config check`: whether a node can use a file of settings.
+ * `flowmq config check`: validates a node's config file.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { formatMany } from "../terminal/format.ts";
 import { membersOf } from "../node/node_place.ts";
 import { nodeSettings } from "./serve.ts";
 
-/** A number that the cluster of the same file does not have. */
+/** Reports a `node` setting that is not in the file's `cluster` setting. */
 function contradictions({ settings }: ConfigFile): Problem[] {
   const node = settings.get("node");
   if (node === undefined) return [];

@@ -1,5 +1,5 @@
 /**
- * `flowmq config print`: the settings that a node would have, and where each comes from.
+ * `flowmq config print`: prints a node's effective settings and the source of each.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * `flowmq demo`: the product in one minute.
+ * `flowmq demo`: a one-minute failover demonstration.
  *
  * @module
  */
@@ -16,10 +16,10 @@ import { integerFlag, textFlag } from "../flags/flags.ts";
 import { readLines } from "../terminal/lines.ts";
 
 const linesDefault = 20_000;
-/** How long publishing takes where no rate is given: long enough to watch. */
+/** Publishing time when no rate is given, long enough to watch. */
 const secondsDefault = 8;
 
-/** Reads the text; each line is a message. */
+/** Reads a file as one message per line. */
 async function readText(path: string): Promise<Uint8Array[]> {
   let file;
   try {
@@ -38,7 +38,7 @@ async function readText(path: string): Promise<Uint8Array[]> {
   }
 }
 
-/** As many bodies as asked for, from the beginning again where the text ends. */
+/** Returns `count` bodies, cycling through `lines`. */
 function repeated(lines: readonly Uint8Array[], count: number): Uint8Array[] {
   return Array.from({ length: count }, (_, i) => lines[i % lines.length]!);
 }

@@ -1,5 +1,5 @@
 /**
- * `flowmq dev`: a cluster on this machine, of real processes, until Ctrl-C.
+ * `flowmq dev`: runs a local multi-process cluster until Ctrl-C.
  *
  * @module
  */
@@ -58,7 +58,7 @@ const flags = {
   json: jsonFlag,
 };
 
-/** Settings that each node of a local cluster gets from this command. */
+/** Settings that this command controls for each node, and ignores in `--config`. */
 const ownSettings: readonly string[] = [
   "data",
   "listen",
@@ -72,7 +72,7 @@ const ownSettings: readonly string[] = [
 
 type AllGiven = ReadonlyMap<string, Given>;
 
-/** The layout that the directory has already. Flags that contradict it are refused. */
+/** Returns the layout saved in the data directory, if any. Rejects flags that contradict it. */
 async function keptLayout(
   values: FlagValues<typeof flags>,
   given: AllGiven,
@@ -118,7 +118,10 @@ function newLayout(values: FlagValues<typeof flags>): DevLayout {
   return { version: 1, shards: values.shards, ports };
 }
 
-/** Gives a node HTTP, one port above its clients: by itself it has that only beside port 7400. */
+/**
+ * Enables HTTP one port above the client port. A node does that by default only for client port
+ * 7400.
+ */
 function withHttp(settings: LocalNodeSettings): LocalNodeSettings {
   const { hostname, port } = parseAddress(settings.clientAddress);
   const address = { hostname, port: port + 1 };
@@ -129,7 +132,7 @@ function withHttp(settings: LocalNodeSettings): LocalNodeSettings {
 
 const HTTP = "--http=";
 
-/** Where the first node shows its dashboard. */
+/** Returns the dashboard URL of the first node. */
 function dashboardOf({ nodes, secureDir }: LocalCluster): string | undefined {
   const [address] = nodes[0]!.settings.serveArguments.flatMap((argument) => {
     return argument.startsWith(HTTP) ? [argument.slice(HTTP.length)] : [];
@@ -175,7 +178,7 @@ function show(cluster: LocalCluster, values: FlagValues<typeof flags>, terminal:
     ...table,
     "",
     paint.dim("Try in another terminal"),
-    // With all nodes named, commands work when the first one is down.
+    // Listing all nodes keeps commands working when the first node is down.
     ...(servers === defaultClientAddress
       ? []
       : [`  ${paint.cyan(`export FLOWMQ_SERVER=${servers}`)}`]),
@@ -194,7 +197,7 @@ function show(cluster: LocalCluster, values: FlagValues<typeof flags>, terminal:
   terminal.stdout.text(lines.join("\n"));
 }
 
-/** Tells when a node ends by itself; resolves when the last one has. */
+/** Reports each node that exits unexpectedly. Resolves when all have exited. */
 async function watch(cluster: LocalCluster, terminal: Terminal): Promise<void> {
   await Promise.all(cluster.nodes.map(async (node) => {
     const how = await node.ended();

@@ -16,7 +16,7 @@ import type { LoggedMessage } from "../node/logged_messages.ts";
 import { safeLine } from "../terminal/safe_text.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 
-/** How much is written at once. */
+/** Size of the output buffer. */
 const writeBytes = 64 * 1024;
 
 function jsonLine(message: LoggedMessage, shard: number): string {
@@ -57,7 +57,7 @@ function textLine(message: LoggedMessage, columns: number): string {
   return oneLine(line, columns);
 }
 
-/** Gathers lines, so that a long list takes few writes. */
+/** Buffers lines to reduce the number of writes. */
 class LineWriter {
   readonly #output: Output;
   #text = "";
@@ -98,7 +98,7 @@ async function dump(
       isKnown ||= messages.queues.has(queue!);
     }
   } catch (error) {
-    await out.flush(); // what was read before the damage is shown
+    await out.flush(); // print the messages read before the damage
     throw error;
   }
   if (!isKnown) {
@@ -113,7 +113,6 @@ async function dump(
   await out.flush();
 }
 
-/** `flowmq log dump`. */
 export const logDump = defineCommand({
   name: "log dump",
   summary: "Print the messages in the log of a node, from its data directory",

@@ -43,13 +43,12 @@ function jsonLine({ meta, holder }: DataView, contents: ShardContents): string {
   });
 }
 
-/** A replica by the number of its node, and by its own where that is another one. */
+/** Names a replica by its node ID, adding the replica ID if it differs. */
 function replicaText(replica: ReplicaId): string {
   const node = nodeOf(replica);
   return node === replica ? `node ${node}` : `node ${node} (replica ${replica})`;
 }
 
-/** The members in words. */
 function membersText({ voters, votersOutgoing, learners }: NonNullable<
   ShardContents["configuration"]
 >): string {
@@ -111,7 +110,6 @@ function tableLines({ segments }: ShardContents, paint: Paint): string[] {
   );
 }
 
-/** `flowmq log inspect`. */
 export const logInspect = defineCommand({
   name: "log inspect",
   summary: "Show what is in a node's data directory: segments, snapshots, terms",

@@ -12,7 +12,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatBytes, formatMany } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
-/** One line about a finding: which file, where in it, what. */
+/** Formats a finding as file, position and reason. */
 function findingLine({ kind, path, offset, index, reason }: Finding, paint: Paint): string {
   const place = [
     path,
@@ -22,7 +22,6 @@ function findingLine({ kind, path, offset, index, reason }: Finding, paint: Pain
   return `${kind === "damage" ? paint.red("damage") : paint.yellow("remark")}  ${place}: ${reason}`;
 }
 
-/** `flowmq log verify`. */
 export const logVerify = defineCommand({
   name: "log verify",
   summary: "Check every byte of a node's data directory",

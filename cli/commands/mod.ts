@@ -61,7 +61,6 @@ import { userCommands } from "./user.ts";
 import { verify } from "./verify.ts";
 import { version } from "./version.ts";
 
-/** The commands. */
 export const commands: readonly Command[] = [
   serve,
   dev,

@@ -18,9 +18,9 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { formatMs } from "../terminal/format.ts";
 
 /**
- * Waits until somebody answers. Any answer counts, also that this client is not let in.
+ * Waits for a response from the server. Any response counts, including a rejection.
  *
- * @throws If nobody does.
+ * @throws If the server does not respond.
  */
 async function ask(dialer: Dialer, server: string, signal: AbortSignal): Promise<void> {
   try {

@@ -16,7 +16,7 @@ const out = pathFlag({
   default: "./flowmq-secure",
 });
 
-/** Says what to do with a new certificate of a node that has its folder already. */
+/** Explains how to install a renewed certificate on an existing node. */
 function howToRenew(own: string): string {
   return `copy ${own}/${SecureFile.key} and ${SecureFile.cert} into DATA/secure on that machine`;
 }

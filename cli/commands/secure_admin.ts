@@ -16,7 +16,7 @@ import { durationFlag, pathFlag } from "../flags/flags.ts";
 import { exists } from "../terminal/paths.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-/** How often to look whether the node has taken the token, in milliseconds. */
+/** The interval for polling whether the node has picked up the token. */
 const LOOK_MS = 100;
 
 export const secureAdmin = defineCommand({

@@ -16,7 +16,7 @@ import { UsageError } from "../terminal/failures.ts";
 import { formatMany } from "../terminal/format.ts";
 import { exists } from "../terminal/paths.ts";
 
-/** How the users begin that may only let nodes in. */
+/** Name prefix of the users behind join tokens, which have only the join permission. */
 const USER = "join-";
 
 export const secureJoinToken = clusterCommand({
@@ -90,7 +90,10 @@ export const secureJoinToken = clusterCommand({
   },
 });
 
-/** Gives the node a folder beside the others, for `secure renew` and for a new disk. Returns a warning if that fails. */
+/**
+ * Creates a folder for the new node, needed for `secure renew` and after a disk replacement.
+ * Returns a warning if that fails.
+ */
 async function keepFolder(
   secureDir: string,
   hosts: readonly string[],
@@ -114,7 +117,7 @@ function readHosts(names: string): string[] {
   }
 }
 
-/** Removes the users of join tokens that count no more. */
+/** Removes the users of expired join tokens. */
 async function removeEnded(users: Users): Promise<void> {
   const nowMs = Date.now();
   const hasEnded = ({ name, allow, tokens }: UserRecord) =>

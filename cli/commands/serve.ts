@@ -1,5 +1,5 @@
 /**
- * `flowmq serve`: one node.
+ * `flowmq serve`: runs one node.
  *
  * @module
  */
@@ -45,7 +45,7 @@ import { systemdNews, watchdogMs } from "../node/systemd.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { TraceFile } from "../node/trace_file.ts";
 
-/** What a node can be told: by flags, by variables, and in the file of `--config`. */
+/** Node settings, available as flags, as variables and in the `--config` file. */
 export const nodeSettings = {
   data: pathFlag({
     valueName: "DIR",
@@ -181,7 +181,10 @@ export const nodeSettings = {
 
 const flags = { ...nodeSettings, config: configFlag };
 
-/** Aborted by Ctrl-C and SIGTERM and, with `--stop-with-stdin`, by the end of stdin. */
+/**
+ * Returns a signal that aborts on Ctrl-C, on SIGTERM and, with `--stop-with-stdin`, at the end of
+ * stdin.
+ */
 function endSignal(values: FlagValues<typeof flags>, terminal: Terminal): AbortSignal {
   if (!values.stopWithStdin) return terminal.interrupted;
   const stdinEnded = new AbortController();
@@ -189,16 +192,16 @@ function endSignal(values: FlagValues<typeof flags>, terminal: Terminal): AbortS
   return AbortSignal.any([terminal.interrupted, stdinEnded.signal]);
 }
 
-/** Waits for the end of stdin, and ignores what is in it. */
+/** Discards stdin until it ends. */
 async function endOf(stdin: ReadableStream<Uint8Array>): Promise<void> {
   try {
     for await (const _ of stdin) { /* dropped */ }
   } catch {
-    // A stdin that cannot be read has ended as well.
+    // Treat a read error as the end of stdin.
   }
 }
 
-/** @param nodeId The number of the node; 0 while it has none. */
+/** @param nodeId Returns the node ID, or 0 until one is assigned. */
 function loggerFor(
   values: FlagValues<typeof flags>,
   terminal: Terminal,
@@ -216,7 +219,7 @@ function loggerFor(
   });
 }
 
-/** Writes a line. The node goes on when the other end of the pipe is closed. */
+/** Writes a line, ignoring errors, so that a closed pipe does not stop the node. */
 function tell(output: Output, line: string): void {
   try {
     output.line(line);
@@ -225,7 +228,6 @@ function tell(output: Output, line: string): void {
   }
 }
 
-/** Opens the file of the trace. */
 function openTrace(path: string, logger: StderrLogger): TraceFile {
   try {
     return new TraceFile(path, (error) => {
@@ -238,7 +240,9 @@ function openTrace(path: string, logger: StderrLogger): TraceFile {
 
 type Run = (args: Arguments<typeof flags>, terminal: Terminal) => Promise<ExitCode>;
 
-/** Lets a log in JSON tell why its node ends: whoever reads it would stumble over a line of another form. */
+/**
+ * With JSON logging, logs a fatal error as JSON too, because a plain line would break log parsers.
+ */
 function failingInLog(run: Run): Run {
   return async (args, terminal) => {
     try {
@@ -328,7 +332,7 @@ export const serve = defineCommand({
       ...security,
       waitsFor(missing) {
         const nodes = missing.join(", ");
-        // Ready as far as systemd goes: somebody may start the others after this one.
+        // Report ready to systemd, because the other nodes may be started only after this one.
         tellSystemd("READY", `Waits for node ${nodes}: a new cluster begins when all are there`);
       },
       ...(given.has("shards") ? { shards: values.shards } : {}),

@@ -1,5 +1,5 @@
 /**
- * `flowmq simulate`: runs the simulator of `tests/simulation/`, which `mod.ts` there explains.
+ * `flowmq simulate`: runs the simulator described in `tests/simulation/mod.ts`.
  *
  * @module
  */
@@ -14,10 +14,10 @@ import { SeedTotals } from "../terminal/seed_totals.ts";
 import type { Output } from "../terminal/terminal.ts";
 import { TraceFile } from "../node/trace_file.ts";
 
-/** How to run a seed again, from the sources or as an executable. */
+/** The command that replays a seed, from the executable or from source. */
 const replayCommand = Deno.build.standalone ? "flowmq simulate" : "deno task test:sim";
 
-/** Says what broke, and how to see it again. */
+/** Prints a violation and the command that reproduces it. */
 function tellFailure({ seed, hash, virtualMs, events, violation }: SeedReport, out: Output): void {
   const { name, message, stack } = violation!;
   const { bold, red } = out.paint;
@@ -91,7 +91,7 @@ export const simulate = defineCommand({
       : new TraceFile(raftTracePath, (error) => {
         terminal.stderr.line(`the trace of Raft ends here: ${describeError(error).line}`);
       });
-    /** One seed after the other in this thread, so that a trace has them in order. */
+    /** Runs the seeds sequentially in this thread, so that traces stay in order. */
     async function* runHere(): AsyncGenerator<SeedReport> {
       for (const seed of seeds()) {
         yield await reportSeed(seed, {

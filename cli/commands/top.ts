@@ -16,7 +16,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-/** Rates take two looks, with so much time in between, in milliseconds. */
+/** The delay between the two samples from which rates are computed. */
 const BETWEEN_MS = 1_000;
 
 export const top = clusterCommand({

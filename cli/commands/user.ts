@@ -236,7 +236,10 @@ const tokenRm = clusterCommand({
   },
 });
 
-/** Changes a user, and tells who was there before: afterwards this client may not be allowed to ask. */
+/**
+ * Changes a user, and also returns the previous user list, because this client may lose the
+ * permission to read it.
+ */
 function change<T>(
   ask: Ask,
   work: (users: Users) => Promise<T>,
@@ -251,12 +254,12 @@ function withUser(users: readonly UserRecord[], user: UserRecord): readonly User
   return [...users.filter(({ name }) => name !== user.name), user];
 }
 
-/** The ids of the tokens that are keys for SQS. */
+/** Returns the access key IDs of a user's SQS tokens. */
 function keysOf({ tokens }: UserRecord): string[] {
   return tokens.flatMap(({ accessKeyId = [] }) => accessKeyId);
 }
 
-/** A new token is told alone on stdout, so that a script can keep it. */
+/** Prints only the new token on stdout, so that a script can capture it. */
 function showToken(
   { user, token, accessKeyId }: UserWithToken,
   notes: Answer["notes"] = [],

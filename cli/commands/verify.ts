@@ -11,15 +11,15 @@ import { formatCount, formatMany, formatTable, right } from "../terminal/format.
 import type { Paint } from "../terminal/terminal.ts";
 
 /**
- * - `same`: what most replicas have;
- * - `differs`: something else than most;
- * - `disputed`: replicas differ, and none of the states is that of most;
- * - `unknown`: the node did not say.
+ * - `same`: matches the majority of replicas;
+ * - `differs`: differs from the majority;
+ * - `disputed`: the replicas differ, and no state has a majority;
+ * - `unknown`: the node reported no hash.
  */
 type Verdict = "same" | "differs" | "disputed" | "unknown";
 
 /**
- * Judges the replicas of a shard, all of them, by the hashes of their states.
+ * Compares the state hashes of all replicas of a shard, and returns a verdict for each.
  *
  * @example
  * ```ts
@@ -51,7 +51,7 @@ export function verdictsOf(replicas: readonly ReplicaHash[]): Verdict[] {
   });
 }
 
-/** A hash says something only together with the place in the log that it is of. */
+/** A hash is meaningful only together with its log index. */
 function stateOf({ hash, index }: ReplicaHash): string {
   return `${index} ${hash}`;
 }
@@ -69,7 +69,6 @@ function paintVerdict(verdict: Verdict, problem: string | undefined, paint: Pain
   }
 }
 
-/** One line that says it all. */
 function summary(verdicts: readonly Verdict[], shards: number, paint: Paint): string {
   const count = (...kinds: Verdict[]): number =>
     verdicts.filter((verdict) => kinds.includes(verdict)).length;

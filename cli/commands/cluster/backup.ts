@@ -21,16 +21,14 @@ import { ProgressLine } from "../../terminal/progress.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
 import { hasFeature } from "../../../queue/format/feature_level.ts";
 
-/** How often a file is begun anew when the node that is read from has gone. */
+/** Maximum attempts to write a file when the source node fails. */
 const attemptsMax = 3;
 
-/** What to write, and how. */
 interface Job {
   readonly queues: readonly string[];
   readonly timeoutMs: number;
 }
 
-/** What was written. */
 interface Written {
   readonly bytes: number;
   readonly takenAt: string;
@@ -145,7 +143,7 @@ async function selectQueues(
   return [...patterns, ...chosen.map(({ name }) => name).filter((name) => !isNamed(name))];
 }
 
-/** Writes a file. If the node that is read from goes, another one begins anew. */
+/** Writes the backup to a file. If the source node fails, starts over with another node. */
 async function writeFile(
   client: Client,
   job: Job,
@@ -169,7 +167,7 @@ async function write(
   { stderr, interrupted: signal }: Terminal,
   output: Output,
 ): Promise<Written> {
-  // Half of a node, which other commands need not load.
+  // Imported lazily: it pulls in much of the broker, which other commands do not need.
   const { writeBackup } = await import("../../backup/write_backup.ts");
   using progress = new ProgressLine(stderr);
   const capture = await ClusterCapture.take(coreOf(client), { queues, timeoutMs, signal });

@@ -12,7 +12,6 @@ import { formatCount, formatMany, formatTable, oneLine, right } from "../../term
 import { ProgressLine } from "../../terminal/progress.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 
-/** `flowmq backup check`. */
 export const backupCheck = defineCommand({
   name: "backup check",
   summary: "Show what is in a backup, and whether it is whole",

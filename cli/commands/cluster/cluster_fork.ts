@@ -12,7 +12,6 @@ import { UsageError } from "../../terminal/failures.ts";
 import { checkOwner, explained } from "./cluster_recover.ts";
 import { audited } from "./offline_audit.ts";
 
-/** `flowmq cluster fork`. */
 export const clusterFork = defineCommand({
   name: "cluster fork",
   summary: "Give copied data directories a new cluster identity, such as for staging",

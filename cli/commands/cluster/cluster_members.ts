@@ -28,7 +28,7 @@ import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { formatMs } from "../../terminal/format.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 
-/** Where other nodes reach a node that was told nothing else. */
+/** The default peer port. */
 const PEER_PORT = 7402;
 
 const nodeArgument = { name: "NODE", help: "The number of the node." } as const;
@@ -273,7 +273,7 @@ const clusterDrain = clusterCommand({
 
 type CommonValues = ClusterValues<Record<never, never>>;
 
-/** The cluster before a change. */
+/** A snapshot of the cluster before a change. */
 interface Cluster {
   readonly changes: MemberChanges;
   readonly list: MemberList;
@@ -302,7 +302,10 @@ function refuse(problem: string | undefined): void {
   if (problem !== undefined) throw new CommandError(problem, ExitCode.refused);
 }
 
-/** Warns if a node is all that keeps the next feature level off, as its removal then rules out a downgrade. */
+/**
+ * Warns if this node alone defers the next feature level, because removing it then rules out a
+ * downgrade.
+ */
 function warnIfFinalizing(
   { views }: Cluster,
   nodeId: number,
@@ -318,7 +321,7 @@ function warnIfFinalizing(
 }
 
 /**
- * What to run on the new machine, and what changes on the others.
+ * Returns the commands to run on the new machine, and any changes needed on existing nodes.
  *
  * @throws {CommandError} If no node can join at the address.
  */
@@ -384,7 +387,7 @@ function instructions(
   ];
 }
 
-/** Whether an address is there for its own machine only. */
+/** Whether the address is a loopback address. */
 function isLocal(address: string): boolean {
   return /^(localhost|127\.[\d.]+|\[::1\]):/.test(address);
 }

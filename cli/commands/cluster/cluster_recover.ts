@@ -41,7 +41,6 @@ const flags = {
   json: jsonFlag,
 };
 
-/** `flowmq cluster recover`. */
 export const clusterRecover = defineCommand({
   name: "cluster recover",
   summary: "Go on with the nodes that are left when most of a cluster is lost",
@@ -89,7 +88,7 @@ export const clusterRecover = defineCommand({
       const elsewhere = given.filter((one) => !here.some(({ node }) => node === one.node));
       const survivors = [...here, ...elsewhere];
       const plan = parts.planRecovery(survivors, cluster);
-      // A fork lists the addresses of its original until it has run.
+      // A fork still lists the original cluster's addresses until its first start.
       const isFork = parts.isFork(survivors[0]!.clusterId);
       const dialed = isFork && cluster !== undefined
         ? cluster.filter(({ id }) => plan.leftOut.some((node) => node.id === id))
@@ -102,11 +101,12 @@ export const clusterRecover = defineCommand({
       checkLost(lost, plan, survivors);
       if (answering.length > 0) throw new StillThereError(answering, isFork);
       for (const { directory } of here) checkOwner(directory);
-      // All directories are checked before the first one changes.
+      // Check all directories before changing any.
       for (const one of here.filter((one) => isPending(one, plan))) {
         checkStopped(one.directory, holders.get(one.directory));
       }
-      // The other survivors decide by the texts of this machine's nodes, so these must be current.
+      // The other survivors plan from the --survivor texts of the local nodes, so these must be
+      // current.
       const assumed = here.map((one) => given.find(({ node }) => node === one.node) ?? one);
       const assumedPlan = parts.planRecovery([...assumed, ...elsewhere], cluster);
       const isOutdated = assumedPlan.members.uid !== plan.members.uid;
@@ -132,7 +132,7 @@ export const clusterRecover = defineCommand({
   },
 });
 
-/** `--undo`: lets the nodes of these directories start again in their original cluster. */
+/** `--undo`: returns the nodes in these directories to their original cluster. */
 async function undoOn(paths: readonly string[], isDryRun: boolean): Promise<Answer> {
   const { denoNodeRuntime, openDataView } = await import("../../node/node_parts.ts");
   const { inspectLeftOut, undoRecovery } = await import(
@@ -173,7 +173,7 @@ function checkStopped(directory: string, holder: number | undefined): void {
   );
 }
 
-/** Nodes that are said to be lost can be reached. */
+/** A node that was declared lost is reachable. */
 class StillThereError extends CommandError {
   constructor(nodes: readonly number[], isFork: boolean) {
     const advice = isFork
@@ -185,7 +185,10 @@ class StillThereError extends CommandError {
   }
 }
 
-/** Says what to do about errors that other commands do not have, or explain in another way. */
+/**
+ * Adds recovery-specific advice to errors that `describeError()` does not know or words
+ * differently.
+ */
 export function explained(error: unknown): unknown {
   const { name, message, path, pid } = error as Error & { path?: string; pid?: number };
   const line = name === "RecoveryError"
@@ -199,7 +202,10 @@ export function explained(error: unknown): unknown {
   return new CommandError(line, ExitCode.dataDirectory, { cause: error });
 }
 
-/** The node could not read what another user writes, such as root. */
+/**
+ * Rejects a directory owned by another user: the node could not read files written by root, for
+ * example.
+ */
 export function checkOwner(directory: string): void {
   const { uid } = Deno.statSync(`${directory}/meta`);
   if (uid === null || uid === Deno.uid()) return;
@@ -210,16 +216,16 @@ export function checkOwner(directory: string): void {
   );
 }
 
-/** All that there is to tell. */
+/** The input of the command's reports. */
 interface Recovery {
   /** The survivors on this machine. */
   readonly here: readonly Survivor[];
   readonly elsewhere: readonly Survivor[];
-  /** What to give the other survivors. */
+  /** The `--survivor` text of each survivor. */
   readonly texts: ReadonlyMap<Survivor, string>;
   readonly plan: RecoveryPlan;
   readonly cluster: readonly ClusterMember[] | undefined;
-  /** Nodes that are left out and can be reached. */
+  /** Nodes that the plan leaves out although they are reachable. */
   readonly answering: readonly number[];
 }
 
@@ -230,7 +236,7 @@ function isPending({ node }: Survivor, { pending }: RecoveryPlan): boolean {
   return pending.includes(node);
 }
 
-/** Whoever types the numbers of the lost nodes has thought of each of them. */
+/** Requires `--lost` to name every missing node, so that the operator confirms each one. */
 function checkLost(
   lost: readonly number[],
   { leftOut, members }: RecoveryPlan,
@@ -248,7 +254,7 @@ function checkLost(
   if (surviving.length > 0) {
     throw new UsageError(`${namesOf(surviving)} cannot be lost: there are its data`);
   }
-  // Repeating a recovery that has finished is allowed: its uid extends the original one.
+  // Repeating a finished recovery is allowed. Its uid extends the original uid.
   if (leftOut.length === 0 && !members.uid.includes(".")) {
     throw new UsageError(`nothing to recover: the cluster has already removed ${namesOf(lost)}`);
   }
@@ -274,7 +280,7 @@ function jsonOf({ texts, plan, answering }: Recovery, isDone: boolean): object {
   };
 }
 
-/** What each survivor has, shard by shard. */
+/** Tabulates the end of each survivor's log, by shard. */
 function table({ texts, plan }: Recovery): string[] {
   const rows = plan.sources.flatMap((source, shard) =>
     [...texts.keys()].flatMap(({ node, shards }) => {
@@ -289,9 +295,9 @@ function table({ texts, plan }: Recovery): string[] {
   return formatTable(titles, rows);
 }
 
-/** What to type on a machine with these survivors. */
+/** Returns the command to run on the machine that holds the `own` survivors. */
 function commandFor(own: readonly Survivor[], { texts, plan, cluster }: Recovery): string {
-  // Its own texts let the command check that they are still current.
+  // The machine's own texts are included, so that the command can verify that they are current.
   const survivors = texts.size === own.length ? [] : [...texts.values()];
   const members = cluster?.map(({ id, peerAddress }) => `${id}=${formatAddress(peerAddress)}`);
   return [
@@ -307,7 +313,7 @@ function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** What there is, what would be lost, and what to do. */
+/** The output without `--lost`: the surviving data, the possible loss and the next steps. */
 function proposal(recovery: Recovery): Answer {
   const { here, texts, plan, answering } = recovery;
   const json = jsonOf(recovery, false);
@@ -352,7 +358,7 @@ function proposal(recovery: Recovery): Answer {
   return { json, text };
 }
 
-/** What is left to do, on this machine first. */
+/** Lists the remaining steps, starting with this machine. */
 function steps(recovery: Recovery, here: readonly Survivor[]): string[] {
   const { elsewhere, plan } = recovery;
   const machines = [here, ...elsewhere.map((one) => [one])]
@@ -378,7 +384,7 @@ function dryRunResult(recovery: Recovery): Answer {
   };
 }
 
-/** What was done, and what is left to do. */
+/** The output after a recovery: the changes made and the remaining steps. */
 function result(recovery: Recovery): Answer {
   const { here, plan } = recovery;
   const { sources, leftOut } = plan;

@@ -38,13 +38,13 @@ import type { Paint } from "../../terminal/terminal.ts";
 
 const dayMs = 86_400_000;
 
-/** When somebody has to hear that the last admin's token ends: so many days before. */
+/** Warn this many days before the last admin token expires. */
 const adminDays = 30;
 
-/** Nodes in these states serve clients, more or less. */
+/** Nodes in these states count as up, even if degraded. */
 const upStates: ReadonlySet<NodeState> = new Set(["up", "catching up", "no leader", "starting"]);
 
-/** By shard: the highest commit index that any node reports. Nodes lag behind that. */
+/** Returns the highest commit index that any node reports, by shard. Lag is measured against it. */
 function commitIndexes({ nodes }: ClusterHealth): Map<number, number> {
   const highest = new Map<number, number>();
   for (const { status } of nodes) {
@@ -96,7 +96,7 @@ function jsonOf(
   }));
 }
 
-/** One row for each shard of a node; the node's own cells in its first row only. */
+/** Returns one row per shard of a node. Only the first row has the node's own columns. */
 function rowsOf(
   node: NodeHealth,
   member: ClusterNode | undefined,
@@ -134,7 +134,7 @@ function memberJson(member: ClusterNode | undefined, hasVote: boolean): object {
   return { membership, shardsLeft, isDrained, hasVote };
 }
 
-/** What there is to know of a member besides how it is. */
+/** Returns the membership labels that follow a node's health state. */
 function traitsOf({ hasVote }: NodeHealth, member: ClusterNode | undefined): string[] {
   if (member === undefined) return [];
   const { state, isDrained } = member;
@@ -156,7 +156,7 @@ function paintRole(role: string, paint: Paint): string {
   return role === "leader" ? paint.bold(role) : role === "learner" ? paint.yellow(role) : role;
 }
 
-/** Warns if clients on other machines need no login. */
+/** Warns if remote clients can connect without authentication. */
 function exposureRemarks({ nodes }: ClusterHealth): string[] {
   if (!nodes.some(({ status }) => status?.isExposed)) return [];
   return [
@@ -164,7 +164,10 @@ function exposureRemarks({ nodes }: ClusterHealth): string[] {
   ];
 }
 
-/** The nodes as they are written down. Without a leader nobody knows, and older versions do not tell. */
+/**
+ * Returns the committed membership. Empty if a shard has no leader or the nodes are too old to
+ * report it.
+ */
 async function membersOf(
   client: Client,
   { leaderless }: ClusterHealth,
@@ -172,7 +175,7 @@ async function membersOf(
   return leaderless.length > 0 ? [] : await client.nodes().catch(() => []);
 }
 
-/** Says which nodes come and go, lead nothing or have no vote, and what that means. */
+/** Describes joining, leaving, drained and non-voting nodes, and the consequences. */
 function memberRemarks(members: readonly ClusterNode[], { nodes }: ClusterHealth): string[] {
   const lines = members.filter(({ state }) => state !== "member")
     .map((node) => `${capital(changeLine(node))}.`);
@@ -193,7 +196,7 @@ function memberRemarks(members: readonly ClusterNode[], { nodes }: ClusterHealth
   return lines;
 }
 
-/** Says which nodes clients cannot reach from here, and why. */
+/** Lists the nodes that clients cannot reach from this machine, with the reason. */
 function wayRemarks(nodes: readonly NodeHealth[]): string[] {
   const refused = nodes.flatMap(({ id, address, refusal }) =>
     refusal === undefined ? [] : [`From here nobody can use node ${id} at ${address}: ${refusal}.`]
@@ -226,8 +229,8 @@ function firstEnd({ nodes }: ClusterHealth, nowMs: number): string[] {
 }
 
 /**
- * Says when the last token of an admin ends, if that is soon. Only admins are told who the users are, and a cluster
- * that is not well may take long to answer.
+ * Warns if the last admin token expires soon. Best effort: only admins can list users, and an
+ * unhealthy cluster is skipped because it may be slow to respond.
  */
 async function adminsEnd({ users }: Client, { isHealthy }: ClusterHealth): Promise<string[]> {
   const all = isHealthy ? await users.list().catch(() => []) : [];

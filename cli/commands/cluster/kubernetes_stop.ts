@@ -1,8 +1,8 @@
 /**
- * `flowmq kubernetes stop`: what `deploy/kubernetes/flowmq.yaml` does before a pod stops.
+ * `flowmq kubernetes stop`: the preStop hook of `deploy/kubernetes/flowmq.yaml`.
  *
- * A pod stops for many reasons, and its node comes back after most of them. Only if the stateful set has fewer replicas by
- * now than it takes for this pod, the node leaves the cluster. With none wanted, the cluster as a whole is put to rest.
+ * A stopped pod usually restarts, so the node leaves the cluster only if the StatefulSet was scaled
+ * down below this pod's ordinal. Scaling to zero shuts the whole cluster down and removes no node.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError, UsageError } from "../../terminal/failures.ts";
 import { messageOf } from "../../../runtime/thrown.ts";
 
-/** How long Kubernetes may take for its answer, in milliseconds. */
+/** Timeout for the Kubernetes API request. */
 const ANSWER_MS = 10_000;
 
 export const kubernetesStop = clusterCommand({
@@ -68,8 +68,8 @@ export const kubernetesStop = clusterCommand({
 });
 
 /**
- * Does some work with the peer login, which survives rotating the admin token. Falls back to the usual login where the
- * nodes are older, or run without `--trust-peers`.
+ * Runs `work` with the peer login, which survives rotating the admin token. Falls back to the
+ * normal login if the nodes are older or run without `--trust-peers`.
  */
 async function asNode<T>(
   flags: ClientFlagValues,
@@ -93,7 +93,7 @@ async function asNode<T>(
   return await withClient(flags, terminal, name, work);
 }
 
-/** How many replicas a stateful set is to have; 0 if it is being deleted. */
+/** Returns the desired replica count of a StatefulSet, or 0 if it is being deleted. */
 async function replicasOf(api: string, set: string, serviceAccount: string): Promise<number> {
   const [ca, token, namespace] = ["ca.crt", "token", "namespace"].map((name) =>
     readFile(`${serviceAccount}/${name}`).trim()
@@ -109,7 +109,7 @@ async function replicasOf(api: string, set: string, serviceAccount: string): Pro
     const text = await response.text();
     if (response.status === 404) return 0;
     if (!response.ok) throw new Error(`${response.status} ${text.slice(0, 200)}`);
-    // Kubernetes leaves out what is 0.
+    // Kubernetes omits fields that are 0.
     const { spec } = JSON.parse(text) as { spec: { replicas?: number } };
     return spec.replicas ?? 0;
   } catch (error) {

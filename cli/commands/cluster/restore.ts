@@ -212,7 +212,9 @@ function extraTokens(
   });
 }
 
-/** Warnings for replaced queues with fan-out copies on their way: these still arrive. */
+/**
+ * Warns about replaced queues with pending fan-out copies, which still arrive after the restore.
+ */
 async function pendingCopies(
   client: Client,
   all: readonly QueueInfo[],
@@ -234,7 +236,7 @@ async function pendingCopies(
 }
 
 async function readPlan({ bytes, name }: BackupFile, choice: RestoreChoice): Promise<Restorer> {
-  // Half of a node, which other commands need not load.
+  // Imported lazily: it pulls in much of the broker, which other commands do not need.
   const { readChosen } = await import("../../backup/chosen_backup.ts");
   return await withFileErrors(readChosen(bytes, name, choice));
 }
@@ -286,7 +288,10 @@ async function awaitOtherRestores(
   }
 }
 
-/** Below feature level 3, `--replace` deletes the old queues first, so the whole file is verified before. */
+/**
+ * Below feature level 3, `--replace` deletes the old queues first, so verify the whole file
+ * beforehand.
+ */
 async function prepareDeletion({ name, isRegular }: BackupFile, terminal: Terminal): Promise<void> {
   const reason =
     "--replace is not atomic until the upgrade to FlowMQ 0.4.0 is finished on all nodes";
@@ -320,7 +325,7 @@ async function restoreUsers(client: Client, users: Users, isOpen: boolean): Prom
   try {
     await new Restoration(coreOf(client)).restoreUsers(users);
   } catch (error) {
-    // The first users end the anonymous access of this client, too.
+    // Creating the first users also ends this client's anonymous access.
     if (!isOpen || !hasCode(error, ErrorCode.loginRequired)) throw error;
   }
 }

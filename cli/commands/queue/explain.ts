@@ -8,7 +8,7 @@ import type { Client } from "../../../mod.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
 import { moveLine, moveObstacle } from "../../messages/queue_report.ts";
 
-/** How long to wait for the counts of a queue, in milliseconds: an explanation takes no longer. */
+/** Timeout for the queue's counts, so that they take no longer than the explanation. */
 const MOVES_MS_MAX = 3_000;
 
 export const explain = clusterCommand({
@@ -38,13 +38,13 @@ export const explain = clusterCommand({
   },
 });
 
-/** Says why a queue does not get to other shards, if it is to move and something keeps it. */
+/** Returns the reason why a queue's move to other shards is blocked, if it is. */
 async function stuckMoves(client: Client, queue: string, signal: AbortSignal): Promise<string[]> {
   try {
     const reports = [await client.queue(queue).info({ signal, timeoutMs: MOVES_MS_MAX })];
     return moveObstacle(reports) === undefined ? [] : moveLine(reports);
   } catch {
-    // It is no queue, or the explanation says what is wrong with its shard.
+    // The target is not a queue, or the explanation already reports the problem with its shard.
     return [];
   }
 }

@@ -1,5 +1,5 @@
 /**
- * `flowmq export`: the messages of a queue as lines of JSON.
+ * `flowmq export`: writes the messages of a queue as JSON lines.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import { safeLine } from "../../terminal/safe_text.ts";
 import type { Output, Terminal } from "../../terminal/terminal.ts";
 
 const pageSize = 1_000;
-/** Lines are written together. */
+/** Size of the output buffer. */
 const chunkLength = 65_536;
 
 const encoder = new TextEncoder();
@@ -50,7 +50,7 @@ export const exportQueue = clusterCommand({
   async answer({ positionals: [name, path] }, ask, terminal) {
     const written = await ask(async (client) => {
       const queue = client.queue(name!);
-      // A queue that is not there leaves no file behind.
+      // Query the queue first, so that a missing queue leaves no file behind.
       const [partition] = await queue.activity({ signal: terminal.interrupted });
       const aheadMs = partition!.nowMs - Date.now();
       if (path === undefined) {

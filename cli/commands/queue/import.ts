@@ -1,5 +1,5 @@
 /**
- * `flowmq import`: messages from lines of JSON.
+ * `flowmq import`: publishes messages from JSON lines.
  *
  * @module
  */
@@ -18,7 +18,7 @@ import { type Numbered, Publishing } from "../../messages/publishing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { switchFlag, textFlag } from "../../flags/flags.ts";
 
-/** So many messages without a key in a row go to the same partition: they share a batch. */
+/** This many consecutive keyless messages go to one partition, so that they share a batch. */
 const runLength = 256;
 
 export const importQueue = clusterCommand({
@@ -97,7 +97,7 @@ export const importQueue = clusterCommand({
   },
 });
 
-/** Looks a queue up that may be made later. */
+/** Looks up a queue. Returns `undefined` if it is missing and will be created on publish. */
 async function findQueue(queue: Queue, create: boolean): Promise<QueueReport | undefined> {
   try {
     return await queue.info();
@@ -108,8 +108,9 @@ async function findQueue(queue: Queue, create: boolean): Promise<QueueReport | u
 }
 
 /**
- * Publishes by a producer in each partition. Which message goes where follows from the messages alone, so the same ones get
- * the same numbers when they come again. With another number of partitions that would go wrong: so the name has it.
+ * Publishes idempotently, through one named producer per partition. The partition depends only on
+ * the input, so a rerun assigns the same sequence numbers. A different partition count would break
+ * that, so the count is part of the producer name.
  */
 async function publishOnce(
   queue: Queue,
@@ -124,7 +125,7 @@ async function publishOnce(
         (_, partition) => queue.producer(id, { partition, create }),
       ),
     );
-  // An import that 0.3.0 began has no fingerprint in its name.
+  // An import started by 0.3.0 has no fingerprint in its producer name.
   const earlier = await open(`${name}/${partitions}`);
   const isResumed = earlier.some(({ nextSequence }) => nextSequence > 0);
   if (!isResumed) await Promise.all(earlier.map((producer) => producer.close()));
@@ -137,9 +138,9 @@ async function publishOnce(
       ? Math.floor(unplaced++ / runLength) % partitions
       : partitionOfKey(place, partitions);
     const sequence = next[partition]!++;
-    // Named producers know texts that are unique as long as their message is there, and no others.
+    // Named producers support only deduplication keys that last while the message is in the queue.
     const { uniqueForMs: _, uniqueUntil: __, uniqueDigest: ___, ...known } = options;
-    // Otherwise the first lines of another file would be skipped as already stored.
+    // Without the fingerprint, the first lines of another file would be skipped as already stored.
     opening ??= open(
       `${name}/${partitions}/${crc32c(body, crc32c(encodeUtf8(options.key ?? ""))).toString(16)}`,
     );

@@ -81,7 +81,7 @@ function answerEach<Result extends string>(
           stdout.line(json ? JSON.stringify({ id, [field]: result }) : sentences[result](id));
         } catch (error) {
           const { line, exitCode } = describeError(error);
-          // Without an answer for one message there will be none for the others.
+          // If the cluster is unreachable, the remaining ids would fail too.
           if (ids.length === 1 || exitCode === ExitCode.unreachable) throw error;
           stderr.line(`could not ${verb} ${id}: ${line}`);
           if (firstExitCode === ExitCode.ok) firstExitCode = exitCode;

@@ -17,7 +17,7 @@ import { messageJson } from "../../../http/common/json_forms.ts";
 
 const lineEnd = Uint8Array.of(10);
 
-/** Says why there is no message to show. */
+/** Explains why the message cannot be shown. */
 function absence(report: MessageReport): string {
   const { id, state, nextOffset } = report;
   return state === "unpublished"

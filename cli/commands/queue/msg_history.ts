@@ -12,7 +12,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 import { CommandError } from "../../terminal/failures.ts";
 import { formatCount, formatMs, formatTable, oneLine, right } from "../../terminal/format.ts";
 
-/** What happened, for people. */
+/** Display text for each kind of history event. */
 const WORDS: Readonly<Record<MessageHappening["what"], string>> = {
   published: "published",
   leased: "delivered",
@@ -30,7 +30,7 @@ const WORDS: Readonly<Record<MessageHappening["what"], string>> = {
   replayed: "replayed: a copy is on its way",
 };
 
-/** Who did it, for people: `mailer (session 12, consumer 1)`. */
+/** Formats the client behind an event: `mailer (session 12, consumer 1)`. */
 function whoOf({ sessionId, consumerId, clientName = "" }: MessageHappening): string {
   if (sessionId === undefined) return "-";
   const name = clientName === "" ? "no name" : oneLine(clientName, 40);
@@ -38,7 +38,7 @@ function whoOf({ sessionId, consumerId, clientName = "" }: MessageHappening): st
   return `${name} (session ${sessionId}${consumer})`;
 }
 
-/** Says why there is nothing to show. */
+/** Explains why the history is empty. */
 function absence({ id, queue, state, historyMs }: MessageHistoryReport): string {
   if (state === "unpublished") return `${id} is not published yet`;
   if (historyMs === 0) {

@@ -1,5 +1,5 @@
 /**
- * `flowmq pub`: messages from the command line, or from a pipe.
+ * `flowmq pub`: publishes messages from the command line or a pipe.
  *
  * @module
  */
@@ -122,7 +122,10 @@ async function openProducer(
   return await queue.producer(producer, { partition, create: !noCreate });
 }
 
-/** Publishes as a named producer, and numbers the messages. Does nothing where no producer is named. */
+/**
+ * Returns a function that publishes through the named producer with consecutive sequence numbers.
+ * Without a producer, that function returns `undefined`.
+ */
 function numbered(
   producer: NamedProducer | undefined,
   first: number | undefined,
@@ -136,8 +139,8 @@ function numbered(
 }
 
 /**
- * Makes the queue although there was no message: programs that consume from it must not fail on an empty
- * day. Where it cannot be made, nothing is lost.
+ * Creates the queue after empty input, so that its consumers do not fail on a day without messages.
+ * A failure is only reported, because no message is lost.
  */
 async function makeQueue(queue: Queue, { stderr }: Terminal): Promise<void> {
   try {
@@ -199,7 +202,7 @@ export const pub = clusterCommand({
 
   async answer({ flags: values, positionals: [name, body], hasDash }, ask, terminal) {
     if (hasDash) {
-      // Scripts publish what is in a variable, and some of it is a dash.
+      // A script may pass a variable whose value happens to be a dash.
       terminal.stderr.line("a dash stands for stdin: -- - publishes one");
     }
     const source = messageSource(body, values, terminal);
@@ -208,7 +211,7 @@ export const pub = clusterCommand({
     if (odd !== undefined) terminal.stderr.line(`--at ${odd}`);
     return await ask(async (client) => {
       const queue = client.queue(name!);
-      // It is closed with the client.
+      // The producer is closed with the client.
       const producer = await openProducer(queue, values);
       const next = numbered(producer, values.sequence);
       const publishing = new Publishing({

@@ -54,7 +54,9 @@ export const queueAdd = clusterCommand({
   },
 });
 
-/** Makes a queue; where there is another one, tells the difference as it is typed. */
+/**
+ * Creates a queue. If it exists with different settings, the error lists the differences as flags.
+ */
 async function makeQueue(
   client: Client,
   name: string,

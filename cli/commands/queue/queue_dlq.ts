@@ -1,5 +1,5 @@
 /**
- * `flowmq queue dlq ls`, `redrive` and `purge`: the messages of a queue that died.
+ * `flowmq queue dlq ls`, `redrive` and `purge`: manage the dead letters of a queue.
  *
  * @module
  */
@@ -63,7 +63,8 @@ const queueDlqLs = clusterCommand({
   async answer({ flags: { limit }, positionals: [name] }, ask, { stdout }) {
     const [letters, incoming, deadQueue] = await ask(async (client) => {
       const place = await deadLetterPlaceBy(client, name!);
-      // In this order, a letter that arrives between the two questions is in both answers, not in none.
+      // In this order, a dead letter that arrives between the two requests is in both responses
+      // instead of neither.
       const coming = await client.queue(place.queue).incoming({ limit, diedIn: place.only });
       const found = await client.queue(name!).deadLetters({ limit });
       const late = notArrived(coming, found, limit - found.length);
@@ -208,7 +209,10 @@ const queueDlqPurge = clusterCommand({
   },
 });
 
-/** Warns of targets that make room by dropping messages. The redrive itself reports a target that is missing. */
+/**
+ * Warns about targets that drop their oldest messages when full. The redrive itself reports a
+ * missing target.
+ */
 async function dropNote(
   client: Client,
   name: string,
@@ -230,12 +234,12 @@ async function dropNote(
       "messages. To prevent that, raise its limits until the redriven messages are consumed";
 }
 
-/** A redrive as `--json` has it. */
+/** Formats a redrive for `--json`. */
 export function redriveJson(queue: string, redrive: RedriveInfo): object {
   return withTimestamps({ queue, ...redrive });
 }
 
-/** Has the cluster bring dead letters back. */
+/** Starts a background redrive. */
 async function startRedrive(
   name: string,
   optionsIn: (place: DeadLetterPlace) => StartRedriveOptions,
@@ -246,7 +250,7 @@ async function startRedrive(
     try {
       return await client.queue(name).startRedrive(optionsIn(place));
     } catch (error) {
-      // The queue for dead letters is made when the first message dies.
+      // The dead-letter queue is not created until the first message is dead-lettered.
       if (!(error instanceof QueueNotFoundError) || error.queue !== place.queue) throw error;
       await checkOrigin(client, name, place);
       return undefined;
@@ -257,15 +261,15 @@ async function startRedrive(
   }
   return {
     json: redriveJson(name, redrive),
-    // The cluster finds out later which of the messages match the selection.
+    // The cluster determines later which messages match the selection.
     text: `started a redrive of up to ${formatMany(redrive.total, "message")} of queue ${name}: ` +
       `flowmq queue dlq redrives ${name} shows the result`,
   };
 }
 
 /**
- * Checks the name of a queue of which no dead letter was found: a queue that is not there would look like
- * one in which nothing has died.
+ * Validates the queue name when no dead letters were found. Otherwise a missing queue would look
+ * like a queue without dead letters.
  */
 export async function checkOrigin(
   client: Client,
@@ -280,9 +284,10 @@ export async function checkOrigin(
 }
 
 /**
- * Leaves out the letters that have arrived: a letter is on its way until its shard knows that it has arrived.
+ * Filters out dead letters that have already arrived. The source shard reports each as in transfer
+ * until it learns of the arrival.
  *
- * @param limit The most letters to keep; all are counted.
+ * @param limit The maximum number of dead letters to return. The count includes all of them.
  */
 export function notArrived(
   { count, obstacle, messages }: IncomingReport,
@@ -300,12 +305,12 @@ export function notArrived(
   };
 }
 
-/** Tells one death from every other: after a redrive, a message can die again. */
+/** Identifies one dead-lettering. After a redrive, the same message can be dead-lettered again. */
 function deathIdOf({ death }: Pick<DeadLetter, "death">): string | undefined {
   return death && `${death.queue}/${death.partition}/${death.offset} ${death.atMs}`;
 }
 
-/** Says that messages have died and are not in the dead-letter queue yet. */
+/** Reports dead letters that have not reached the dead-letter queue yet. */
 function comingNote(incoming: IncomingReport, deadQueue: string): string | undefined {
   return incoming.count === 0 ? undefined : incomingLine(incoming, "dead letter", deadQueue);
 }
@@ -315,7 +320,7 @@ function tableOf(
   deadQueue: string,
   paint: Paint,
 ): string[] {
-  // A bare offset names a letter in the first partition of the current dead-letter queue.
+  // A bare offset refers to the first partition of the current dead-letter queue.
   const nameOf = ({ id, offset }: DeadLetter): string =>
     id === `${deadQueue}/0/${offset}` ? String(offset) : oneLine(id, 48);
   return formatTable(
@@ -338,7 +343,7 @@ function tableOf(
   );
 }
 
-/** Checks how a dead letter is named: by its offset in the dead-letter queue, or by an id. */
+/** Checks that `text` is an offset in the dead-letter queue or a message id. */
 function checkLetter(queue: string, text: string): void {
   if (/^\d+$/.test(text) || parseMessageId(text) !== undefined) return;
   throw new UsageError(
@@ -346,10 +351,10 @@ function checkLetter(queue: string, text: string): void {
   );
 }
 
-/** No line names more messages. */
+/** The maximum number of message ids listed per line. */
 const NAMES_MAX = 3;
 
-/** Says which messages stay, with one line for each reason. */
+/** Lists the messages that were not redriven, one line per reason. */
 function explainLeft(left: readonly LeftDeadLetter[]): string[] {
   const byReason = Map.groupBy(
     left,

@@ -1,5 +1,6 @@
 /**
- * `flowmq queue dlq redrives` and `cancel`: what `flowmq queue dlq redrive --background` has begun.
+ * `flowmq queue dlq redrives` and `cancel`: manage redrives started with `flowmq queue dlq redrive
+ * --background`.
  *
  * @module
  */
@@ -82,7 +83,10 @@ const queueDlqCancel = clusterCommand({
   },
 });
 
-/** Lists the redrives of a queue. A queue that is not there would look like one that has none. */
+/**
+ * Lists the redrives of a queue. Throws for a missing queue, which would otherwise look like a
+ * queue without redrives.
+ */
 async function redrivesOf(client: Client, name: string): Promise<readonly RedriveInfo[]> {
   const redrives = await client.queue(name).redrives();
   if (redrives.length > 0) return redrives;

@@ -29,7 +29,7 @@ import { settingsNotes } from "../../messages/settings_notes.ts";
 import { describeSettings } from "../../messages/queue_settings.ts";
 import type { Paint } from "../../terminal/terminal.ts";
 
-/** A queue for dead letters has none of its own. */
+/** The report for a dead-letter queue, which has no dead letters of its own. */
 const NOTHING: IncomingReport = { count: 0, obstacle: undefined, messages: [] };
 
 export const queueInfo = clusterCommand({
@@ -125,7 +125,7 @@ function partitionTable({ partitions }: QueueReport, paint: Paint): string[] {
   );
 }
 
-/** Where a partition lives, and where to and how far it is on its way if it moves. */
+/** Formats a partition's shard, with the target shard and progress if it is moving. */
 function shardOf({ shard, moving }: PartitionReport): string {
   return moving === undefined ? String(shard) : `${shard} → ${moving.shard} (${moving.percent}%)`;
 }

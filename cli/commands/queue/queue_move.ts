@@ -17,7 +17,7 @@ import { moveLine, moveObstacle } from "../../messages/queue_report.ts";
 import type { Output } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
 
-/** How often it is looked how far partitions are, in milliseconds. */
+/** The interval for polling progress. */
 const LOOK_MS = 1_000;
 
 const flags = {
@@ -109,7 +109,7 @@ export const queueMove = clusterCommand({
   },
 });
 
-/** Ends the move of a queue, or of all queues that are moving. */
+/** Cancels the move of one queue, or of all moving queues. */
 async function cancelMoves(
   client: Client,
   name: string | undefined,
@@ -132,14 +132,14 @@ async function cancelMoves(
   };
 }
 
-/** Says where a queue lives: it may have arrived just before somebody wanted it to stay. */
+/** Describes the shards of a queue. Its move may have finished just before the cancellation. */
 async function home(client: Client, name: string, signal: AbortSignal): Promise<string> {
   const { partitions } = await client.queue(name).info({ signal });
   const shards = [...new Set(partitions.map(({ shard }) => shard))].sort((a, b) => a - b);
   return `it lives in shard${shards.length === 1 ? "" : "s"} ${shards.join(", ")}`;
 }
 
-/** Says how far partitions are, on a terminal, and everywhere what keeps them, until they have moved. */
+/** Waits for a move. Meanwhile reports why it is blocked and, on a terminal, its progress. */
 async function telling(
   moving: Promise<MovedPartition[]>,
   client: Client,
@@ -159,7 +159,8 @@ async function telling(
     if (over.signal.aborted) return;
     const before = obstacle;
     obstacle = moveObstacle(reports);
-    // What has passed at the next look is not worth a line, nor is another figure in the same reason.
+    // Report a reason only if the move was blocked for two polls, and ignore changes in its
+    // numbers.
     const reason = before === undefined ? undefined : obstacle?.replaceAll(/\d+/g, "");
     if (reason !== undefined && reason !== told) {
       told = reason;
@@ -174,7 +175,7 @@ async function telling(
   };
   while (!over.signal.aborted) {
     await sleep(LOOK_MS, over.signal);
-    // Whoever waits for the move is told of a cluster that does not answer.
+    // Polling errors are ignored, because `moving` itself reports an unreachable cluster.
     if (!over.signal.aborted) await Promise.race([moving, look().catch(() => {})]).catch(() => {});
   }
   return await moving;

@@ -31,7 +31,7 @@ import {
   oldFormNote,
 } from "../../messages/schedule_text.ts";
 
-/** How many due times are shown, for people to see whether they are what they meant. */
+/** The number of upcoming due times to print, so that the user can verify the schedule. */
 const SHOWN = 3;
 
 const scheduleArguments = [
@@ -141,7 +141,10 @@ const queueScheduleAdd = clusterCommand({
   },
 });
 
-/** Reads the message of a schedule. No node takes a larger one, and the client could not send it. */
+/**
+ * Reads the body of a scheduled message. Rejects an oversized body, which no node accepts and the
+ * client could not send.
+ */
 async function readBody(path: string): Promise<Uint8Array> {
   const body = await Deno.readFile(path);
   const { scheduledBytesMax } = COMMAND_BOUNDS;
@@ -236,7 +239,7 @@ const queueScheduleRm = clusterCommand({
   },
 });
 
-/** Tells when a schedule is due next. */
+/** Reports the next due time of a schedule. */
 function nextOf(name: string, schedule: ScheduleInfo): Answer {
   return {
     json: scheduleJson(name, schedule),

@@ -1,5 +1,5 @@
 /**
- * `flowmq request`: messages whose answers are printed.
+ * `flowmq request`: publishes requests and prints the replies.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import { aborted } from "../../terminal/waiting.ts";
 
 const lineEnd = Uint8Array.of(10);
 
-/** How many requests may wait for their answers. */
+/** The maximum number of requests awaiting a reply. */
 const WAITING_MAX = 1_000;
 
 export const request = clusterCommand({

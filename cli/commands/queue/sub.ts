@@ -1,5 +1,5 @@
 /**
- * `flowmq sub`: messages to stdout.
+ * `flowmq sub`: consumes messages and writes them to stdout.
  *
  * @module
  */
@@ -107,7 +107,7 @@ const flags = {
 
 type Values = ClusterValues<typeof flags>;
 
-/** How each message is settled once it is written: acked, unless a flag says otherwise. */
+/** Returns the function that settles each message after it is written. The default is to ack. */
 function settlerOf(
   { noAck, nack, release, reject, delay }: Values,
   { stderr }: Terminal,
@@ -140,11 +140,11 @@ function settlerOf(
   };
 }
 
-/** How many messages to take at most, and how many at once. */
+/** Returns the total message limit and the prefetch. */
 function limitsOf(values: Values): { countMax: number; prefetch: number } {
   const wanted = values.prefetch ?? (values.noAck ? prefetchMax : prefetchDefault);
   const countMax = values.count ?? Infinity;
-  // Without acks all messages are held to the end, and a consumer may hold only so many.
+  // Without acks, every message stays leased until the end, so the prefetch caps the total.
   return {
     countMax: values.noAck ? Math.min(countMax, wanted) : countMax,
     prefetch: Math.min(wanted, countMax),
@@ -152,8 +152,9 @@ function limitsOf(values: Values): { countMax: number; prefetch: number } {
 }
 
 /**
- * The prefetch with which a consumer that never acks gets `wanted` messages, even if all are in one
- * partition. Each partition has an equal share of the prefetch, and gives no more than that.
+ * Returns the prefetch that lets a consumer receive `wanted` messages without acking, even if all
+ * are in one partition. The prefetch is split evenly, and a partition never delivers more than its
+ * share.
  */
 async function heldPrefetch(
   queue: Queue,
@@ -165,7 +166,6 @@ async function heldPrefetch(
   return { prefetch, share: Math.floor(prefetch / count) };
 }
 
-/** The partitions to take from, where they are named. */
 function partitionsOf({ partitions = [] }: Values): { partitions?: readonly number[] } {
   if (new Set(partitions).size < partitions.length) {
     throw new UsageError("--partitions names a partition twice");
@@ -186,7 +186,7 @@ const flagsWithExec: ReadonlySet<string> = new Set([
   ...Object.keys(clientFlags),
 ]);
 
-/** What to do with `--exec`; checks that no flag is there which is about printing. */
+/** Returns the worker options for `--exec`. Rejects flags that apply only to printing. */
 function execOf(values: Values, given: ReadonlyMap<string, Given>): QueueWorkerOptions | undefined {
   const { exec, concurrency, count, noWait, noCreate, lease, grace, reply, failEmpty } = values;
   if (exec === undefined) {
@@ -214,10 +214,10 @@ function execOf(values: Values, given: ReadonlyMap<string, Given>): QueueWorkerO
   };
 }
 
-/** If nothing has come after this time, the user is told why. */
+/** After this long without a delivery, the command explains why. */
 const silenceMs = 2_000;
 
-/** Says why nothing comes: a queue that is paused, or whose messages others hold, looks like an empty one. */
+/** Explains why no message arrives. Otherwise a paused or fully leased queue looks empty. */
 async function explainSilence(
   client: Client,
   queueName: string,
@@ -226,21 +226,21 @@ async function explainSilence(
 ): Promise<void> {
   await sleep(silenceMs, signal);
   if (signal.aborted) return;
-  // If there is no answer, OutageWatch tells it.
+  // OutageWatch reports an unresponsive cluster.
   const [explanation] = await client.explain(queueName, { signal }).catch(() => []);
   if (signal.aborted || explanation?.id === undefined || explanation.reason === "underWay") return;
   stderr.line(`flowmq: nothing has come yet: ${explanation.sentence}`);
 }
 
-/** Messages that were written and not settled. */
+/** Messages that were written but not settled. */
 interface Unsettled {
-  /** Those whose lease was over before they were written. */
+  /** Messages whose lease expired before they were written. */
   late: number;
-  /** Why the first of the others was not. */
+  /** The first settle error other than an expired lease. */
   failure?: unknown;
 }
 
-/** Writes messages to stdout in the form that the flags name, and settles them. */
+/** Creates a printer that writes messages to stdout in the selected format and settles them. */
 function deliveryPrinter(
   { json, raw }: Values,
   settle: ((delivery: Delivery) => Promise<unknown>) | undefined,
@@ -261,7 +261,10 @@ function deliveryPrinter(
   });
 }
 
-/** Takes messages until there are no more, or `countMax`, or `share` of one partition. */
+/**
+ * Consumes until the stream ends, `countMax` is reached, or one partition has delivered `share`
+ * messages.
+ */
 async function take(
   deliveries: Stoppable<Delivery>,
   { countMax, share }: { readonly countMax: number; readonly share: number },
@@ -281,7 +284,10 @@ async function take(
   return { taken, isFull: taken === countMax };
 }
 
-/** After Ctrl-C, waits as long as answers may still come. */
+/**
+ * Resolves after Ctrl-C and a grace period for pending responses, which is skipped during an
+ * outage.
+ */
 async function graceOf(interrupted: AbortSignal, watch: OutageWatch): Promise<void> {
   await aborted(interrupted);
   if (watch.problem === "") await interruptGrace(interrupted);
@@ -329,7 +335,8 @@ async function print(
     ));
   } finally {
     silence.abort();
-    // Closing the consumer returns what is not settled, so settle everything that was printed first.
+    // Closing the consumer requeues unsettled messages, so first settle everything that was
+    // printed.
     try {
       await Promise.race([printer.finish(), grace]);
     } finally {
@@ -338,7 +345,7 @@ async function print(
   }
 
   if (watch.hasGivenUp) {
-    // Nobody answers, so do not wait for an orderly close.
+    // The cluster is not responding, so do not wait for a graceful close.
     await client.close({ timeoutMs: 1 });
     throw new CommandError(
       `${watch.problem} for ${formatMs(patienceMs)}: without --timeout this waits on` +
@@ -425,7 +432,8 @@ export const sub = clusterCommand({
     onlyOneOf({ "--raw": values.raw, "--json": values.json });
     const exec = execOf(values, given);
     const settle = settlerOf(values, terminal);
-    // A consumer waits for its cluster for ever, unless it is told otherwise itself: the variable is for all commands.
+    // A consumer waits out an outage indefinitely, unless a timeout is set explicitly by flag or
+    // variable.
     const patienceMs = given.has("timeout") ? values.timeout : Infinity;
     if (exec !== undefined) {
       return ask((client) => workByCommand(client, name!, exec, patienceMs, terminal), {
