@@ -1,10 +1,10 @@
 /**
- * From words on the command line to typed values, by a command's table.
+ * Parses command-line arguments into typed values, according to a command's declaration.
  *
- * A value comes from the command line, else from the flag's variable (`variables.ts`), else from the file
- * that `--config` names, else from the table's default. Whatever is wrong throws a
- * {@linkcode UsageError} with one line for a person. `@std/cli/parse-args` does the splitting; it knows
- * nothing of types, so it is used here only.
+ * In order of precedence, a value comes from the command line, the flag's variable
+ * (`variables.ts`), the `--config` file or the declared default. Invalid input throws a
+ * {@linkcode UsageError} with a one-line message. `@std/cli/parse-args` does the tokenizing. It is
+ * untyped, so only this module uses it.
  *
  * @module
  */
@@ -16,60 +16,59 @@ import { foreignFlagHint } from "./foreign_flags.ts";
 import type { Flag, Flags, FlagValues } from "./flags.ts";
 import { variableOf } from "./variables.ts";
 
-/** An argument without a flag, such as the name of a queue. */
+/** A positional argument, such as a queue name. */
 export interface Positional {
-  /** In capitals, as help shows it. */
+  /** In uppercase, as shown in help. */
   readonly name: string;
-  /** One sentence for people. */
+  /** One sentence of help text. */
   readonly help: string;
-  /** Whether there may be several, one behind the other; only the last one of a command. */
+  /** Whether the argument can be repeated. Only the last positional can. */
   readonly repeats?: boolean;
-  /** Whether the command does without it. */
   readonly optional?: boolean;
-  /** Whether a dash stands for leaving it out, as it does where a command reads stdin then. */
+  /** Whether `-` means the same as omitting the argument, for commands that then read stdin. */
   readonly dashIsStdin?: boolean;
 }
 
-/** The part of a command's description that parsing needs. */
+/** The part of a command's declaration that parsing needs. */
 export interface ArgumentTable<F extends Flags> {
-  /** The words that call the command, such as `queue add`. */
+  /** The full command name, such as `queue add`. */
   readonly name: string;
   readonly positionals: readonly Positional[];
   readonly flags: F;
-  /** The flags that the file of `--config` may set as well; none where left out. */
+  /** The flags that the `--config` file can also set. None by default. */
   readonly settings?: Flags;
 }
 
-/** What a flag was given, and where. */
+/** An explicitly set flag value and its source. */
 export interface Given {
   readonly value: unknown;
-  /** As it was written; several of a flag that was repeated. */
+  /** The raw text, with one item for each use of a repeated flag. */
   readonly texts: readonly string[];
   readonly from: "flag" | "variable" | "file";
-  /** The name of the flag or of the variable, or the file with its line. */
+  /** The flag name, the variable name, or the file and line. */
   readonly place: string;
 }
 
-/** Reads a file of settings. */
+/** Reads a config file. */
 export type SettingsReader = (path: string, settings: Flags) => ReadonlyMap<string, Given>;
 
-/** What a command is called with. */
+/** The parsed arguments of a command. */
 export interface Arguments<F extends Flags> {
   readonly flags: FlagValues<F>;
   readonly positionals: readonly string[];
-  /** Whether a dash stood for stdin behind them. */
+  /** Whether a trailing `-` (stdin) was removed from the positionals. */
   readonly hasDash: boolean;
-  /** The flags whose value is not the default, by key. */
+  /** The flags that were set explicitly, by key. */
   readonly given: ReadonlyMap<keyof F, Given>;
 }
 
-/** Says how a flag is written on the command line. */
+/** Returns the command-line form of a flag key, such as `--dry-run` for `dryRun`. */
 export function flagName(key: string): string {
   return "--" + key.replaceAll(/[A-Z]/g, (letter) => "-" + letter.toLowerCase());
 }
 
 /**
- * Says how a flag is shown in help, with what follows it.
+ * Returns a flag and its value placeholder, as shown in help.
  *
  * @returns For example `--lease DURATION`, or `--[no-]dead-letter-expired`.
  */
@@ -85,21 +84,22 @@ export function flagForm(key: string, flag: Flag): string {
   }
 }
 
-/** What `parseArgs` found, given a type. */
+/** The typed result of `parseArgs`. */
 interface SplitArguments {
-  /** By flag name without dashes; each use of a flag is one item. */
+  /** Keyed by flag name without dashes, with one item for each use of the flag. */
   readonly values: ReadonlyMap<string, readonly string[]>;
   readonly positionals: readonly string[];
-  /** How many of the positionals stand behind `--`, where a dash is a dash. */
+  /** The number of positionals after `--`, where a dash is literal. */
   readonly literalCount: number;
-  /** The first word that looks like a flag and is none. */
+  /** The first unrecognized flag. */
   readonly unknown: string | undefined;
 }
 
 /**
- * The one place that touches the untyped parser. Words are brought to a form that leaves it no
- * choice: `-s X` becomes `--server X`, and a switch gets its value, so that it never swallows the
- * word behind it. Two words and no equals sign, as the parser reads `--no-wait=true` as `--wait`.
+ * The only caller of the untyped parser. Arguments are first normalized to be unambiguous: `-s X`
+ * becomes `--server X`, and a switch gets an explicit value so that it never consumes the next
+ * argument. That value is a separate argument, because the parser reads `--no-wait=true` as
+ * `--wait`.
  */
 function split(words: readonly string[], flags: Flags): SplitArguments {
   const switches = new Set<string>();
@@ -131,7 +131,7 @@ function split(words: readonly string[], flags: Flags): SplitArguments {
   });
 
   let unknown: string | undefined;
-  // Switches too are read as text: what stands behind "=" is checked here and not by the parser.
+  // Switches are parsed as strings too, so that this module validates the text after "=".
   const literal = end < 0 ? [] : words.slice(end + 1);
   const parsed = parseArgs([...normal, "--", ...literal], {
     string: [...names, "_"],
@@ -151,7 +151,6 @@ function split(words: readonly string[], flags: Flags): SplitArguments {
   return { values, positionals: parsed._.map(String), literalCount: literal.length, unknown };
 }
 
-/** Whether a flag says all by being there. */
 function takesNoValue({ kind }: Flag): boolean {
   return kind === "switch" || kind === "toggle";
 }
@@ -167,7 +166,7 @@ const truths: Readonly<Record<string, boolean>> = {
   off: false,
 };
 
-/** Reads what a flag was given. `shown` names the flag, the variable or the setting in the error. */
+/** Parses a flag's value. `shown` names the flag, variable or setting in error messages. */
 export function readValue(flag: Flag, texts: readonly string[], shown: string): unknown {
   const last = texts.at(-1)!;
   const readText = <T>(text: string, parse: (text: string) => T): T => {
@@ -194,7 +193,7 @@ export function readValue(flag: Flag, texts: readonly string[], shown: string): 
   }
 }
 
-/** Takes each flag's value from what was given, else its default. */
+/** Returns each flag's explicit value, or its default. */
 export function valuesOf<F extends Flags>(
   flags: F,
   given: ReadonlyMap<PropertyKey, Given>,
@@ -208,10 +207,10 @@ export function valuesOf<F extends Flags>(
 }
 
 /**
- * Reads the arguments of a command.
+ * Parses the arguments of a command.
  *
- * @throws {UsageError} If a flag is unknown or lacks its value, a value is not one the flag takes,
- * or there are too many or too few positionals.
+ * @throws {UsageError} If a flag is unknown, a value is missing or invalid, or the number of
+ *   positionals is wrong.
  */
 export function parseArguments<F extends Flags>(
   words: readonly string[],
@@ -294,7 +293,6 @@ export function parseArguments<F extends Flags>(
   };
 }
 
-/** Shows how a command is called. */
 export function usageLine(table: ArgumentTable<Flags>): string {
   const words = ["flowmq", table.name];
   for (const positional of table.positionals) {

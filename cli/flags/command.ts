@@ -1,5 +1,6 @@
 /**
- * What a command is: a description that parsing, validation and help are made from, and a function.
+ * The definition of a command: a function, and a declaration that drives parsing, validation and
+ * help.
  *
  * @module
  */
@@ -10,29 +11,27 @@ import type { ExitCode } from "../terminal/exit_codes.ts";
 import type { Flags } from "./flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 
-/** How a command ends: with what is to be told, or with an exit code if it has told all by itself. */
+/**
+ * A command's result: output to print, or an exit code if the command has printed its own output.
+ */
 export type Ending = Answer | ExitCode;
 
-/** The table of a command. */
 export interface Command<F extends Flags = Flags> extends ArgumentTable<F> {
-  /** One line for the list of commands: what it does, without a final period. */
+  /** One line for the command list, without a final period. */
   readonly summary: string;
-  /** Paragraphs for its own help. */
+  /** Paragraphs for the command's help. */
   readonly description: readonly string[];
-  /** For its own help: ways to call it, as they are typed, each with what it does. */
+  /** Example command lines for the help, each mapped to its description. */
   readonly examples: Readonly<Record<string, string>>;
-  /** Other words people may try; they are suggested, not accepted. */
+  /** Other names that users may try. They are suggested but not accepted. */
   readonly synonyms?: readonly string[];
-  /** Not in the list of commands: for the program itself. */
+  /** Hides an internal command from the command list. */
   readonly hidden?: boolean;
-  /** Does the work. Failures that are expected throw; see `describe_error.ts`. */
+  /** Runs the command. Expected failures are thrown; see `describe_error.ts`. */
   run(args: Arguments<F>, terminal: Terminal): Ending | Promise<Ending>;
 }
 
-/**
- * Makes a command: gives the table its type, so that `run` sees a value of the right type for every
- * flag.
- */
+/** Infers the flag types of a command, so that `run` receives typed values. */
 export function defineCommand<const F extends Flags>(command: Command<F>): Command<F> {
   return command;
 }

@@ -1,5 +1,6 @@
 /**
- * Flags and arguments that several commands share, so that they mean and read the same everywhere.
+ * Flags and arguments shared by several commands, so that their meaning and help text are
+ * consistent.
  *
  * @module
  */
@@ -20,10 +21,10 @@ import {
 } from "./flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 
-/** Where a single node listens for clients unless it is told otherwise. */
+/** The default client address of a node. */
 export const defaultClientAddress = "127.0.0.1:7400";
 
-/** How every command finds a cluster. */
+/** Connection flags of every client command. */
 export const clientFlags = {
   server: serversFlag({
     short: "s",
@@ -49,46 +50,41 @@ export const clientFlags = {
   tlsKey: pathFlag({ help: "The key of --tls-cert." }),
 };
 
-/** The flags of a command, those that it shares with all commands that ask a cluster apart. */
+/** Splits a command's flags into its own flags and the shared connection flags. */
 export function flagGroups(flags: Flags): Record<"own" | "shared", [key: string, flag: Flag][]> {
   const isShared = ([key, flag]: [string, Flag]) => (clientFlags as Flags)[key] === flag;
   const all = Object.entries(flags);
   return { own: all.filter((one) => !isShared(one)), shared: all.filter(isShared) };
 }
 
-/** The file with the settings of a node. */
 export const configFlag = pathFlag({
   help:
     "A file of settings in TOML, with the names of the flags of flowmq serve without the dashes in " +
     "front. Flags and variables override it.",
 });
 
-/** For commands whose result a program may want to read. */
 export const jsonFlag = switchFlag({ help: "Print JSON, one object a line, instead of text." });
 
-/** The flags of every command that asks a cluster something and tells the answer. */
+/** The flags of every command that queries a cluster and prints the result. */
 export const clusterFlags = { ...clientFlags, json: jsonFlag };
 
-/** What is delivered first. */
 export const priorityFlag = integerFlag({
   help: "From 0 to 9: messages of a higher priority are delivered first.",
   minimum: 0,
   maximum: priorityMax,
 });
 
-/** The argument of commands about a queue. */
 export const queueArgument = { name: "QUEUE", help: "The queue." } as const;
 
-/** The argument of commands about one message. */
 export const messageIdArgument = {
   name: "ID",
   help: "QUEUE/PARTITION/OFFSET, as flowmq pub and flowmq queue peek --long tell it.",
 } as const;
 
 /**
- * Checks the id of a message.
+ * Validates and returns a message id.
  *
- * @throws {UsageError} If it is none.
+ * @throws {UsageError} If the id is malformed.
  */
 export function checkMessageId(id: string): string {
   if (parseMessageId(id) !== undefined) return id;
@@ -98,10 +94,10 @@ export function checkMessageId(id: string): string {
 }
 
 /**
- * Checks flags that exclude each other, by their names.
+ * Checks mutually exclusive flags. `flags` maps each name to whether it is set.
  *
- * @returns The one that is given.
- * @throws {UsageError} If there are several.
+ * @returns The name of the flag that is set, if any.
+ * @throws {UsageError} If more than one is set.
  */
 export function onlyOneOf(flags: Readonly<Record<string, boolean>>): string | undefined {
   const given = Object.keys(flags).filter((name) => flags[name]);
@@ -110,8 +106,8 @@ export function onlyOneOf(flags: Readonly<Record<string, boolean>>): string | un
 }
 
 /**
- * Says which midnight a date without a time of day is, where this machine is not in UTC: many programs take that
- * of UTC.
+ * Notes that a date without a time means local midnight, unless this machine uses UTC. Many
+ * programs assume midnight UTC.
  */
 export function tellMidnight(given: Given | undefined, { stderr }: Pick<Terminal, "stderr">): void {
   const date = given?.texts.at(-1)?.trim() ?? "";
@@ -124,7 +120,10 @@ export function tellMidnight(given: Given | undefined, { stderr }: Pick<Terminal
   );
 }
 
-/** Puts the values of `--header` together. Of a name that is there twice the last value counts, and a line says so. */
+/**
+ * Collects the `--header` values. For a repeated name, the last value wins and a warning is
+ * printed.
+ */
 export function headersOf(
   pairs: readonly (readonly [string, string])[],
   { stderr }: Terminal,

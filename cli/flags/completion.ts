@@ -1,6 +1,6 @@
 /**
- * Writes the scripts by which shells complete `flowmq …` on Tab, from the commands' tables. The scripts hold all that
- * they offer: starting the program at every Tab would take too long.
+ * Generates shell completion scripts from the command declarations. The scripts are self-contained,
+ * because starting the program on every Tab would be too slow.
  *
  * @module
  */
@@ -9,25 +9,24 @@ import { flagName } from "./arguments.ts";
 import type { Command } from "./command.ts";
 import type { Flag } from "./flags.ts";
 
-/** A word that may come next. */
+/** A completion candidate. */
 interface Word {
   readonly word: string;
-  /** One line about it. */
+  /** A one-line description. */
   readonly help: string;
-  /** Of a flag with a value: the words that it takes, none where it may be any text. */
+  /** For a flag with a value: its choices, or an empty array if any text is allowed. */
   readonly values?: readonly string[];
 }
 
-/** By the words of a command so far, such as `queue` or `queue add`: what may follow. */
+/** Maps a command prefix, such as `queue` or `queue add`, to its candidates. */
 type Places = ReadonlyMap<string, readonly Word[]>;
 
-/** The shells, each with the function that writes its script. */
+/** The script generator of each shell. */
 const writers = { bash: bashScript, zsh: zshScript, fish: fishScript } as const;
 
 export type Shell = keyof typeof writers;
 export const shells = Object.keys(writers) as readonly Shell[];
 
-/** Writes the script of a shell. */
 export function completionScript(shell: Shell, commands: readonly Command[]): string {
   return writers[shell](placesOf(commands.filter((command) => command.hidden !== true)));
 }
@@ -66,7 +65,7 @@ function flagWords(word: string, flag: Flag): Word[] {
   }
 }
 
-/** One branch of a `case` for each flag with a value, whichever command it belongs to. */
+/** Returns one `case` branch for each flag that takes a value, across all commands. */
 function valueBranches(places: Places, branch: (values: readonly string[]) => string): string[] {
   const branches = new Map<string, string>();
   for (const { word, values } of [...places.values()].flat()) {
@@ -75,7 +74,7 @@ function valueBranches(places: Places, branch: (values: readonly string[]) => st
   return [...branches.values()];
 }
 
-/** In quotes, for all three shells. */
+/** Quotes text in a way that works in all three shells. */
 function quoted(text: string): string {
   return `'${text.replaceAll("'", `'\\''`)}'`;
 }

@@ -1,8 +1,9 @@
 /**
- * The file of `--config`: settings in TOML, each with the name and the values of its flag.
+ * Reads the `--config` file: TOML settings with the same names and values as the flags.
  *
- * The file is read setting by setting, so that one mistake hides no other, and every setting has a line to
- * name. `@std/toml` reads the values only: it tells no lines, and of two settings with one name it drops one.
+ * The file is parsed one setting at a time, so that one error does not hide another and each has a
+ * line number. `@std/toml` parses only the values, because it reports no line numbers and silently
+ * drops duplicate keys.
  *
  * @module
  */
@@ -16,31 +17,30 @@ import type { Flag, Flags } from "./flags.ts";
 import { dirname, resolve } from "../terminal/paths.ts";
 import { decodeText } from "../terminal/text_input.ts";
 
-/** A setting that cannot be used. */
+/** An invalid setting. */
 export interface Problem {
   readonly line: number;
-  /** As it is written in the file. */
+  /** The name as written in the file. */
   readonly name: string;
-  /** What is wrong, and what to write; one line. */
+  /** One line that states the problem and the fix. */
   readonly problem: string;
 }
 
-/** What a file says. */
 export interface ConfigFile {
-  /** By the keys of the flags. */
+  /** Indexed by flag key. */
   readonly settings: ReadonlyMap<string, Given & { readonly line: number }>;
   readonly problems: readonly Problem[];
 }
 
-/** Says how a setting is called in a file. */
+/** Returns the config file name of a flag key. */
 export function settingName(key: string): string {
   return flagName(key).slice(2);
 }
 
 /**
- * Reads a file of settings for a command to use.
+ * Returns the settings in a config file.
  *
- * @throws {UsageError} If anything in it cannot be used.
+ * @throws {UsageError} If any setting is invalid.
  */
 export function settingsOf(path: string, flags: Flags): ConfigFile["settings"] {
   const { settings, problems: [first, ...others] } = readConfig(path, flags);
@@ -52,7 +52,7 @@ export function settingsOf(path: string, flags: Flags): ConfigFile["settings"] {
 }
 
 /**
- * Reads a file of settings, with all that is wrong in it.
+ * Reads a config file, collecting all problems instead of throwing.
  *
  * @throws {UsageError} If the file cannot be read.
  */
@@ -96,17 +96,20 @@ function readFile(path: string): string {
   }
 }
 
-/** A setting as it stands in the file. */
+/** A raw setting from the file. */
 interface Entry {
   readonly line: number;
   readonly name: string;
-  /** What stands behind the equals sign. */
+  /** The text after the equals sign. */
   readonly written: string;
-  /** What TOML makes of it; `undefined` if it is no TOML. */
+  /** The parsed value, or `undefined` if the text is not valid TOML. */
   readonly value: unknown;
 }
 
-/** `NAME = VALUE`, or `[SECTION]`. The sign may be wrong or missing, so that the name can be told then, too. */
+/**
+ * Matches `NAME = VALUE` or `[SECTION]`. Tolerates a wrong or missing equals sign, so that the
+ * error can still name the setting.
+ */
 const entryPattern = /^(["']?)([^"'\s=:[]+|\[.*?\]+)\1\s*(=|:|\s|$)\s*(.*)$/s;
 
 function* entriesOf(text: string): Generator<Entry> {
@@ -118,7 +121,7 @@ function* entriesOf(text: string): Generator<Entry> {
     const [, , name = first, sign, rest = ""] = entryPattern.exec(first) ?? [];
     let written = rest;
     let value = sign === "=" ? readToml(written) : undefined;
-    // A list may go over several lines.
+    // An array may span several lines.
     while (
       value === undefined && written.startsWith("[") && i + 1 < lines.length &&
       !/^\s*[\w-]+\s*=/.test(lines[i + 1]!)
@@ -133,7 +136,7 @@ function* entriesOf(text: string): Generator<Entry> {
 function readToml(written: string): unknown {
   try {
     const { value, ...others } = parse(`value = ${written}`) as Record<string, unknown>;
-    // `\f` in "C:\flowmq" is a control character to TOML, and U+FFFD was no text.
+    // TOML reads `\f` in "C:\flowmq" as a control character, and U+FFFD marks undecodable bytes.
     const isText = !/[\p{Cc}\uFFFD]/u.test([value].flat().join(""));
     return isText && Object.keys(others).length === 0 ? value : undefined;
   } catch {
@@ -148,7 +151,7 @@ function unknown(name: string, names: Iterable<string>): string {
     (close === undefined ? " (flowmq config print lists them all)" : `; did you mean ${close}?`);
 }
 
-/** Says what to write instead of a value that is no TOML, such as text without quotes. */
+/** Suggests the correct form of an invalid TOML value, such as an unquoted string. */
 function unreadable(name: string, written: string, flag: Flag): string {
   const text = written.replace(/(^|\s)#.*$/s, "").replaceAll(/^["'“”„‘’\s]+|["'“”‘’;,\s]+$/g, "");
   const isSwitch = flag.kind === "switch" || flag.kind === "toggle";
@@ -160,12 +163,14 @@ function unreadable(name: string, written: string, flag: Flag): string {
   return `cannot read the value of ${name}: write ${name} = ${right}`;
 }
 
-/** Text as TOML has it: in single quotes, a backslash is a backslash. */
+/**
+ * Quotes a TOML string. Prefers single quotes if the text has backslashes, which are literal there.
+ */
 function quoted(text: string): string {
   return text.includes("\\") && !text.includes("'") ? `'${text}'` : JSON.stringify(text);
 }
 
-/** Brings a value to the form that it has on the command line. */
+/** Converts a TOML value to its command-line form. */
 function textsOf(value: unknown, name: string, flag: Flag, path: string): string[] {
   const parts = [value].flat().map((part) => {
     if (part !== "" && ["string", "number", "boolean"].includes(typeof part)) return String(part);
@@ -180,6 +185,6 @@ function textsOf(value: unknown, name: string, flag: Flag, path: string): string
       `${name} starts with ${text[0]}, which is not expanded: write the whole path`,
     );
   }
-  // Paths in a file begin where the file is, wherever the node is started.
+  // Relative paths are resolved against the config file, not the working directory.
   return [flag.kind === "value" && flag.isPath === true ? resolve(dirname(path), text) : text];
 }

@@ -1,5 +1,5 @@
 /**
- * Writes settings as `config_file.ts` reads them, each with where it comes from.
+ * Prints settings in the format that `config_file.ts` reads, each with its source.
  *
  * @module
  */
@@ -9,17 +9,16 @@ import { settingName } from "./config_file.ts";
 import type { Flag, Flags } from "./flags.ts";
 import { resolve } from "../terminal/paths.ts";
 
-/** A setting as programs get it. */
 interface SettingJson {
   readonly name: string;
-  /** As TOML and JSON have it; `null` for a secret, and where there is no value. */
+  /** The TOML or JSON value. `null` for a secret or an unset value. */
   readonly value: unknown;
   readonly from: Given["from"] | "default";
-  /** The name of the flag or of the variable, or the file with its line. */
+  /** The flag name, the variable name, or the file and line. */
   readonly place: string | null;
 }
 
-/** Tells the value of a setting, and where it comes from. */
+/** Returns a setting's value and source for `--json`. */
 export function settingJson(key: string, flag: Flag, given: Given | undefined): SettingJson {
   const value = flag.isSecret === true ? null : valueOf(flag, given);
   const { from = "default", place = null } = given ?? {};
@@ -35,13 +34,13 @@ function valueOf(flag: Flag, given: Given | undefined): unknown {
   if (typeof value === "number" && String(value) === text) return value;
   if (flag.kind !== "value") return text;
   if (flag.hasParts === true) return text.split(",").map((part) => part.trim());
-  // A relative path would mean another place in a file elsewhere.
+  // A relative path would resolve differently from a config file in another directory.
   return flag.isPath === true && given !== undefined ? resolve(text) : text;
 }
 
 /**
- * Writes a file that sets what was given. All else is there as comments: defaults, secrets, and the form of
- * settings without a value.
+ * Returns a config file with the explicitly set values. Defaults, secrets and unset settings appear
+ * as comments.
  */
 export function settingsText(
   settings: Flags,
@@ -55,7 +54,7 @@ export function settingsText(
     if (found === undefined) return [`# ${setting}`, value === null ? "not set" : "default"];
     return value === null ? [`# ${setting}`, `secret, from ${place}`] : [setting, place];
   });
-  // The members of a large cluster are longer than the others need.
+  // Cap the width, so that a long `cluster` setting does not push out every comment.
   const width = Math.min(48, Math.max(...rows.map(([setting]) => setting!.length)));
   return rows.map(([setting, note]) => `${setting!.padEnd(width)}  # ${note}`);
 }

@@ -1,7 +1,7 @@
 /**
- * Values as people write them on a command line: numbers, sizes, times, addresses.
+ * Parsers for flag values: numbers, sizes, times and addresses.
  *
- * Each reader throws a `SyntaxError` whose message continues "cannot use --flag VALUE: ".
+ * Each parser throws a `SyntaxError` whose message completes "cannot use --flag VALUE: ".
  *
  * @module
  */
@@ -21,13 +21,12 @@ export { parseRate } from "../../text/rates.ts";
 import { machineZoneProblem } from "./machine_zone.ts";
 import { exists } from "../terminal/paths.ts";
 
-/** Bounds of a whole number. */
 export interface IntegerBounds {
   readonly minimum: number;
   readonly maximum?: number;
 }
 
-/** Reads a whole number within bounds. Underscores and commas may group the digits. */
+/** Parses an integer within bounds. Underscores and commas may group the digits. */
 export function parseInteger(text: string, bounds: IntegerBounds): number {
   const { minimum, maximum = Number.MAX_SAFE_INTEGER } = bounds;
   const number = /^\d{1,3}(,\d{3})+$|^\d[\d_]*$/.test(text)
@@ -42,19 +41,18 @@ export function parseInteger(text: string, bounds: IntegerBounds): number {
   return number;
 }
 
-/** Reads whole numbers with commas between them. */
+/** Parses comma-separated integers. */
 export function parseIntegers(text: string, bounds: IntegerBounds): readonly number[] {
   return text.split(",").map((part) => parseInteger(part.trim(), bounds));
 }
 
-/** Reads one of a few words. */
 export function parseChoice<C extends string>(text: string, choices: readonly C[]): C {
   const choice = choices.find((one) => one === text);
   if (choice === undefined) throw new SyntaxError(`it takes ${choices.join(" or ")}`);
   return choice;
 }
 
-/** Reads some of a few words, with commas between them. */
+/** Parses a comma-separated list of choices. */
 export function parseChoices<C extends string>(text: string, choices: readonly C[]): readonly C[] {
   return text.split(",").map((word) => {
     const choice = choices.find((one) => one === word.trim());
@@ -63,7 +61,6 @@ export function parseChoices<C extends string>(text: string, choices: readonly C
   });
 }
 
-/** Reads a duration within bounds. */
 export function parseDurationWithin(
   text: string,
   { minimumMs = 0, maximumMs = Infinity }: {
@@ -77,7 +74,7 @@ export function parseDurationWithin(
   return ms;
 }
 
-/** Reads a time. */
+/** Parses a point in time. Rejects durations. */
 export function parseTimeHere(text: string): Date {
   if (isDuration(text)) {
     throw new SyntaxError("it takes a time, such as 18:00; how long from now is for --delay");
@@ -85,7 +82,7 @@ export function parseTimeHere(text: string): Date {
   return new Date(timeHere(text, parseTime));
 }
 
-/** Reads a moment in the past, or how long ago it was. */
+/** Parses a past time, either absolute or as a duration before now. */
 export function parsePastTimeHere(text: string): number {
   return timeHere(text, parsePastTime);
 }
@@ -98,7 +95,7 @@ function isDuration(text: string): boolean {
   }
 }
 
-/** A time without a zone is one of this machine, whose zone must be known then. */
+/** A time without a zone is local, so the machine's time zone must be known. */
 function timeHere(text: string, parse: (text: string, nowMs: number) => number): number {
   const now = new Date();
   const problem = isLocalTime(text)
@@ -124,7 +121,7 @@ type SizeUnit = keyof typeof SIZE_UNITS;
 
 const SIZE = /^(\d[\d_]*(?:\.\d+)?)\s*([a-z]*)$/i;
 
-/** Finds a unit in any case: `KB`, `kb`, and `Ki` for `KiB`. */
+/** Looks up a unit case-insensitively. Also accepts `Ki` for `KiB`. */
 function sizeUnitOf(name: string): SizeUnit | undefined {
   const full = /i$/i.test(name) ? `${name}B` : /^(|bytes?)$/i.test(name) ? "B" : name;
   return (Object.keys(SIZE_UNITS) as SizeUnit[])
@@ -132,8 +129,8 @@ function sizeUnitOf(name: string): SizeUnit | undefined {
 }
 
 /**
- * Reads a number of bytes such as `4096`, `64KiB`, `1 MiB`, `10MB`, `64KB`. Refuses `64K`, which some
- * take for 64,000 and others for 65,536.
+ * Parses a size such as `4096`, `64KiB`, `1 MiB`, `10MB` or `64KB`. Rejects `64K`, which could mean
+ * 64,000 or 65,536.
  *
  * @example
  * ```ts
@@ -163,8 +160,8 @@ export function parseSize(text: string): number {
 }
 
 /**
- * Writes a number of bytes as {@linkcode parseSize} reads it, with the unit of the text `like` if the
- * number is a multiple of that.
+ * Formats a size for {@linkcode parseSize}. Uses the unit of `like` if the size is a multiple of
+ * it.
  *
  * @example
  * ```ts
@@ -182,7 +179,6 @@ export function writeSize(bytes: number, like = ""): string {
   return `${bytes / SIZE_UNITS[unit]}${unit}`;
 }
 
-/** Reads a number of bytes within bounds. */
 export function parseSizeWithin(
   text: string,
   { minimum, maximum }: { readonly minimum: number; readonly maximum: number },
@@ -192,17 +188,22 @@ export function parseSizeWithin(
   throw new SyntaxError(`it takes ${writeSize(minimum, text)} to ${writeSize(maximum, text)}`);
 }
 
-/** Reads `NAME:VALUE`. */
+/** Parses `NAME:VALUE`. */
 export function parseHeader(text: string): readonly [string, string] {
   const colon = text.indexOf(":");
   if (colon < 1) throw new SyntaxError("it takes NAME:VALUE");
   return [text.slice(0, colon).trim(), text.slice(colon + 1).trimStart()];
 }
 
-/** What a shell fills in, or Kubernetes: `$NAME`, `${NAME}`, `$(NAME)`, `%NAME%`, and `~` as a part of a path. */
+/**
+ * Placeholders that a shell or Kubernetes expands: `$NAME`, `${NAME}`, `$(NAME)`, `%NAME%`, and `~`
+ * as a path segment.
+ */
 const VARIABLE = /\$\{[^}]*\}|\$\([^)]*\)|\$[a-z_]\w*|%[a-z_]\w*%|(?<=^|[/\\])~[\w-]*(?=[/\\]|$)/gi;
 
-/** Finds a variable that was not expanded in a path or an address. An existing file of that name is not one. */
+/**
+ * Finds an unexpanded variable in a path or address. The name of an existing file does not count.
+ */
 export function unexpandedIn(text: string): string | undefined {
   for (const { 0: variable, index } of text.matchAll(VARIABLE)) {
     const [before, behind] = [text.slice(0, index), text.slice(index)];
@@ -211,7 +212,7 @@ export function unexpandedIn(text: string): string | undefined {
   return undefined;
 }
 
-/** Reads `HOST:PORT`; port 0, which takes any free one, is for addresses to listen on. */
+/** Parses `HOST:PORT`. Port 0 selects a free port, and is allowed only for listen addresses. */
 export function parseUsableAddress(
   text: string,
   { allowPortZero = false }: { readonly allowPortZero?: boolean } = {},
@@ -221,7 +222,7 @@ export function parseUsableAddress(
   throw new SyntaxError(`${JSON.stringify(text)} is not an address to reach: its port is 0`);
 }
 
-/** Reads the addresses of servers, whose port may be left out: `example.org`, `[::1]`. */
+/** Parses server addresses with optional ports: `example.org`, `[::1]`. */
 export function parseServers(text: string): readonly string[] {
   return text.split(",").map((part) => {
     const server = part.trim();
@@ -230,7 +231,7 @@ export function parseServers(text: string): readonly string[] {
   });
 }
 
-/** Reads the origin of a page, as browsers write it: `https://app.example.com`. */
+/** Parses a web origin, such as `https://app.example.com`. */
 export function parseOrigin(text: string): string {
   const url = URL.parse(text.trim());
   const isOrigin = url !== null && /^https?:$/.test(url.protocol) && `${url.origin}/` === url.href;
@@ -241,20 +242,23 @@ export function parseOrigin(text: string): string {
   );
 }
 
-/** Reads the hosts of nodes: `a.example,b.example+10.0.0.2`. A node with several has a plus between them. */
+/**
+ * Parses node hosts: `a.example,b.example+10.0.0.2`. Commas separate nodes, and a plus separates
+ * the hosts of one node.
+ */
 export function parseNodeHosts(text: string): readonly (readonly string[])[] {
   return text.split(",").map((node) => node.split("+").map((host) => parseHost(host.trim())));
 }
 
-/** Parts of letters, digits, dashes and underscores, with dots between them. The first one may be a star. */
+/** Dot-separated labels of letters, digits, dashes and underscores. The first label may be `*`. */
 const NAME = /^(\*\.)?([a-z\d_][a-z\d_-]{0,62}(\.(?!$)|$))+$/i;
 
-/** Reads the name of a machine, or its IP address. As in URLs, one of IPv6 may stand in brackets. */
+/** Parses a hostname or IP address. An IPv6 address may be in brackets, as in URLs. */
 function parseHost(text: string): string {
   const host = text.replace(/^\[(.*)\]$/, "$1").replace(/(?<=[^.])\.$/, "");
   const isIpv6 = host.includes(":");
   const { hostname = "" } = URL.parse(`http://${isIpv6 ? `[${host}]` : host}`) ?? {};
-  // What URLs take for an address of IPv4 may be written in other ways, such as 10.1.
+  // The URL parser also accepts shorthand IPv4 forms, such as 10.1. Reject those.
   const isHost = /^\d[\d.]+$/.test(hostname) ? hostname === host : isIpv6 || NAME.test(host);
   if (isHost && hostname !== "") return host;
   const reason = NAME.test(hostname) && /[^\0-\x7f]/.test(host)
@@ -263,7 +267,7 @@ function parseHost(text: string): string {
   throw new SyntaxError(`${JSON.stringify(text)} is no host: ${reason}`);
 }
 
-/** Reads permissions with commas between them. */
+/** Parses comma-separated permissions. */
 export function parsePermissions(text: string): readonly string[] {
   return text.split(",").map((part) => {
     const permission = part.trim();
@@ -273,7 +277,7 @@ export function parsePermissions(text: string): readonly string[] {
   });
 }
 
-/** Reads a date to come, or how long from now it is. */
+/** Parses a future time, either absolute or as a duration from now. */
 export function parseEnd(text: string): Date {
   const nowMs = Date.now();
   const end = isDuration(text) ? nowMs + parseDuration(text) : timeHere(text, parseTime);
@@ -281,7 +285,7 @@ export function parseEnd(text: string): Date {
   throw new SyntaxError("it takes a time to come, such as 2027-01-31, or 90d for 90 days from now");
 }
 
-/** Reads `1=HOST:PORT,2=HOST:PORT,…`. The members come in the order of their ids. */
+/** Parses `1=HOST:PORT,2=HOST:PORT,…`, and returns the members sorted by id. */
 export function parseCluster(text: string): ClusterMember[] {
   const members = text.split(",").map((part): ClusterMember => {
     const match = /^(\d+)=(.+)$/.exec(part.trim());

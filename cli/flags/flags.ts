@@ -1,8 +1,7 @@
 /**
- * The kinds of flags a command can have. A flag is data: its help text, its default, and how to
- * read its value. Its name comes from its key in the command's table: `messageBytesMax` is
- * `--message-bytes-max` on the command line and `FLOWMQ_MESSAGE_BYTES_MAX` in the environment, if
- * `variables.ts` gives it a variable.
+ * The flag types. A flag is data: help text, a default and a parser. Its name comes from its key in
+ * the command's declaration: `messageBytesMax` is `--message-bytes-max` on the command line, and
+ * `FLOWMQ_MESSAGE_BYTES_MAX` in the environment if `variables.ts` gives it a variable.
  *
  * @module
  */
@@ -28,73 +27,72 @@ import {
 } from "./flag_values.ts";
 import { parseTag } from "../../text/tags.ts";
 
-/** What people are told about a flag. */
+/** The user-facing properties of a flag. */
 interface Told {
   /** One or two sentences. */
   readonly help: string;
-  /** One letter: `s` makes `-s` mean the same. */
+  /** A one-letter alias: `s` for `-s`. */
   readonly short?: string | undefined;
-  /** Whether its value is never printed. */
+  /** Set if the value must never be printed. */
   readonly isSecret?: boolean | undefined;
-  /** The key of a flag that says the same in another way: of the two, one on the command line counts. */
+  /**
+   * The key of an alternative flag for the same value. Of the two, the one on the command line
+   * overrides the other's variable.
+   */
   readonly insteadOf?: string | undefined;
 }
 
-/** What every kind of flag has. */
 interface FlagBase<T> extends Told {
-  /** The value where none is given. */
   readonly default: T;
-  /** How help shows the default; empty where there is nothing worth showing. */
+  /** The default as shown in help. Empty to show none. */
   readonly defaultText: string;
 }
 
-/** A flag that is on or off and takes no value. */
+/** A boolean flag that takes no value. */
 export interface SwitchFlag extends FlagBase<boolean> {
   readonly kind: "switch";
 }
 
-/** A flag that is on as `--name`, off as `--no-name`, and neither where it is not given. */
+/** A three-state flag: true as `--name`, false as `--no-name`, and otherwise `undefined`. */
 export interface ToggleFlag extends FlagBase<boolean | undefined> {
   readonly kind: "toggle";
 }
 
-/** What a file of settings needs to know about a value. */
+/** Traits that determine how a value is read from a config file. */
 interface ValueTraits {
-  /** Whether it is the path of a file or directory. */
+  /** Set for the path of a file or directory. */
   readonly isPath?: boolean;
-  /** Whether it may have several parts, with commas between them. */
+  /** Set for a comma-separated list. */
   readonly hasParts?: boolean;
 }
 
-/** A flag with a value. */
 export interface ValueFlag<T> extends FlagBase<T>, ValueTraits {
   readonly kind: "value";
-  /** What help calls the value, in capitals. */
+  /** The placeholder in help, in uppercase. */
   readonly valueName: string;
-  /** Reads the value; throws an error whose message says why it cannot be one. */
+  /** Parses the value. Throws an error that explains why it is invalid. */
   parse(text: string): T;
 }
 
-/** A flag that may be given several times. */
+/** A repeatable flag. */
 export interface ListFlag<T> extends FlagBase<readonly T[]> {
   readonly kind: "list";
-  /** What help calls one value, in capitals. */
+  /** The placeholder for one value in help, in uppercase. */
   readonly valueName: string;
-  /** Reads one value; throws an error whose message says why it cannot be one. */
+  /** Parses one value. Throws an error that explains why it is invalid. */
   parse(text: string): T;
 }
 
-/** Any flag. */
 // deno-lint-ignore no-explicit-any
 export type Flag = SwitchFlag | ToggleFlag | ValueFlag<any> | ListFlag<any>;
 
 /** The flags of a command by key. */
 export type Flags = Readonly<Record<string, Flag>>;
 
-/** The values of a table of flags. */
+/** The parsed values of a set of flags. */
 export type FlagValues<F extends Flags> = { readonly [K in keyof F]: F[K]["default"] };
 
-/** Leaves out what was not given, as options of the client take no `undefined`. */
+/** Drops `undefined` properties, which client options do not accept. */
 export function onlyGiven<T extends object>(
   values: T,
 ): { [K in keyof T]?: Exclude<T[K], undefined> } {
@@ -103,19 +101,18 @@ export function onlyGiven<T extends object>(
   ) as { [K in keyof T]?: Exclude<T[K], undefined> };
 }
 
-/** How a flag is made. */
 export interface FlagOptions extends Told {
-  /** What help calls the value; each kind has a word of its own. */
+  /** The placeholder in help. Each flag type has its own default. */
   readonly valueName?: string;
-  /** How help shows the default, where the value itself would not say it. */
+  /** The default as shown in help, if the value itself is not informative. */
   readonly defaultText?: string;
 }
 
-/** Makes flags of one kind, whose values may have bounds. */
+/** A factory for one flag type, with optional bounds. */
 interface FlagMaker<T, Bounds> {
-  /** A flag with a default, which is given as people type it. */
+  /** Creates a flag with a default, given in command-line form. */
   (options: FlagOptions & Bounds & { readonly default: string | number }): ValueFlag<T>;
-  /** A flag that may be left out: its value is `undefined` then. */
+  /** Creates an optional flag, which defaults to `undefined`. */
   (options: FlagOptions & Bounds): ValueFlag<T | undefined>;
 }
 
@@ -143,19 +140,17 @@ function told({ defaultText, ...options }: FlagOptions, written = "") {
   return { help, short, defaultText: defaultText ?? written, isSecret, insteadOf };
 }
 
-/** Any text. */
 export const textFlag = kindOfFlag("TEXT", (text) => text);
 
 /** The path of a file or directory. */
 export const pathFlag = kindOfFlag("FILE", (text) => text, { isPath: true });
 
-/** A whole number. */
 export const integerFlag = kindOfFlag("N", parseInteger);
 
-/** Whole numbers with commas between them. */
+/** Comma-separated integers. */
 export const integersFlag = kindOfFlag("N,…", parseIntegers, { hasParts: true });
 
-/** How many there may be in a second. */
+/** A rate, per second. */
 export const rateFlag = kindOfFlag("N[/s|/m|/h]", parseRate);
 
 /** A duration, in milliseconds. */
@@ -164,34 +159,34 @@ export const durationFlag = kindOfFlag("DURATION", parseDurationWithin);
 /** A number of bytes. */
 export const sizeFlag = kindOfFlag("SIZE", parseSizeWithin);
 
-/** A time that may be to come. */
+/** A point in time, which may be in the future. */
 export const timeFlag = kindOfFlag("TIME", parseTimeHere);
 
 /** `HOST:PORT`. */
 export const addressFlag = kindOfFlag("HOST:PORT", parseUsableAddress);
 
-/** One or more addresses with commas between them; a port that is left out is the usual one. */
+/** Comma-separated addresses. An omitted port means the default client port. */
 export const serversFlag = kindOfFlag("HOST:PORT[,…]", parseServers, { hasParts: true });
 
 /** The members of a cluster. */
 export const clusterFlag = kindOfFlag("ID=HOST:PORT,…", parseCluster, { hasParts: true });
 
-/** The hosts of nodes, with commas between the nodes. */
+/** The hosts of each node. Commas separate the nodes. */
 export const nodeHostsFlag = kindOfFlag("HOST,…", parseNodeHosts, { hasParts: true });
 
-/** What a user may do. */
+/** Comma-separated permissions. */
 export const permissionsFlag = kindOfFlag("VERB=QUEUE,…", parsePermissions, { hasParts: true });
 
-/** A time to come, or how long from now it is. */
+/** A future time, either absolute or as a duration from now. */
 export const endFlag = kindOfFlag("TIME", parseEnd);
 
-/** A moment in the past, in milliseconds. */
+/** A past time, in milliseconds since the epoch. */
 export function pastTimeFlag(options: FlagOptions): ValueFlag<number | undefined> {
   const help = `${options.help} A time such as 2026-01-31T12:00Z, or 10m for 10 minutes ago.`;
   return kindOfFlag("TIME", parsePastTimeHere)({ ...options, help });
 }
 
-/** One of a few words. */
+/** One of a fixed set of choices. */
 export function choiceFlag<const C extends string>(
   choices: readonly C[],
   options: FlagOptions & { readonly default: NoInfer<C> },
@@ -207,7 +202,7 @@ export function choiceFlag<const C extends string>(
   return kindOfFlag(choices.join("|"), (text) => parseChoice(text, choices))(options);
 }
 
-/** Some of a few words, with commas between them; none where the flag is not given. */
+/** A comma-separated subset of the choices. Empty by default. */
 export function choicesFlag<const C extends string>(
   choices: readonly C[],
   options: FlagOptions,
@@ -220,23 +215,23 @@ export function choicesFlag<const C extends string>(
   };
 }
 
-/** On where it is given. */
+/** True if present. */
 export function switchFlag(options: FlagOptions): SwitchFlag {
   return { kind: "switch", ...told(options), default: false };
 }
 
-/** On as `--name`, off as `--no-name`, and `undefined` where it is not given. */
+/** True as `--name`, false as `--no-name`, and otherwise `undefined`. */
 export function toggleFlag(options: FlagOptions): ToggleFlag {
   return { kind: "toggle", ...told(options), default: undefined };
 }
 
-/** Any text, as often as it is wanted. */
+/** A repeatable string. */
 export function textsFlag(options: FlagOptions & { readonly valueName: string }): ListFlag<string> {
   const { valueName } = options;
   return { kind: "list", ...told(options), valueName, default: [], parse: (text) => text };
 }
 
-/** `NAME:VALUE`, as often as it is wanted. */
+/** A repeatable `NAME:VALUE`. */
 export function headersFlag(options: FlagOptions): ListFlag<readonly [string, string]> {
   return {
     kind: "list",
@@ -247,12 +242,12 @@ export function headersFlag(options: FlagOptions): ListFlag<readonly [string, st
   };
 }
 
-/** `NAME=VALUE`, as often as it is wanted. */
+/** A repeatable `NAME=VALUE`. */
 export function tagsFlag(options: FlagOptions): ListFlag<readonly [string, string]> {
   return { kind: "list", ...told(options), valueName: "NAME=VALUE", default: [], parse: parseTag };
 }
 
-/** The origins of pages, as often as it is wanted. */
+/** A repeatable web origin. */
 export function originsFlag(options: FlagOptions): ListFlag<string> {
   return {
     kind: "list",

@@ -1,6 +1,6 @@
 /**
- * Flags of other tools, and what to write here instead. An unknown flag is refused with this hint; help
- * does not show them.
+ * Flags of other tools and their FlowMQ equivalents. They appear only as a hint in the error for an
+ * unknown flag, not in help.
  *
  * @module
  */
@@ -9,9 +9,9 @@ import type { Flags } from "./flags.ts";
 
 const foreignFlags: readonly {
   readonly names: RegExp;
-  /** Only for commands that have this flag. */
+  /** The hint applies only to commands that have this flag. */
   readonly needs: string;
-  /** Goes behind "unknown flag --host: ". */
+  /** The text that follows "unknown flag --host: ". */
   readonly say: string;
 }[] = [
   {
@@ -48,7 +48,7 @@ const foreignFlags: readonly {
   },
 ];
 
-/** What to write instead of a flag of another tool, if it is one of those. */
+/** Returns the hint for another tool's flag, if `name` is one. */
 export function foreignFlagHint(name: string, flags: Flags): string | undefined {
   return foreignFlags.find(({ names, needs }) => names.test(name) && needs in flags)?.say;
 }

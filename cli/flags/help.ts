@@ -1,5 +1,5 @@
 /**
- * Help, made from the commands' tables.
+ * Generates help text from the command declarations.
  *
  * @module
  */
@@ -13,7 +13,6 @@ import { visibleLength, wrap } from "../terminal/format.ts";
 import type { Paint } from "../terminal/terminal.ts";
 import { variableOf } from "./variables.ts";
 
-/** How wide help may be, and how it is marked up. */
 export interface HelpStyle {
   readonly columns: number;
   readonly paint: Paint;
@@ -21,7 +20,7 @@ export interface HelpStyle {
 
 const indent = "  ";
 
-/** Two columns: terms, and text that is broken within its own column. */
+/** Formats two columns: terms, and descriptions that wrap within their column. */
 function glossary(pairs: readonly (readonly [string, string])[], width: number): string[] {
   const termWidth = Math.min(34, Math.max(...pairs.map(([term]) => visibleLength(term))));
   const textWidth = Math.max(30, width - indent.length - termWidth - 2);
@@ -53,7 +52,6 @@ function flagText(flag: Flag, variable: string | undefined): string {
   return notes.length === 0 ? flag.help : `${flag.help} [${notes.join("; ")}]`;
 }
 
-/** Writes the help of one command. */
 export function commandHelp(command: Command, style: HelpStyle): string[] {
   const { bold, cyan } = style.paint;
   const width = Math.min(100, style.columns);
@@ -89,9 +87,9 @@ export function commandHelp(command: Command, style: HelpStyle): string[] {
 }
 
 /**
- * Writes the list of commands.
+ * Returns the top-level help, with the command list.
  *
- * @param commands Their tables, in the order they are shown; hidden ones are left out.
+ * @param commands The commands in display order. Hidden commands are omitted.
  */
 export function generalHelp(
   commands: readonly Command[],
@@ -126,7 +124,7 @@ export function generalHelp(
   ];
 }
 
-/** Writes the help of a group of commands such as `queue`. */
+/** Returns the help of a command group, such as `queue`. */
 export function groupHelp(
   group: string,
   commands: readonly Command[],
@@ -147,7 +145,6 @@ export function groupHelp(
   ];
 }
 
-/** Writes what each exit code means. */
 export function exitCodeHelp(style: HelpStyle): string[] {
   return [
     style.paint.bold("Exit codes"),

@@ -1,18 +1,18 @@
 /**
- * Whether Deno understands the time zone of this machine.
+ * Checks that Deno interprets this machine's time zone correctly.
  *
- * The variable `TZ` may hold a rule, such as `CET-1CEST`, or the path of a file. Deno takes most of these
- * for UTC, or for winter time the whole year, and gives no warning.
+ * `TZ` may hold a POSIX rule, such as `CET-1CEST`, or a file path. Deno silently treats most of
+ * these as UTC, or as standard time all year.
  *
  * @module
  */
 
 import { TimeZone } from "../../broker/time/time_zone.ts";
 
-/** Says why local times cannot be read; `undefined` where Deno knows the zone. */
+/** Explains why local times cannot be parsed reliably. Returns `undefined` if they can. */
 export function machineZoneProblem(tz: string | undefined, year: number): string | undefined {
   if (tz === undefined || tz === "") return undefined;
-  // January and July: where there is summer time, one of them has it.
+  // Either January or July has daylight saving time, if the zone observes it.
   const isKnown = [0, 6].every((month) => {
     const first = new Date(year, month, 1);
     return offsetMinutes(tz, first.getTime()) === -first.getTimezoneOffset();
@@ -24,17 +24,17 @@ export function machineZoneProblem(tz: string | undefined, year: number): string
     "time, as in 2027-01-31T18:00+01:00, or set TZ to a name such as Europe/Berlin";
 }
 
-/** How far the zone that `TZ` stands for is ahead of UTC; `undefined` where that cannot be told. */
+/** Returns the UTC offset of the zone in `TZ`, or `undefined` if it cannot be determined. */
 function offsetMinutes(tz: string, ms: number): number | undefined {
   const fixed = /^:?(?:[A-Za-z]{3,}|<[^>]+>)([+-]?)(\d\d?)(?::(\d\d))?$/.exec(tz);
   if (fixed !== null) {
     const [, sign, hours, minutes = "0"] = fixed;
-    // POSIX gives what must be added to get UTC.
+    // POSIX offsets have the opposite sign: they are added to local time to get UTC.
     return (sign === "-" ? 1 : -1) * (Number(hours) * 60 + Number(minutes));
   }
   try {
     const place = tz.replace(/^:/, "");
-    // /etc/localtime is a link to the file of the zone.
+    // /etc/localtime is a symlink to the zone file.
     const file = place.startsWith("/") ? Deno.realPathSync(place) : place;
     const name = file.replace(/^.*\/zoneinfo\//, "").replace(/^(posix|right)\//, "");
     return new TimeZone(name).offsetMs(ms) / 60_000;

@@ -1,5 +1,5 @@
 /**
- * Finds misspelt variables `FLOWMQ_…`, which no command would read.
+ * Detects misspelled `FLOWMQ_…` variables, which would otherwise be silently ignored.
  *
  * @module
  */
@@ -8,13 +8,13 @@ import { editDistance } from "../../text/edit_distance.ts";
 
 const prefix = "FLOWMQ_";
 
-/** What Kubernetes and Docker set in every container beside a service called `flowmq`. */
+/** Variables that Kubernetes and Docker inject into containers when a service is named `flowmq`. */
 const setByOthers =
   /^FLOWMQ_(.+_)?(SERVICE_(HOST|PORT)(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?|NAME|ENV_.+)$/;
 
 /**
- * Finds variables whose names are nearly those of flags. Others are no mistakes: scripts have variables
- * of their own, such as `FLOWMQ_HOME`.
+ * Finds variables whose names are close to a known one. Other names are not reported, because
+ * scripts define their own variables, such as `FLOWMQ_HOME`.
  *
  * @example
  * ```ts
@@ -35,7 +35,7 @@ export function misspeltVariables(
   });
 }
 
-/** One letter of five may differ: short names are often near to each other by chance. */
+/** Allows one edit per five characters, because short names are often similar by chance. */
 function nearest(name: string, known: readonly string[]): string | undefined {
   const distanceMax = Math.floor((name.length - prefix.length) / 5);
   const distances = known.map((one) => ({ one, distance: editDistance(name, one) }));

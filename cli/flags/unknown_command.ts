@@ -1,8 +1,8 @@
 /**
- * What to type instead of a command that does not exist: a misspelt one, or one of another tool.
+ * Suggests a replacement for an unknown command, whether it is a typo or a command of another tool.
  *
- * People know `rabbitmqctl list_queues`, `nats stream add`, `redis-cli ping` and `kafka-topics`. Such words are
- * not accepted here. The error names the command that does their job.
+ * Users may try `rabbitmqctl list_queues`, `nats stream add`, `redis-cli ping` or `kafka-topics`.
+ * These are not accepted, but the error names the equivalent FlowMQ command.
  *
  * @module
  */
@@ -10,7 +10,7 @@
 import { closestWord } from "../../text/edit_distance.ts";
 import type { Command } from "./command.ts";
 
-/** What our commands are about, and its names elsewhere. */
+/** The nouns of our commands, with their synonyms in other tools. */
 const nouns: Readonly<Record<string, RegExp>> = {
   queue: /^(queue|topic|stream)s?$/,
   msg: /^(msg|message|job)s?$/,
@@ -21,7 +21,7 @@ const nouns: Readonly<Record<string, RegExp>> = {
   token: /^tokens?$/,
 };
 
-/** What our commands do, and its names elsewhere. */
+/** The verbs of our commands, with their synonyms in other tools. */
 const verbs: Readonly<Record<string, RegExp>> = {
   add: /^(add|create|new|make|declare|define)$/,
   rm: /^(rm|remove|delete|del|drop|destroy|obliterate)$/,
@@ -34,7 +34,10 @@ const verbs: Readonly<Record<string, RegExp>> = {
 
 const didYouMean = (command: string): string => `did you mean flowmq ${command}?`;
 
-/** What to say to words that no noun and verb explain. They are looked up with our nouns and verbs in them. */
+/**
+ * Hints for phrases that are not a plain noun and verb. They are matched after synonyms are
+ * replaced with our nouns and verbs.
+ */
 const phrases: readonly (readonly [words: RegExp, say: string])[] = [
   [/^((cluster|server|queue) )?(ping|health|alive|rtt)/, didYouMean("cluster status")],
   [/^(server check|check running)/, didYouMean("cluster status")],
@@ -54,9 +57,9 @@ const phrases: readonly (readonly [words: RegExp, say: string])[] = [
 ];
 
 /**
- * Says what is wrong with words that name no command, and what was probably meant.
+ * Returns the error message for an unknown command, with a suggestion if there is one.
  *
- * @param group The first of the words, as far as they name a group of commands, such as `queue`.
+ * @param group The leading words that name a command group, such as `queue`.
  */
 export function describeUnknown(
   words: readonly string[],
@@ -71,7 +74,7 @@ export function describeUnknown(
   return `unknown command ${JSON.stringify(typed)}; ${meant ?? help}`;
 }
 
-/** What to say to words that mean something elsewhere. At least `length` of them must be understood. */
+/** Returns a hint for another tool's command. At least `length` words must be recognized. */
 function known(
   words: readonly string[],
   length: number,
@@ -83,7 +86,7 @@ function known(
   if (same !== undefined) return didYouMean(same.name);
   const ours = parts.slice(0, 3).map((part) => keyOf(nouns, part) ?? keyOf(verbs, part) ?? part);
   const isNoun = (word: string | undefined) => word !== undefined && word in nouns;
-  // `delete queue`, `list_users`
+  // Swap verb-first forms, such as `delete queue` and `list_users`.
   if (!isNoun(ours[0]) && isNoun(ours[1])) ours.unshift(...ours.splice(1, 1));
   if (ours.length === 1 && isNoun(ours[0]) && parts[0]!.endsWith("s")) ours.push("ls");
   const phrase = ours.join(" ");
@@ -98,7 +101,7 @@ function keyOf(table: Readonly<Record<string, RegExp>>, word: string): string | 
   return Object.keys(table).find((key) => table[key]!.test(word));
 }
 
-/** The command, or the group of commands, that the first words call: `length` of them, or more. */
+/** Returns the command or group that is named by at least the first `length` words. */
 function named(
   words: readonly string[],
   length: number,
@@ -106,7 +109,7 @@ function named(
 ): string | undefined {
   for (let count = words.length; count >= length; count--) {
     const phrase = words.slice(0, count).join(" ");
-    // A verb alone is about a queue, and so are schedules and dead letters.
+    // A bare verb implies `queue`, as do schedules and dead letters.
     const names = [phrase, `queue ${phrase}`];
     const command = commands.find(({ name, synonyms = [] }) =>
       names.includes(name) || synonyms.includes(phrase)
@@ -118,10 +121,10 @@ function named(
   return undefined;
 }
 
-/** What to say to a word that is nearly one of ours. */
+/** Returns a hint for a typo in a command name. */
 function misspelt(typed: string, group: string, commands: readonly Command[]): string | undefined {
   const start = group === "" ? "" : `${group} `;
-  // Where no group is named, the first word of each command is one.
+  // Outside a group, the candidates include the first word of every command.
   const words = new Map(
     start === "" ? commands.map(({ name }) => [firstWord(name), firstWord(name)]) : [],
   );

@@ -1,5 +1,5 @@
 /**
- * Which commands read which `FLOWMQ_…` variables.
+ * Defines which commands read which `FLOWMQ_…` variables.
  *
  * A variable is inherited by every command of a script, so giving it to another command changes scripts that
  * already set it. A released variable therefore keeps the commands that it has in `released`, and a new flag of the
@@ -11,7 +11,7 @@
  * @module
  */
 
-/** How to reach a cluster, and the output format: these mean the same for every command. */
+/** The connection flags and the output format, which mean the same for every command. */
 const cluster = "server timeout secureDir token tokenFile tls tlsCa tlsCert tlsKey json";
 
 const node = `data listen advertise http httpOrigin noHttp peer node cluster join
@@ -25,7 +25,7 @@ const queueSettings = `partitions lease maxMessages maxBytes overflow maxDeliver
   order keyConcurrency keyRate fairKeys history deadLetterQueue forDeadLetters
   feeds feedsOnly removeUnused maxMessageBytes receiveWait tag`;
 
-/** By released command, the keys of the flags that have a variable. */
+/** For each released command, the keys of the flags that have a variable. */
 const released = keysByCommand({
   "serve": node,
   "dev": "nodes data basePort shards secure config json",
@@ -131,7 +131,7 @@ function keysByCommand(lists: Record<string, string>): ReadonlyMap<string, Reado
   return new Map(Object.entries(lists).map(([command, list]) => [command, keysOf(list)]));
 }
 
-/** Spells a flag's key as a variable, whether or not a command reads it. */
+/** Returns the variable name for a flag key, whether or not any command reads it. */
 export function variableName(key: string): string {
   return "FLOWMQ_" + key.replaceAll(/[A-Z]/g, (letter) => "_" + letter).toUpperCase();
 }
