@@ -1,6 +1,7 @@
 /**
- * `cluster.json`, in which `flowmq dev --data` keeps the shards and ports of its cluster for the next
- * start. The nodes' data belongs to exactly these members, and other programs know the ports.
+ * Reads and writes `cluster.json`, in which `flowmq dev --data` saves its shard count and ports.
+ * They must survive a restart, because the data is tied to these members and other programs use the
+ * ports.
  *
  * @module
  */
@@ -9,15 +10,13 @@ import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import type { NodePorts } from "./ports.ts";
 
-/** The cluster in a directory. */
 export interface DevLayout {
   readonly version: 1;
   readonly shards: number;
-  /** By node. */
+  /** One entry per node. */
   readonly ports: readonly NodePorts[];
 }
 
-/** Names the file. */
 export function layoutPath(directory: string): string {
   return `${directory}/cluster.json`;
 }
@@ -27,7 +26,7 @@ function isPorts(value: unknown): value is NodePorts {
   return [client, peer].every((port) => Number.isInteger(port) && port! > 0 && port! <= 65_535);
 }
 
-/** Reads the layout of a directory; `undefined` where there is none yet. */
+/** Returns the saved layout, or `undefined` if there is none. */
 export async function readLayout(directory: string): Promise<DevLayout | undefined> {
   const path = layoutPath(directory);
   let text;
@@ -44,7 +43,7 @@ export async function readLayout(directory: string): Promise<DevLayout | undefin
       return layout as DevLayout;
     }
   } catch {
-    // Falls through: it is no JSON.
+    // Invalid JSON is reported below.
   }
   throw new CommandError(
     `${path} is not a layout that flowmq dev has written: choose another directory with --data, ` +
@@ -53,7 +52,7 @@ export async function readLayout(directory: string): Promise<DevLayout | undefin
   );
 }
 
-/** Writes the layout of a directory, whole or not at all. The directory is made if it does not exist. */
+/** Writes the layout atomically, creating the directory if needed. */
 export async function writeLayout(directory: string, layout: DevLayout): Promise<void> {
   await Deno.mkdir(directory, { recursive: true });
   const path = layoutPath(directory);

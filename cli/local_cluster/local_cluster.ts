@@ -1,9 +1,9 @@
 /**
- * A cluster of real processes on this machine: for `flowmq dev`, `flowmq demo`, `flowmq bench`, and the
+ * A multi-process cluster on this machine, for `flowmq dev`, `flowmq demo`, `flowmq bench` and the
  * tests that kill, pause and restart nodes.
  *
- * Node `k` has its data in `DIRECTORY/node-k` and its log in `DIRECTORY/node-k.log`. Nodes stop when
- * their stdin ends, so none outlives the program that started it.
+ * Node `k` keeps its data in `DIRECTORY/node-k` and its log in `DIRECTORY/node-k.log`. Nodes stop
+ * when their stdin closes, so none outlives its parent process.
  *
  * @module
  */
@@ -14,31 +14,31 @@ import { freePorts, type NodePorts } from "./ports.ts";
 import { makeNodeFolders } from "../node/secure_folder.ts";
 import { type SelfCommand, selfCommand } from "./self_command.ts";
 
-/** How a local cluster is started. */
 export interface LocalClusterOptions {
-  /** How many nodes; 3 where left out. */
+  /** Defaults to 3. */
   readonly nodes?: number;
-  /** Where data and logs go; a temporary directory, removed in the end, where left out. */
+  /**
+   * The directory for data and logs. Defaults to a temporary directory, which is removed on stop.
+   */
   readonly directory?: string;
-  /** Ports by node; free ones where left out. */
+  /** The ports of each node. Defaults to free ports. */
   readonly ports?: readonly NodePorts[];
-  /** Where each node listens; all on the loopback address where left out. */
+  /** The listen host of each node. Defaults to the loopback address. */
   readonly hosts?: readonly string[];
-  /** More arguments for `flowmq serve`, the same for every node. */
+  /** Extra `flowmq serve` arguments for every node. */
   readonly serveArguments?: readonly string[];
-  /** Whether nodes encrypt connections, and clients have to log in, as after `flowmq secure init`. */
+  /** Enables TLS and authentication, as `flowmq secure init` does. */
   readonly secure?: boolean;
-  /** The program; this one where left out. */
+  /** The program to run. Defaults to this one. */
   readonly program?: SelfCommand;
-  /** Changes how a node is started, for tests that give nodes a network or a disk of their own. */
+  /** Adjusts a node's settings, for tests that give a node its own network or disk. */
   readonly adapt?: (settings: LocalNodeSettings) => LocalNodeSettings;
 }
 
-/** Nodes on this machine. */
 export class LocalCluster implements AsyncDisposable {
   readonly nodes: readonly LocalNode[];
   readonly directory: string;
-  /** What clients need to log in, where the cluster is secure: a folder for `--secure-dir`. */
+  /** The `--secure-dir` for clients, if the cluster is secured. */
   readonly secureDir: string | undefined;
   #temporary: boolean;
   #stopped: Promise<void> | undefined;
@@ -51,8 +51,8 @@ export class LocalCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts a cluster, and waits until every node has said that it is ready. There may be no leader yet. If
-   * one node does not start, the others are stopped.
+   * Starts a cluster and waits until every node reports ready, which may be before a leader is
+   * elected. If a node fails to start, the others are stopped.
    */
   static async start(options: LocalClusterOptions = {}): Promise<LocalCluster> {
     const count = options.nodes ?? 3;
@@ -89,7 +89,7 @@ export class LocalCluster implements AsyncDisposable {
     });
     const cluster = new LocalCluster(nodes, directory, options.directory === undefined);
     try {
-      // The first failure ends it: the others may wait for that node, and for ever.
+      // Fail on the first error, because the other nodes might wait for the failed one forever.
       await Promise.all(nodes.map((node) => node.start()));
     } catch (error) {
       await cluster.stop();
@@ -98,12 +98,11 @@ export class LocalCluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** Where clients connect, node by node. */
+  /** The client address of each node. */
   get servers(): string[] {
     return this.nodes.map((node) => node.clientAddress);
   }
 
-  /** Finds a node by its number. */
   node(id: number): LocalNode {
     const node = this.nodes[id - 1];
     if (node === undefined) {
@@ -114,13 +113,13 @@ export class LocalCluster implements AsyncDisposable {
     return node;
   }
 
-  /** Keeps data and logs when the cluster stops, for somebody to look at. Returns where they are. */
+  /** Keeps the data and logs after the cluster stops, for debugging. Returns their directory. */
   keep(): string {
     this.#temporary = false;
     return this.directory;
   }
 
-  /** Stops every node, and removes the directory if it is a temporary one. */
+  /** Stops every node, and removes the directory if it is temporary. */
   stop(): Promise<void> {
     this.#stopped ??= this.#stop();
     return this.#stopped;
@@ -140,7 +139,7 @@ function secureDirOf(directory: string): string {
   return `${directory}/secure`;
 }
 
-/** Gives each node its certificate and secrets, unless it has some from an earlier start. */
+/** Creates each node's certificate and secrets, unless an earlier start already did. */
 async function secure(directory: string, nodes: number): Promise<void> {
   const folder = secureDirOf(directory);
   if (exists(folder)) return;

@@ -1,6 +1,6 @@
 /**
- * One node of a local cluster: a process of this program, its ports, its data directory and its log
- * file. The process can be killed, paused and started again; the node keeps its identity.
+ * One node of a local cluster, run as a child process with its own ports, data directory and log
+ * file. The node keeps its identity when the process is killed, paused or restarted.
  *
  * @module
  */
@@ -11,31 +11,28 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { parseReadyLine } from "../node/ready_line.ts";
 import type { SelfCommand } from "./self_command.ts";
 
-/** How a node is started, each time. */
 export interface LocalNodeSettings {
   readonly id: number;
   readonly clientAddress: string;
   readonly peerAddress: string;
   readonly dataDirectory: string;
-  /** Gets what the process writes to stderr. */
+  /** The file that receives the process's stderr. */
   readonly logPath: string;
-  /** All arguments, from the word `serve` on. */
+  /** All arguments, starting with `serve`. */
   readonly serveArguments: readonly string[];
   readonly program: SelfCommand;
-  /** More variables for the process. */
+  /** Extra environment variables. */
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** How a process ended, in words for a person. */
 function describeEnd(status: Deno.CommandStatus): string {
   return status.signal === null ? `exit code ${status.code}` : status.signal;
 }
 
-/** A node as a process. */
 export class LocalNode {
   readonly settings: LocalNodeSettings;
   #child: Deno.ChildProcess | undefined;
-  /** Resolves when the process has ended and its output is read. */
+  /** Resolves when the process has exited and its output has been read. */
   #ended: Promise<Deno.CommandStatus> | undefined;
   #running = false;
   #lastLogLine = "";
@@ -44,29 +41,26 @@ export class LocalNode {
     this.settings = settings;
   }
 
-  /** The node's number in the cluster. */
   get id(): number {
     return this.settings.id;
   }
 
-  /** Where its clients connect. */
   get clientAddress(): string {
     return this.settings.clientAddress;
   }
 
-  /** Whether its process is alive, paused or not. */
+  /** True while the process is alive, even if it is paused. */
   get running(): boolean {
     return this.#running;
   }
 
-  /** The number of its process, while it runs. */
   get pid(): number | undefined {
     return this.#running ? this.#child?.pid : undefined;
   }
 
   /**
-   * Starts the process, and waits until the node has said that it is ready. If it ends instead, the error
-   * has the last line of its log.
+   * Starts the process and waits for its ready line. If it exits first, the error includes its last
+   * log line.
    */
   async start(): Promise<void> {
     if (this.#running) {
@@ -80,7 +74,7 @@ export class LocalNode {
       stdin: "piped",
       stdout: "piped",
       stderr: "piped",
-      // Ctrl-C in the terminal must reach the program that started the node, and not the node itself.
+      // Ctrl-C must reach only the parent process, not the node.
       detached: true,
     }).spawn();
     this.#child = child;
@@ -113,7 +107,7 @@ export class LocalNode {
     return this.#end("SIGKILL");
   }
 
-  /** Asks the process to stop, and kills it after five seconds. */
+  /** Sends SIGTERM, then SIGKILL after five seconds. */
   async stop(): Promise<void> {
     const timer = setTimeout(() => this.#signal("SIGKILL"), 5_000);
     try {
@@ -123,24 +117,23 @@ export class LocalNode {
     }
   }
 
-  /** Suspends the process: its connections stay open, and it does not answer. */
+  /** Suspends the process. Its connections stay open, but it does not respond. */
   pause(): void {
     this.#signal("SIGSTOP");
   }
 
-  /** Lets a paused process go on. */
   resume(): void {
     this.#signal("SIGCONT");
   }
 
-  /** Waits for the end of the process, and says in words how it ended. */
+  /** Waits for the process to exit, and returns a description of its exit status. */
   async ended(): Promise<string> {
     return this.#ended === undefined ? "not started" : describeEnd(await this.#ended);
   }
 
   async #end(signal: Deno.Signal): Promise<void> {
     this.#signal(signal);
-    if (signal !== "SIGKILL") this.#signal("SIGCONT"); // a paused process hears nothing else
+    if (signal !== "SIGKILL") this.#signal("SIGCONT"); // a paused process must resume to handle the signal
     await this.#ended;
   }
 
@@ -149,7 +142,7 @@ export class LocalNode {
     try {
       this.#child?.kill(signal);
     } catch (error) {
-      // It has just ended by itself.
+      // The process has just exited.
       if (!(error instanceof TypeError) && !(error instanceof Deno.errors.NotFound)) throw error;
     }
   }
@@ -163,7 +156,7 @@ export class LocalNode {
         try {
           file.writeSync(encoder.encode(line + "\n"));
         } catch {
-          // The disk is full. The log is read all the same, or the node would block on its next line.
+          // The disk is full. Keep reading the log, or the node would block on its next line.
         }
       });
     } finally {
@@ -182,7 +175,9 @@ async function readLinesOf(
   for await (const line of lines) onLine(line);
 }
 
-/** Our environment without our own variables: a node gets its settings from its arguments only. */
+/**
+ * Returns the environment without `FLOWMQ_` variables, so that only its arguments configure a node.
+ */
 function inheritedEnvironment(): Record<string, string> {
   return Object.fromEntries(
     Object.entries(Deno.env.toObject()).filter(([name]) => !name.startsWith("FLOWMQ_")),

@@ -1,28 +1,27 @@
 /**
- * Processes of this machine: which one serves an address, and how much they use. Only Linux tells, in
- * `/proc`.
+ * Finds the local process behind an address, and reads its resource usage. Linux only, because it
+ * relies on `/proc`.
  *
  * @module
  */
 
 import { parseAddress } from "../../runtime/address.ts";
 
-/** The state of a socket that listens, as `/proc/net/tcp` writes it. */
+/** The LISTEN state in `/proc/net/tcp`. */
 const listening = "0A";
 
-/** All addresses of this machine, in that table. */
+/** The wildcard address in `/proc/net/tcp`. */
 const anyIPv4 = "00000000";
 
 /**
- * Finds the process that listens on each address; `undefined` if one of them is on another machine, or
- * cannot be seen.
+ * Returns the process that listens on each address, or `undefined` if any is remote or not visible.
  */
 export function processesListeningOn(addresses: readonly string[]): number[] | undefined {
   const local = new Set(["localhost", ...ownHosts()]);
   const pids: number[] = [];
   for (const address of addresses) {
     const { hostname, port } = parseAddress(address);
-    // All of 127.0.0.0/8 is this machine, though its interface names one address only.
+    // All of 127.0.0.0/8 is local, although the loopback interface lists only one address.
     const isLocal = local.has(hostname) || /^127\.\d+\.\d+\.\d+$/.test(hostname);
     const pid = isLocal ? processListeningOn(hostname, port) : undefined;
     if (pid === undefined) return undefined;
@@ -50,14 +49,16 @@ function processListeningOn(hostname: string, port: number): number | undefined 
         const inode = /^socket:\[(\d+)\]$/.exec(link)?.[1];
         if (inode !== undefined && inodes.has(inode)) return Number(name);
       } catch {
-        // Closed a moment ago.
+        // The descriptor was just closed.
       }
     }
   }
   return undefined;
 }
 
-/** The kernel's numbers of the sockets that listen on a port of an address, or of all addresses. */
+/**
+ * Returns the inodes of the sockets that listen on `port`, at `hostname` or the wildcard address.
+ */
 function listeningInodes(hostname: string, port: number): Set<string> {
   const inodes = new Set<string>();
   const wanted = hexOfIPv4(hostname);
@@ -66,7 +67,7 @@ function listeningInodes(hostname: string, port: number): Set<string> {
     try {
       table = Deno.readTextFileSync(file);
     } catch {
-      continue; // not Linux, or without that protocol
+      continue; // not Linux, or the protocol is disabled
     }
     for (const line of table.split("\n").slice(1)) {
       const [, local, , state, , , , , , inode] = line.trim().split(/\s+/);
@@ -79,13 +80,13 @@ function listeningInodes(hostname: string, port: number): Set<string> {
   return inodes;
 }
 
-/** An IPv4 address as the kernel's table has it, `undefined` for a name or another kind of address. */
+/** Formats an IPv4 address as in `/proc/net/tcp`. Returns `undefined` for any other host. */
 function hexOfIPv4(hostname: string): string | undefined {
   const bytes = /^(\d+)\.(\d+)\.(\d+)\.(\d+)$/.exec(hostname)?.slice(1).reverse();
   return bytes?.map((byte) => Number(byte).toString(16).padStart(2, "0").toUpperCase()).join("");
 }
 
-/** What a directory holds; nothing where it has gone, or is another user's. */
+/** Lists a directory. Returns an empty list if it is gone or belongs to another user. */
 function entriesOf(path: string): Deno.DirEntry[] {
   try {
     return [...Deno.readDirSync(path)];
@@ -94,18 +95,19 @@ function entriesOf(path: string): Deno.DirEntry[] {
   }
 }
 
-/** Use of one or more processes. */
+/** Resource usage of one or more processes. */
 export interface ProcessUsage {
   readonly cpuSeconds: number;
   readonly memoryBytes: number;
-  /** The highest that it ever was. */
   readonly memoryPeakBytes: number;
 }
 
-/** The kernel counts processor time for `/proc` in hundredths of a second. */
+/** `/proc` reports CPU time in hundredths of a second. */
 const ticksPerSecond = 100;
 
-/** Adds up what processes have used since their start; `undefined` where the system does not tell. */
+/**
+ * Sums the usage of processes since their start. Returns `undefined` if the OS does not report it.
+ */
 export function processUsage(pids: readonly number[]): ProcessUsage | undefined {
   let cpuSeconds = 0;
   let memoryBytes = 0;
@@ -113,7 +115,8 @@ export function processUsage(pids: readonly number[]): ProcessUsage | undefined 
   for (const pid of pids) {
     try {
       const stat = Deno.readTextFileSync(`/proc/${pid}/stat`);
-      // The name in brackets may hold anything; fields 14 and 15 are user and system time.
+      // The parenthesized name may contain any character. Fields 14 and 15 are user and system
+      // time.
       const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
       cpuSeconds += (Number(fields[11]) + Number(fields[12])) / ticksPerSecond;
       const status = Deno.readTextFileSync(`/proc/${pid}/status`);

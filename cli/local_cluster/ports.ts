@@ -1,20 +1,20 @@
 /**
- * TCP ports of this machine for the nodes of a local cluster.
+ * Allocates TCP ports for the nodes of a local cluster.
  *
- * Another program can take a free port before the node does. That is rare, and the node says so.
+ * Another program can take a free port before the node binds it. That is rare, and the node reports
+ * it.
  *
  * @module
  */
 
 const loopback = "127.0.0.1";
 
-/** The two ports of a node. */
 export interface NodePorts {
   readonly client: number;
   readonly peer: number;
 }
 
-/** Whether no other program listens on a port of the loopback address. */
+/** Whether the port can be bound on the loopback address. */
 export function isPortFree(port: number): boolean {
   try {
     Deno.listen({ hostname: loopback, port }).close();
@@ -25,10 +25,10 @@ export function isPortFree(port: number): boolean {
   }
 }
 
-/** Lower ports have a use of their own. */
+/** Lower ports are often used by other services. */
 const portMin = 10_000;
 
-/** Where the system's range for outgoing connections begins, if it does not say. */
+/** The start of the ephemeral port range, if the OS does not report it. */
 const outgoingPortMin = 32_768;
 
 function outgoingRangeStart(): number {
@@ -41,9 +41,9 @@ function outgoingRangeStart(): number {
 }
 
 /**
- * Finds a port for a node that may be killed and started again. It lies below the ports that the system
- * gives to outgoing connections. One of those could be taken while the node is down, even by a peer that
- * dials the dead node, and would then reach itself.
+ * Returns a free port below the ephemeral range, for a node that may be killed and restarted. An
+ * outgoing connection could take an ephemeral port while the node is down. A peer that dials the
+ * dead node could even get that port and connect to itself.
  */
 export function freePort(): number {
   const end = Math.max(outgoingRangeStart(), portMin + 1_000);
@@ -53,7 +53,7 @@ export function freePort(): number {
   }
 }
 
-/** Finds ports for nodes, each as {@linkcode freePort} does. */
+/** Allocates distinct ports for `nodes` nodes with {@linkcode freePort}. */
 export function freePorts(nodes: number): NodePorts[] {
   const ports = new Set<number>();
   while (ports.size < nodes * 2) ports.add(freePort());
@@ -62,8 +62,8 @@ export function freePorts(nodes: number): NodePorts[] {
 }
 
 /**
- * Finds ports that are easy to remember: node 1 gets `base` and `base + 2`, node 2 ten more, and so on.
- * Ports in use are passed over. `undefined` where there are not enough.
+ * Allocates memorable ports: node 1 gets `base` and `base + 2`, and each further node adds 10.
+ * Skips ports in use. Returns `undefined` if there are not enough.
  *
  * @example
  * ```ts

@@ -1,25 +1,27 @@
 /**
- * How this program starts itself again: local clusters and the bench run their nodes as processes of the
- * same program.
+ * The command with which this program spawns itself, for the nodes of local clusters and
+ * benchmarks.
  *
  * @module
  */
 
 import { v8Flags } from "../node/memory.ts";
 
-/** A program and the arguments that come before any command. */
+/** An executable and the arguments that precede the FlowMQ command. */
 export interface SelfCommand {
   readonly path: string;
   readonly args: readonly string[];
 }
 
-/** The compiled executable itself, otherwise Deno with the main module, wherever that came from. */
+/** Returns the compiled executable, or otherwise Deno with the main module (a file or a URL). */
 export function selfCommand(standalone: boolean = Deno.build.standalone): SelfCommand {
   if (standalone) return { path: Deno.execPath(), args: [] };
-  // Bundled, this module is a part of the main module. From a checkout, tests may be what runs.
+  // In a bundle, this module is part of the main module. In a checkout, the main module may be a
+  // test.
   const isSource = import.meta.url.endsWith("/cli/local_cluster/self_command.ts");
   const main = isSource ? import.meta.resolve("../../main.ts") : Deno.mainModule;
-  // Deno takes the configuration beside a file, but for a URL that of the current directory, which is somebody else's.
+  // For a file, Deno uses the config next to it. For a URL, it would use the unrelated config of
+  // the working directory.
   const config = main.startsWith("file:") ? [] : ["--no-config"];
   return {
     path: Deno.execPath(),
