@@ -1,5 +1,5 @@
 /**
- * Remarks on changes of users that do what was asked for, and perhaps not what was meant.
+ * Warnings about user changes that succeed but may be unintended.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { UserRecord } from "../../queue/format/users.ts";
 import { adminsEndAtMs } from "../../queue/tables/access.ts";
 import { formatMoment } from "./schedule_text.ts";
 
-/** Warns if nobody will be admin for good with these users. */
+/** Warns if no user remains, or if every admin token expires. */
 export function adminNote(users: readonly UserRecord[]): string | undefined {
   if (users.length === 0) {
     return "That was the last user. Everybody may do everything now; or the first admin is back, with the first token, " +
@@ -22,7 +22,7 @@ export function adminNote(users: readonly UserRecord[]): string | undefined {
     "flowmq token add, without --ends, makes one for an admin";
 }
 
-/** Names permissions that are about a queue which nobody has in mind, each with what may be meant. */
+/** Warns about permissions with an unsupported pattern syntax, and suggests the likely intent. */
 export function patternNotes(allow: readonly string[]): string[] {
   return allow.flatMap((permission) => {
     const meant = permission.split(BETWEEN_PERMISSIONS).map(permissionMeant).join(",");
@@ -32,7 +32,7 @@ export function patternNotes(allow: readonly string[]): string[] {
   });
 }
 
-/** Permissions have commas between them. */
+/** Matches separators that users write between permissions instead of commas. */
 const BETWEEN_PERMISSIONS = /[\s;|]+(?=(?:publish|consume|manage|monitor)(?:=|$))/;
 
 function permissionMeant(permission: string): string {
@@ -41,7 +41,7 @@ function permissionMeant(permission: string): string {
     patternMeant(permission.slice(at).replace(/^[\s"']+|[\s"']+$/g, ""));
 }
 
-/** What a regular expression, or a word of NATS, AMQP or MQTT for any words, is here. */
+/** Translates a regular expression, or a NATS, AMQP or MQTT wildcard, into a FlowMQ pattern. */
 function patternMeant(queues: string): string {
   const begins = queues.startsWith("^");
   const ends = queues.endsWith("$");

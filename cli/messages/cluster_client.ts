@@ -1,5 +1,5 @@
 /**
- * A client for the time of a command.
+ * Connects a client for the duration of a command.
  *
  * @module
  */
@@ -26,19 +26,21 @@ import { type FlagValues, onlyGiven } from "../flags/flags.ts";
 
 type AllValues = FlagValues<typeof clientFlags>;
 
-/** How a command logs in, and encrypts. */
+/** The authentication and TLS flags. */
 export type ClientAccess = Partial<Omit<AllValues, "server" | "timeout">>;
 
-/** The values of the flags that all such commands have. */
+/** The values of all connection flags. */
 export type ClientFlagValues = Pick<AllValues, "server" | "timeout"> & ClientAccess;
 
-/** A cluster that is gone does not hold up a person who has pressed Ctrl-C. */
+/** A short close timeout after Ctrl-C, so that an unreachable cluster does not delay the exit. */
 const interruptedCloseMs = 500;
 
-/** How soon nodes are asked again that had no room for one more client. */
+/** The retry delay when the nodes are at their client limit. */
 const fullPauseMs = 500;
 
-/** Connects a client. Throws a {@linkcode CommandError} if no node answers, or has room, in time. */
+/**
+ * Connects a client. Throws a {@linkcode CommandError} if no node accepts the connection in time.
+ */
 export async function connectTo(
   values: ClientFlagValues,
   signal: AbortSignal,
@@ -63,7 +65,7 @@ export async function connectTo(
         );
       }
       const isFull = error instanceof FlowMQError && error.code === ErrorCode.limitReached;
-      // Scripts start many commands at a time, and each is done soon.
+      // Scripts often run many short commands at once, so a connection slot should free up soon.
       if (isFull && performance.now() - startMs + fullPauseMs < values.timeout) {
         await sleep(fullPauseMs, signal);
         continue;
@@ -76,7 +78,7 @@ export async function connectTo(
   }
 }
 
-/** How a client logs in, and encrypts its connections. */
+/** Returns the token and TLS options for `connect()`. */
 function accessOf(values: ClientAccess): Pick<ConnectOptions, "token" | "tls"> {
   const { tokenFile = inFolder(values, SecureFile.adminToken) } = values;
   const token = values.token ?? (tokenFile === undefined ? undefined : readSecret(tokenFile));
@@ -87,7 +89,7 @@ function inFolder({ secureDir }: ClientAccess, name: string): string | undefined
   return secureDir === undefined ? undefined : `${secureDir}/${name}`;
 }
 
-/** How a client encrypts its connections; `undefined` if it does not. */
+/** Returns the client's TLS settings, or `undefined` for plaintext. */
 export function tlsOf(values: ClientAccess): TlsSettings | undefined {
   const { tls = false, tlsCa = inFolder(values, SecureFile.ca), tlsCert, tlsKey } = values;
   if ((tlsCert === undefined) !== (tlsKey === undefined)) {
@@ -103,7 +105,7 @@ export function tlsOf(values: ClientAccess): TlsSettings | undefined {
   return isPlain ? undefined : settings;
 }
 
-/** Says why no node serves this command, and what to do. */
+/** Builds the error for an unreachable cluster, with the cause and advice. */
 function unreachable({ server, timeout }: ClientFlagValues, error: Error): CommandError {
   let cause: unknown = error;
   while (cause instanceof Error && cause.cause instanceof Error) {
@@ -120,7 +122,7 @@ function unreachable({ server, timeout }: ClientFlagValues, error: Error): Comma
       { cause: error },
     );
   }
-  // Where several nodes were asked, the message has the reasons, one behind the other.
+  // If several nodes were tried, the message lists their reasons. Use the first.
   const told = cause instanceof Error && cause !== error
     ? cause.message
     : /any node: (?:Cannot connect to \S+: )?([^;]+)/.exec(error.message)?.[1];
@@ -133,7 +135,7 @@ function unreachable({ server, timeout }: ClientFlagValues, error: Error): Comma
   );
 }
 
-/** Throws when work still goes on some seconds after Ctrl-C: it does not listen for that. */
+/** Throws a few seconds after Ctrl-C, to abandon work that ignores the signal. */
 async function overdue(interrupted: AbortSignal): Promise<never> {
   await interruptGrace(interrupted);
   await sleep(interruptedCloseMs);
@@ -144,13 +146,12 @@ async function overdue(interrupted: AbortSignal): Promise<never> {
   );
 }
 
-/** Settings of {@linkcode withClient}. */
 export interface WithClientOptions {
   /** Set if the work limits its own shutdown time. Otherwise it is abandoned a few seconds after Ctrl-C. */
   readonly ownsShutdown?: boolean;
 }
 
-/** Connects a client, does the work, and closes the client whether or not the work has failed. */
+/** Runs `work` with a connected client, and always closes the client afterward. */
 export async function withClient<T>(
   values: ClientFlagValues,
   terminal: Terminal,

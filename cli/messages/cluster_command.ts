@@ -1,6 +1,6 @@
 /**
- * Commands that ask a cluster something. Most commands are of this kind: such a one is its flags, its examples,
- * and what it asks and tells.
+ * The base of commands that connect to a cluster, which most do. Such a command declares only its
+ * own flags, its help, and its requests and output.
  *
  * @module
  */
@@ -13,20 +13,22 @@ import type { Flags, FlagValues } from "../flags/flags.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { withClient, type WithClientOptions } from "./cluster_client.ts";
 
-/** Connects to the cluster that the flags name, asks, and closes the connection. */
+/** Connects to the cluster named by the flags, runs `question` and closes the connection. */
 export type Ask = <T>(
   question: (client: Client) => Promise<T>,
   options?: WithClientOptions,
 ) => Promise<T>;
 
-/** The values of the flags of such a command: its own, and those that all of them have. */
+/** The values of a cluster command's own flags and the shared ones. */
 export type ClusterValues<F extends Flags> = FlagValues<F & typeof clusterFlags>;
 
-/** The table of such a command. */
 export interface ClusterCommand<F extends Flags> extends Omit<Command<F>, "flags" | "run"> {
-  /** Its own flags, if it has any. Those that name the cluster, and `--json`, are added to them. */
+  /** The command's own flags. The connection flags and `--json` are added automatically. */
   readonly flags?: F;
-  /** Asks the cluster, and says what to tell. Arguments that cannot be used are refused before. */
+  /**
+   * Runs the command and returns its output. Invalid arguments are rejected before the call to
+   * `ask`.
+   */
   answer(
     args: Arguments<F & typeof clusterFlags>,
     ask: Ask,
@@ -34,7 +36,6 @@ export interface ClusterCommand<F extends Flags> extends Omit<Command<F>, "flags
   ): Promise<Ending>;
 }
 
-/** Makes a command. */
 export function clusterCommand<const F extends Flags = Readonly<Record<never, never>>>(
   { answer, flags, ...table }: ClusterCommand<F>,
 ): Command<F & typeof clusterFlags> {

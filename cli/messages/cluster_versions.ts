@@ -1,7 +1,8 @@
 /**
- * How far a cluster is with an upgrade: the versions of its nodes, its feature level, and what the next one waits for.
+ * The progress of a rolling upgrade: node versions, the current feature level and what blocks the
+ * next one.
  *
- * Nodes of versions 0.1.0 and 0.2.0 do not tell their levels: there the version says which one they understand.
+ * Versions 0.1.0 and 0.2.0 do not report their feature level, so it is derived from the version.
  *
  * @module
  */
@@ -12,36 +13,35 @@ import type { NodeView } from "../../health/cluster_health.ts";
 import { namesOf } from "../../text/node_names.ts";
 import { hasFeature } from "../../queue/format/feature_level.ts";
 
-/** A node without which the next feature level cannot be switched on, or that holds it off. */
+/** A node that blocks or defers the next feature level. */
 export interface Delay {
   readonly node: number;
   readonly why: "away" | "too old" | "holds it off";
 }
 
-/** See the module comment. */
 export interface ClusterVersions {
-  /** The versions from the oldest on, each with its nodes. */
+  /** The nodes that run each version, oldest version first. */
   readonly nodesOf: ReadonlyMap<string, readonly number[]>;
-  /** The feature level that all shards have; `undefined` if no node tells. */
+  /** The feature level that all shards have reached, or `undefined` if no node reports one. */
   readonly level: number | undefined;
-  /** The level that comes next; `undefined` if no node understands a higher one. */
+  /** The next level, or `undefined` if no node supports a higher one. */
   readonly next: number | undefined;
-  /** What it waits for. */
+  /** The nodes that block the next level. */
   readonly delays: readonly Delay[];
 }
 
-/** Sorts versions from the oldest on. */
+/** Orders versions from oldest to newest. */
 export function compareVersions(a: string, b: string): number {
   return a.localeCompare(b, "en", { numeric: true });
 }
 
-/** The highest feature level that a node understands. */
+/** The highest feature level that a node supports. */
 function understoodBy({ version, featureLevelMax }: NodeStatus): number {
   return featureLevelMax ??
     LEVEL_VERSIONS.findLastIndex((since) => compareVersions(since, version) <= 0);
 }
 
-/** Finds out how far the upgrade is, from what the nodes say. */
+/** Derives the upgrade progress from the node statuses. */
 export function versionsOf(views: readonly NodeView[]): ClusterVersions {
   const statuses = views.flatMap(({ status }) => status ?? [])
     .sort((a, b) => compareVersions(a.version, b.version));
@@ -64,7 +64,10 @@ export function versionsOf(views: readonly NodeView[]): ClusterVersions {
   };
 }
 
-/** The level of the shard that has the lowest. Replicas may lag behind: the highest of them counts. */
+/**
+ * Returns the lowest level of any shard. Replicas may lag, so a shard's level is that of its most
+ * advanced replica.
+ */
 function levelOf(statuses: readonly NodeStatus[]): number | undefined {
   const levels = new Map<number, number>();
   for (const { id, featureLevel } of statuses.flatMap(({ shards }) => shards)) {
@@ -73,7 +76,7 @@ function levelOf(statuses: readonly NodeStatus[]): number | undefined {
   return levels.size === 0 ? undefined : Math.min(...levels.values());
 }
 
-/** `version 0.3.0, feature level 2`. */
+/** Returns a summary such as `version 0.3.0, feature level 2`. */
 export function describeVersions({ nodesOf, level }: ClusterVersions): string {
   if (nodesOf.size === 0) return "no node tells its version";
   const versions = nodesOf.size === 1
@@ -84,7 +87,7 @@ export function describeVersions({ nodesOf, level }: ClusterVersions): string {
   return level === undefined ? versions : `${versions}, feature level ${level}`;
 }
 
-/** Says what the next feature level waits for, and what to do. */
+/** Explains what blocks the next feature level, and how to proceed. */
 export function describeDelays({ next, delays }: ClusterVersions): string[] {
   if (next === undefined) return [];
   const nodes = (why: Delay["why"]) => {

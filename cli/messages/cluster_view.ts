@@ -1,5 +1,5 @@
 /**
- * A cluster seen from outside: every node asked for itself, one by one.
+ * Builds a view of a cluster by requesting the status of each node directly.
  *
  * @module
  */
@@ -11,10 +11,10 @@ import { CommandError } from "../terminal/failures.ts";
 import type { LocalNode } from "../local_cluster/local_node.ts";
 import { sleep, waitForCount } from "../terminal/waiting.ts";
 
-/** A node that does not answer for so long counts as down. */
+/** A node that does not respond within this time counts as down. */
 const answerMs = 1_000;
 
-/** Asks the node at an address how it is; `undefined` where there is no answer. */
+/** Returns the status of the node at an address, or `undefined` if it does not respond. */
 export async function statusOf(client: Client, address: string): Promise<NodeStatus | undefined> {
   try {
     return await client.nodeStatus(address, { timeoutMs: answerMs });
@@ -23,17 +23,21 @@ export async function statusOf(client: Client, address: string): Promise<NodeSta
   }
 }
 
-/** A node that does not answer is down, or going down. One that refuses to is not. */
+/**
+ * Treats an error as a node that is down or shutting down. A permission error is rethrown, because
+ * that node is up.
+ */
 function noAnswer(error: unknown): undefined {
   if (error instanceof FlowMQError && error.code === ErrorCode.permissionDenied) throw error;
 }
 
 /**
- * Asks every node how it is, wherever somebody says that it is. Those that do not answer are asked through all that do:
- * with mapped ports or a tunnel, clients reach the cluster by addresses that the nodes do not know.
+ * Requests the status of every node, at every address reported for it. Nodes that do not respond
+ * are then queried through those that do: with port mapping or a tunnel, clients use addresses that
+ * the nodes do not know.
  *
- * @param nodes The nodes, as one of them knows them. That one may be cut off, and know little.
- * @param servers More addresses of nodes.
+ * @param nodes The node list from one node, which may be partitioned and out of date.
+ * @param servers Additional addresses to try.
  */
 export async function viewNodes(
   client: Client,
@@ -41,7 +45,7 @@ export async function viewNodes(
   servers: readonly string[],
 ): Promise<NodeView[]> {
   const statuses = new Map<number, NodeStatus>();
-  /** Where nodes have answered. */
+  /** The node that responded at each address. */
   const nodeAt = new Map<string, number>();
   const refusals = new Map<string, string>();
   const addresses = new Map(nodes.map(({ id, address }) => [id, address]));
@@ -73,7 +77,7 @@ export async function viewNodes(
         const status = await client.nodeStatus(address, { nodeId, timeoutMs: answerMs }).catch(
           noAnswer,
         );
-        // A node of version 0.1.0 answers for itself, whichever node it was asked about.
+        // Version 0.1.0 ignores `nodeId` and always reports its own status.
         if (status?.nodeId === nodeId) statuses.set(nodeId, status);
       })
     ),
@@ -86,7 +90,7 @@ export async function viewNodes(
       address,
       status: statuses.get(id),
       isConnected: connected,
-      // Two nodes may name the same loopback address.
+      // Two nodes may advertise the same loopback address.
       isReachable: nodeAt.get(address ?? "") === id,
       refusal: refusals.get(address ?? ""),
     };
@@ -94,7 +98,8 @@ export async function viewNodes(
 }
 
 /**
- * After a mistaken recovery, a recovered node still answers under its number. Its terms and leaders belong to another cluster.
+ * Drops recovered nodes after a mistaken recovery. They still respond under their old IDs, but
+ * their terms and leaders belong to another cluster.
  */
 function dropOtherCluster(statuses: Map<number, NodeStatus>, nodes: readonly NodeInfo[]): void {
   const members = nodes.flatMap(({ id }) => statuses.get(id) ?? []);
@@ -115,12 +120,11 @@ function tlsErrorIn(error: unknown): TlsError | undefined {
   return undefined;
 }
 
-/** A leader by its number. */
 export interface LeaderView extends Pick<Leader, "shard"> {
   readonly nodeId: number;
 }
 
-/** Asks nodes which of them leads a shard. */
+/** Queries the nodes at `addresses` for the leader of a shard. */
 export async function findLeader(
   client: Client,
   addresses: readonly string[],
@@ -131,7 +135,7 @@ export async function findLeader(
   return leader && { nodeId: leader.status.nodeId, shard: leader.shard };
 }
 
-/** Asks until a node leads the shard. */
+/** Polls until the shard has a leader. */
 export async function waitForLeader(
   client: Client,
   addresses: readonly string[],
@@ -146,10 +150,10 @@ export async function waitForLeader(
   }
 }
 
-/** A node that applies nothing for so long does not catch up any more. */
+/** A node that applies no entry for this long counts as stalled. */
 const stallMs = 20_000;
 
-/** Waits until a node has applied an entry of a shard. */
+/** Waits until a node has applied a shard's log up to `index`. */
 export async function waitForApplied(
   client: Client,
   { id, clientAddress }: Pick<LocalNode, "id" | "clientAddress">,

@@ -1,28 +1,26 @@
 /**
- * Prints deliveries, and settles each one after its bytes are written, never before: a message that was
- * not printed goes back to the queue.
+ * Prints deliveries, and settles each only after its bytes are written, so that a message that was
+ * not printed is requeued.
  *
- * All that comes in during a write goes out in the next one. So a fast queue makes large writes, and a
- * slow one is printed at once.
+ * Deliveries that arrive during a write are batched into the next one. A busy queue gets large
+ * writes, and a slow one is printed immediately.
  *
  * @module
  */
 
 import { concat } from "npm:deno-std@1.4.0/bytes/mod.js";
 
-/** What {@linkcode DeliveryPrinter} needs. */
 export interface DeliveryPrinterOptions<D> {
-  /** The bytes of a delivery, its line end included. */
+  /** Returns the bytes of a delivery, including its line ending. */
   format(delivery: D): readonly Uint8Array[];
   /** Writes all of the bytes. */
   write(bytes: Uint8Array): Promise<void>;
-  /** Acks, nacks or rejects a message that is written; `undefined` where it is not settled. */
+  /** Acks, nacks or rejects a written message. `undefined` leaves messages unsettled. */
   readonly settle: ((delivery: D) => Promise<unknown>) | undefined;
-  /** Told when a message could not be settled: it may come again. */
+  /** Called when settling fails, which means that the message may be redelivered. */
   onSettleFailed(error: unknown): void;
 }
 
-/** Writes, then settles. */
 export class DeliveryPrinter<D> {
   readonly #options: DeliveryPrinterOptions<D>;
   #waiting: D[] = [];
@@ -30,31 +28,31 @@ export class DeliveryPrinter<D> {
   #settling = new Set<Promise<unknown>>();
   #failure: { readonly error: unknown } | undefined;
   readonly #broken = Promise.withResolvers<void>();
-  /** Deliveries whose bytes are out. */
+  /** The number of deliveries written. */
   written = 0;
 
   constructor(options: DeliveryPrinterOptions<D>) {
     this.#options = options;
   }
 
-  /** Deliveries whose bytes are out, and that are not settled yet. */
+  /** The number of written deliveries that are still being settled. */
   get settling(): number {
     return this.#settling.size;
   }
 
-  /** Resolves when writing has failed: nothing more will get out, and `finish()` says why. */
+  /** Resolves when a write fails. Nothing more is printed, and `finish()` throws the error. */
   get broken(): Promise<void> {
     return this.#broken.promise;
   }
 
-  /** Prints a delivery soon, unless writing has failed before. */
+  /** Queues a delivery for printing. Does nothing after a write error. */
   print(delivery: D): void {
     if (this.#failure !== undefined) return;
     this.#waiting.push(delivery);
     this.#run ??= this.#writeAll();
   }
 
-  /** Waits until all deliveries are written and settled. Throws what writing threw. */
+  /** Waits until all deliveries are written and settled. Rethrows a write error. */
   async finish(): Promise<void> {
     await this.#run;
     await Promise.all(this.#settling);
@@ -62,7 +60,7 @@ export class DeliveryPrinter<D> {
   }
 
   async #writeAll(): Promise<void> {
-    // One turn of the event loop, so that what arrived together is written together.
+    // Wait one event loop turn, so that deliveries that arrived together share a write.
     await new Promise<void>((resolve) => setTimeout(resolve, 0));
     while (this.#waiting.length > 0 && this.#failure === undefined) {
       const batch = this.#waiting;

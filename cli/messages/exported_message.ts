@@ -1,5 +1,5 @@
 /**
- * Messages as lines of JSON that can be published again: what `flowmq export` writes.
+ * The format of `flowmq export`: one JSON line per message, which can be published again.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { bodyOf } from "../../http/common/json_forms.ts";
 import type { MessageOptions, MessageProperties, PeekedMessage } from "../../mod.ts";
 
-/** What is read of a message. */
+/** The message fields that an export uses. */
 export type ExportedMessage =
   & Pick<
     PeekedMessage,
@@ -16,10 +16,11 @@ export type ExportedMessage =
   & Partial<Pick<PeekedMessage, "expiresAtMs">>;
 
 /**
- * Writes a message with all that a publish can say. Delay and time to live are what is left of them.
+ * Serializes a message with all its publish options. Delay and TTL are exported as their remaining
+ * time.
  *
- * @param nowMs The time of the cluster.
- * @returns The line without its end; `undefined` if the time to live is over.
+ * @param nowMs The cluster's current time.
+ * @returns The line without a line ending, or `undefined` if the TTL has expired.
  *
  * @example
  * ```ts
@@ -44,7 +45,8 @@ export type ExportedMessage =
 export function exportedLine(message: ExportedMessage, nowMs: number): string | undefined {
   const { key, headers, options: { priority, unique, ttlMs }, publishedAtMs } = message;
   const { counts: isUnique = true, ...uniqueTime } = message.uniqueTime ?? {};
-  // A restore shifts the expiry but not the publish time. Nodes before 0.4.0 report only the latter.
+  // A restore shifts the expiry but not the publish time. Nodes before 0.4.0 report only the
+  // publish time.
   const leftMs = ttlMs === undefined
     ? undefined
     : (message.expiresAtMs ?? publishedAtMs + ttlMs) - nowMs;
@@ -52,7 +54,8 @@ export function exportedLine(message: ExportedMessage, nowMs: number): string | 
   const options: MessageProperties = {
     ...(priority === undefined ? {} : { priority }),
     ...(leftMs === undefined ? {} : { ttlMs: leftMs }),
-    // Another message may have the text by now. Both come back.
+    // Another message may own the deduplication key by now. Omit the key then, so that both are
+    // imported.
     ...(unique === undefined || !isUnique ? {} : { unique, ...uniqueTime }),
     ...waitOf(message, nowMs, leftMs),
   };
@@ -64,7 +67,7 @@ export function exportedLine(message: ExportedMessage, nowMs: number): string | 
   });
 }
 
-/** For how long the message still waits. A date stays a date. */
+/** Returns the remaining delay. A message that was scheduled for a date keeps that date. */
 function waitOf(
   { options: { atMs }, dueAtMs = 0 }: ExportedMessage,
   nowMs: number,
@@ -72,6 +75,6 @@ function waitOf(
 ): Pick<MessageOptions, "delayMs" | "atMs"> {
   const delayMs = dueAtMs - nowMs;
   if (delayMs <= 0) return {};
-  // One that expires before it is due can be published with a date only.
+  // A message that expires before it is due can only be published with a date.
   return dueAtMs === atMs || delayMs >= ttlMs ? { atMs: dueAtMs } : { delayMs };
 }

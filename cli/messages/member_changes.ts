@@ -1,7 +1,8 @@
 /**
- * Follows nodes that join, leave or are drained, and says how far they are, shard by shard.
+ * Waits for a node to join, leave or drain, and reports the progress by shard.
  *
- * What was asked for goes on whether or not somebody follows it. So each command may be stopped, and called again.
+ * The cluster completes the change even if the command exits, so each command can be interrupted
+ * and rerun.
  *
  * @module
  */
@@ -24,13 +25,13 @@ import { viewNodes } from "./cluster_view.ts";
 import { nodeAt } from "./member_checks.ts";
 import { namesOf } from "../../text/node_names.ts";
 
-/** How often the cluster is asked, in milliseconds. */
+/** The polling interval. */
 const LOOK_MS = 250;
 
-/** When nothing has changed for so long, somebody has to hear why, in milliseconds. */
+/** After this long without progress, the command reports the likely cause. */
 const STALL_MS = 10_000;
 
-/** Shows each new text: on a terminal in one line, and elsewhere in one behind the other. */
+/** Prints status updates: in place on a terminal, and otherwise one line per change. */
 class Teller implements Disposable {
   readonly #output: Output;
   readonly #progress: ProgressLine;
@@ -47,7 +48,7 @@ class Teller implements Disposable {
     this.#last = text;
   }
 
-  /** Something that stays on the terminal. */
+  /** Prints a permanent line. */
   remark(text: string): void {
     this.#progress.clear();
     this.#output.line(text);
@@ -58,7 +59,6 @@ class Teller implements Disposable {
   }
 }
 
-/** Follows changes of the nodes for a command. */
 export class MemberChanges {
   readonly #client: Client;
   readonly #terminal: Pick<Terminal, "stderr" | "interrupted">;
@@ -75,9 +75,9 @@ export class MemberChanges {
   }
 
   /**
-   * The member list. A cluster has one from feature level 2 on.
+   * Returns the member list, which exists from feature level 2 on.
    *
-   * @throws {CommandError} If there is none in time, or no majority to confirm it.
+   * @throws {CommandError} If there is no list before the timeout, or no quorum to confirm it.
    */
   async list(): Promise<MemberList> {
     const endMs = performance.now() + this.#timeoutMs;
@@ -134,7 +134,7 @@ export class MemberChanges {
     return found!;
   }
 
-  /** Removes a node, and waits until no shard has it any more. */
+  /** Removes a node, and waits until it has left every shard. */
   async remove(nodeId: number): Promise<void> {
     await this.#client.removeNode(nodeId);
     await this.#follow(async () => {
@@ -168,7 +168,7 @@ export class MemberChanges {
     );
   }
 
-  /** Looks again and again, until there is nothing left to wait for. */
+  /** Polls `look` and prints its status until it returns `undefined`. */
   async #follow(look: () => Promise<string | undefined>): Promise<void> {
     const { stderr, interrupted } = this.#terminal;
     using teller = new Teller(stderr);
@@ -214,8 +214,9 @@ export class MemberChanges {
 }
 
 /**
- * The progress of a drain; `undefined` once another node leads every shard. Only leaders' own reports count: a node
- * that is cut off knows no leader, which does not mean that leadership has moved.
+ * Returns the progress of a drain, or `undefined` once other nodes lead every shard. Only the
+ * leaders' own reports count: a partitioned node knows no leader, which does not mean that
+ * leadership has moved.
  */
 export function drainLine(
   nodeId: number,
@@ -234,7 +235,7 @@ export function drainLine(
   return unknown.length > 0 ? `waiting for a leader of ${shardNames(unknown)}` : undefined;
 }
 
-/** Says how far a node is that joins or leaves. */
+/** Describes the progress of a joining or leaving node. */
 export function changeLine({ nodeId, state, shardsLeft }: ClusterNode): string {
   const where = shardNames(shardsLeft);
   return `node ${nodeId} is ${state}: ` +

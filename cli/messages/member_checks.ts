@@ -52,8 +52,9 @@ export function replacementProblem(
 }
 
 /**
- * Whether a listed node may stem from an earlier run of the same command. The cluster does not record that, so a member
- * qualifies only if it joined last and is a surplus node: then removing `old` costs no vote.
+ * Whether `other` may have been added by an earlier run of the same command. The cluster does not
+ * record that, so a member qualifies only if it joined last and the cluster has a non-voter.
+ * Removing `old` then costs no vote.
  */
 function isReplacement({ nodes }: MemberList, old: number, other: ListedNode): boolean {
   if (other.change === "joining") return true;

@@ -1,5 +1,5 @@
 /**
- * What `flowmq queue peek`, `msg get` and `queue info` tell about messages and consumers.
+ * Formats messages and consumers for `flowmq queue peek`, `msg get` and `queue info`.
  *
  * @module
  */
@@ -7,14 +7,12 @@
 import type { ConsumerReport, PeekedMessage } from "../../mod.ts";
 import { formatMs, oneLine } from "../terminal/format.ts";
 
-/** Names the client of a consumer. */
 export function consumerName({ sessionId, clientName, address }: ConsumerReport): string {
   if (sessionId === 0) return clientName;
   const name = clientName === "" ? "no name" : oneLine(clientName, 40);
   return `${name} (${address ?? "not connected"})`;
 }
 
-/** The state of a message in a few words. */
 export function formatState(
   { state, lease, dueAtMs, block }: PeekedMessage,
   nowMs: number,
@@ -38,8 +36,8 @@ export function formatState(
 
 const utf8 = new TextDecoder();
 
-/** Shows the beginning of a body on one line. */
+/** Returns the start of a body as a single line. */
 export function bodyStart(body: Uint8Array, lengthMax: number): string {
-  // A character has 4 bytes at most; one that is cut off is beyond what is shown.
+  // A character has at most 4 bytes, so a truncated one falls outside the visible part.
   return oneLine(utf8.decode(body.subarray(0, lengthMax * 4 + 4)), lengthMax);
 }

@@ -1,6 +1,6 @@
 /**
- * Where `flowmq pub` gets its messages: from an argument, or from stdin as lines, as a whole, or as the
- * JSON that `flowmq sub --json` prints.
+ * The input of `flowmq pub`: an argument, or stdin read as lines, as one message, or as the JSON
+ * that `flowmq sub --json` prints.
  *
  * @module
  */
@@ -20,24 +20,23 @@ import type { Terminal } from "../terminal/terminal.ts";
 import { readText } from "../terminal/text_input.ts";
 import { onlyOneOf } from "../flags/common_arguments.ts";
 
-/** A message, and the line that it was in, if that is not its number. */
+/** A message, with its line number if that can differ from the message number. */
 export interface ReadMessage extends SourceMessage {
   readonly line?: number;
 }
 
-/** Where messages come from, and how one is named to people. */
 export interface MessageSource {
-  /** What messages are made of: a body, or a line of JSON. */
+  /** The raw input units: bodies or JSON lines. */
   readonly parts: AsyncIterable<Uint8Array>;
-  /** Makes a message of a part; an empty line makes none. */
+  /** Converts a part to a message. Returns `undefined` for an empty JSON line. */
   readonly read: (part: Uint8Array) => ReadMessage | undefined;
-  /** Names a message; `number` counts from 1. */
+  /** Names a message in errors. `number` starts at 1. */
   readonly name: (number: number, message: ReadMessage) => string;
-  /** The file that they are in, if not stdin. */
+  /** The input file, or `undefined` for stdin. */
   readonly path?: string | undefined;
 }
 
-/** The switches that say what stdin is. */
+/** The flags that select the format of stdin. */
 export interface SourceSwitches {
   readonly lines: boolean;
   readonly whole: boolean;
@@ -46,13 +45,13 @@ export interface SourceSwitches {
 
 const carriageReturn = 13;
 
-/** JSON has up to six characters for a byte. */
+/** JSON escaping takes up to six characters per byte. */
 const recordBytesMax = 6 * frameBytesMax;
 
-/** The most ignored fields that get a warning. */
+/** The maximum number of warnings about ignored fields. */
 const ignoredFieldsMax = 10;
 
-/** Chooses the source. `body` is the argument, where there is one. Nothing is read yet. */
+/** Selects the source without reading from it. `body` is the BODY argument, if given. */
 export function messageSource(
   body: string | undefined,
   switches: SourceSwitches,
@@ -98,7 +97,7 @@ export function messageSource(
   };
 }
 
-/** Reads messages from lines of JSON: from stdin, or from the file with this path. */
+/** Reads messages from JSON lines. `path` names the file, if the stream is not stdin. */
 export function jsonSource(
   stream: ReadableStream<Uint8Array>,
   { stderr }: Terminal,
@@ -132,7 +131,7 @@ async function* single(
   yield await read();
 }
 
-/** Reads to the end, unless there is more than any server takes. */
+/** Reads the whole stream. Throws if it exceeds the largest size that any server accepts. */
 async function readAll(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -154,7 +153,7 @@ async function readAll(stream: ReadableStream<Uint8Array>): Promise<Uint8Array> 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /**
- * Reads a line that `flowmq sub --json` has printed. Empty lines are skipped: editors leave them.
+ * Parses a line of `flowmq sub --json` output. Skips empty lines, which editors tend to add.
  *
  * @example
  * ```ts

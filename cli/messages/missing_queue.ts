@@ -1,5 +1,5 @@
 /**
- * What was probably meant by the name of a queue that does not exist.
+ * Suggests the intended queue when a queue is not found.
  *
  * @module
  */
@@ -10,14 +10,14 @@ import { closestWord } from "../../text/edit_distance.ts";
 import { describeError } from "../terminal/describe_error.ts";
 import { CommandError } from "../terminal/failures.ts";
 
-/** A hint is worth no longer wait. */
+/** Timeout for looking up a hint, which is not worth a longer wait. */
 const hintMs = 1_000;
 
-/** Adds what was probably meant to the error about a missing queue. Other errors stay as they are. */
+/** Adds a suggestion to a queue-not-found error. Returns other errors unchanged. */
 export async function withNearName(error: unknown, client: Client): Promise<unknown> {
   if (!(error instanceof QueueNotFoundError)) return error;
   const signal = AbortSignal.timeout(hintMs);
-  // Not everybody may list the queues.
+  // The user may lack the permission to list queues.
   const queues = await client.queues({ signal }).catch(() => []);
   const hint = hintOn(error.queue, queues);
   if (hint === undefined) return error;

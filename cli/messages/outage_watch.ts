@@ -1,6 +1,6 @@
 /**
- * Notices that a cluster does not answer while a command waits for messages, or for confirmations. The client goes
- * on by itself once the cluster is back. Until then nothing happens, and the user should know why.
+ * Detects cluster outages while a command waits for messages or confirmations. The client resumes
+ * automatically when the cluster is back, but the user should know why nothing happens meanwhile.
  *
  * @module
  */
@@ -10,12 +10,12 @@ import { formatMs } from "../terminal/format.ts";
 import type { Output } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-/** How often the cluster is asked. */
+/** The polling interval. */
 const intervalMs = 1_000;
-/** An election or a quick restart is over before that, and is not told. */
+/** Shorter outages, such as an election or a quick restart, are not reported. */
 const quietMs = 2_000;
 
-/** Asks a client's cluster for its map now and then, and tells of outages. */
+/** Polls the cluster's metadata and reports outages. */
 export class OutageWatch implements Disposable {
   readonly #client: Pick<Client, "metadata">;
   readonly #output: Pick<Output, "line">;
@@ -23,12 +23,14 @@ export class OutageWatch implements Disposable {
   readonly #ended = new AbortController();
   readonly #givenUp = Promise.withResolvers<void>();
   #heardAtMs = -Infinity;
-  /** What is wrong, as the beginning of a sentence; empty as long as all is well. */
+  /**
+   * The current problem, phrased as the start of a sentence. Empty while the cluster is healthy.
+   */
   problem = "";
-  /** Whether an outage has lasted too long. */
+  /** Set once an outage has exceeded the timeout. */
   hasGivenUp = false;
 
-  /** Begins to watch, and gives up when an outage has lasted for `patienceMs`. */
+  /** Starts watching. Gives up when an outage lasts for `patienceMs`. */
   constructor(
     client: Pick<Client, "metadata">,
     output: Pick<Output, "line">,
@@ -40,7 +42,7 @@ export class OutageWatch implements Disposable {
     void this.#watch();
   }
 
-  /** Resolves when an outage has lasted too long. */
+  /** Resolves when an outage exceeds the timeout. */
   get givenUp(): Promise<void> {
     return this.#givenUp.promise;
   }
@@ -50,8 +52,8 @@ export class OutageWatch implements Disposable {
   }
 
   /**
-   * Tells that something has come from the cluster. An answer may be late because it is behind much else on the same
-   * connection.
+   * Records traffic from the cluster. On a busy connection, a poll can time out behind other data
+   * without an outage.
    */
   heard(): void {
     this.#heardAtMs = performance.now();
@@ -66,7 +68,7 @@ export class OutageWatch implements Disposable {
       const askedAtMs = performance.now();
       const problem = await this.#findProblem();
       if (signal.aborted) return;
-      // This process was stopped for a while, which says nothing of the cluster.
+      // This process was suspended, so the poll result is meaningless.
       if (performance.now() - askedAtMs > 3 * intervalMs) continue;
       const isAway = problem !== "" && this.#heardAtMs < askedAtMs;
       this.problem = isAway ? problem : "";

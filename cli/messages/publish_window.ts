@@ -1,24 +1,23 @@
 /**
- * Publishing many messages with a bounded number under way.
+ * Publishes a stream of messages with a bounded number in flight.
  *
  * @module
  */
 
-/** How much may be under way: published and not confirmed yet. */
+/** Limits on messages that are published but not yet confirmed. */
 export interface WindowLimits {
   readonly messagesMax: number;
   readonly bytesMax: number;
 }
 
-/** A publish that was not confirmed. */
 export interface PublishFailure<Message> {
   readonly message: Message;
-  /** Which one it is, counted from 1. */
+  /** The position of the message, starting at 1. */
   readonly number: number;
   readonly error: unknown;
 }
 
-/** Publishes messages, and counts how they end. */
+/** Publishes messages and counts the outcomes. */
 export class PublishWindow<Message extends { readonly body: Uint8Array }, Receipt> {
   readonly #publish: (message: Message) => Promise<Receipt>;
   readonly #onConfirmed: (number: number, receipt: Receipt) => void;
@@ -28,13 +27,13 @@ export class PublishWindow<Message extends { readonly body: Uint8Array }, Receip
   #waiter: (() => void) | undefined;
   #firstFailure: PublishFailure<Message> | undefined;
   readonly #failing = Promise.withResolvers<void>();
-  /** Messages handed to `add()`. */
+  /** Messages passed to `add()`. */
   published = 0;
   /** Messages the server has confirmed. */
   confirmed = 0;
-  /** Bytes of the confirmed ones. */
+  /** Total body size of the confirmed messages. */
   confirmedBytes = 0;
-  /** Messages that were refused, or whose fate is unknown. */
+  /** Messages that were rejected or whose outcome is unknown. */
   failed = 0;
 
   constructor(
@@ -47,19 +46,19 @@ export class PublishWindow<Message extends { readonly body: Uint8Array }, Receip
     this.#onConfirmed = onConfirmed;
   }
 
-  /** The failure with the smallest number so far. */
+  /** The failure with the lowest message number so far. */
   get firstFailure(): PublishFailure<Message> | undefined {
     return this.#firstFailure;
   }
 
-  /** Resolves when a message has failed. */
+  /** Resolves at the first failure. */
   get failing(): Promise<void> {
     return this.#failing.promise;
   }
 
   /**
-   * Publishes a message, whose bytes must not change until it is confirmed. Where the window is full, the
-   * promise resolves when the next message may be added.
+   * Publishes a message, which must not be modified until it is confirmed. If the window is full,
+   * returns a promise that resolves when the next message may be added.
    */
   add(message: Message): Promise<void> | undefined {
     const { body } = message;
@@ -100,7 +99,8 @@ export class PublishWindow<Message extends { readonly body: Uint8Array }, Receip
     this.#underWay--;
     this.#bytesUnderWay -= bytes;
     const { messagesMax, bytesMax } = this.#limits;
-    // At half, not at the first place: one new message for each confirmed one would make tiny batches.
+    // Resume only when the window is half empty. Refilling it one message at a time would produce
+    // tiny batches.
     if (this.#underWay > messagesMax / 2 || this.#bytesUnderWay > bytesMax / 2) return;
     this.#waiter?.();
     this.#waiter = undefined;

@@ -1,5 +1,5 @@
 /**
- * Publishes every message of a source, with receipts and a line that says how far it is.
+ * Publishes all messages of a source, with receipts and a progress line.
  *
  * @module
  */
@@ -22,25 +22,27 @@ import { Stoppable } from "../terminal/stoppable.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 import { aborted, interruptGrace } from "../terminal/waiting.ts";
 
-/** Enough to keep three nodes busy, little enough for any machine's memory. */
+/** Large enough to saturate three nodes, and small enough for any machine's memory. */
 const windowLimits = { messagesMax: 16_384, bytesMax: 8 * 1024 * 1024 };
 
-/** A receipt with the message's number from a named producer. A message stored before has the number only. */
+/**
+ * A receipt with a named producer's sequence number. For a message that was already stored, only
+ * the number is set.
+ */
 export type Numbered = Partial<Receipt> & { readonly sequence?: number };
 
-/** What is published, and how. */
 interface PublishingSettings {
   readonly client: Client;
   readonly queue: string;
   readonly source: MessageSource;
   readonly publish: (message: SourceMessage) => Promise<Numbered>;
-  /** Whether a line of JSON is printed for every message that is confirmed. */
+  /** Whether to print a JSON line for each confirmed message. */
   readonly printsReceipts: boolean;
-  /** Whether messages have a unique text: a duplicate was in the queue before. */
+  /** Whether messages have a deduplication key, so that a duplicate counts as already stored. */
   readonly isUnique: boolean;
 }
 
-/** One run through the messages of a source. */
+/** One pass over the messages of a source. */
 export class Publishing {
   readonly #settings: PublishingSettings;
   readonly #terminal: Terminal;
@@ -50,10 +52,10 @@ export class Publishing {
   readonly #watch: OutageWatch;
   readonly #startedAt = performance.now();
   #ms = 0;
-  /** How many messages were stored before. */
+  /** The number of messages that were already stored. */
   known = 0;
   #lastId: string | undefined;
-  /** Why receipts cannot be written. */
+  /** The error that prevented writing receipts. */
   #unprinted: unknown;
 
   constructor(settings: PublishingSettings, terminal: Terminal) {
@@ -75,10 +77,11 @@ export class Publishing {
   }
 
   /**
-   * Publishes everything, and waits until it is confirmed.
+   * Publishes all messages and waits for their confirmations.
    *
-   * @returns How many messages there were.
-   * @throws {CommandError} Where not every message was read, confirmed, and told of.
+   * @returns The number of messages.
+   * @throws {CommandError} If a message could not be read or confirmed, or its receipt could not be
+   *   printed.
    */
   async run(): Promise<number> {
     const grace = interruptGrace(this.#terminal.interrupted);
@@ -97,7 +100,7 @@ export class Publishing {
     return this.#window.published;
   }
 
-  /** What was published, and how fast. */
+  /** Summarizes the message count, size and throughput. */
   summary(): string {
     const { confirmed, confirmedBytes } = this.#window;
     const where = confirmed === 1 && this.#lastId !== undefined
@@ -115,7 +118,8 @@ export class Publishing {
     const window = this.#window;
     const { interrupted } = this.#terminal;
     const parts = new Stoppable(source.parts);
-    // Stop at once, even if stdin is silent: the failure would not be told before its next line.
+    // Stop immediately. Otherwise, with an idle stdin, the failure would not be reported until the
+    // next line.
     void Promise.race([aborted(interrupted), window.failing]).then(() => parts.stop());
     for await (const part of parts) {
       const message = source.read(part);
@@ -143,13 +147,13 @@ export class Publishing {
     });
   }
 
-  /** Waits until all receipts are written, or cannot be. */
+  /** Waits until all receipts are written, or writing fails. */
   async #printed(grace: Promise<void>): Promise<void> {
     const finished = this.#receipts.finish().catch((error) => void (this.#unprinted = error));
     await Promise.race([finished, grace]);
   }
 
-  /** Throws what went wrong first. */
+  /** Throws the first failure, if any. */
   #check(unread: { readonly error: unknown } | undefined): void {
     const { published, failed, firstFailure } = this.#window;
     const confirmed = `${formatMany(this.#window.confirmed, "message")} confirmed`;
@@ -171,7 +175,7 @@ export class Publishing {
         ExitCode.interrupted,
       );
     }
-    // After `| head -1` nobody reads the receipts, but the messages must be published.
+    // After `| head -1`, the receipts have no reader, but publishing must still complete.
     if (this.#unprinted !== undefined && !(this.#unprinted instanceof Deno.errors.BrokenPipe)) {
       throw new CommandError(
         `${confirmed}, but not all receipts are written: ${describeError(this.#unprinted).line}`,
@@ -180,7 +184,7 @@ export class Publishing {
   }
 }
 
-/** Prints receipts at the pace of whoever reads them, while publishing goes on. */
+/** Prints receipts at the reader's pace, concurrently with publishing. */
 function receiptPrinter({ stdout }: Terminal): DeliveryPrinter<Record<string, unknown>> {
   return new DeliveryPrinter({
     format: (object) => [jsonLine(object)],
@@ -190,7 +194,7 @@ function receiptPrinter({ stdout }: Terminal): DeliveryPrinter<Record<string, un
   });
 }
 
-/** Says which message was refused and why: `line 17: …`. */
+/** Describes which message failed and why: `line 17: …`. */
 function describeFailure(
   { number, message, error }: PublishFailure<ReadMessage>,
   source: MessageSource,
@@ -213,7 +217,7 @@ function describeFailure(
   return { line: `${where} was not confirmed: ${line}`, exitCode };
 }
 
-/** Says why a source cannot be read any further. */
+/** Describes an error in reading the source. */
 function describeUnread(
   error: unknown,
   { path = "stdin" }: MessageSource,

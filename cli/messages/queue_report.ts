@@ -1,5 +1,5 @@
 /**
- * What `flowmq queue ls` and `flowmq queue info` tell about a queue.
+ * Formats queue reports for `flowmq queue ls` and `flowmq queue info`.
  *
  * @module
  */
@@ -25,7 +25,6 @@ import {
 import { consumersOf } from "../../health/queue_health.ts";
 import type { Paint } from "../terminal/terminal.ts";
 
-/** Describes a queue for programs. */
 export function queueJson(report: QueueReport): Record<string, unknown> {
   const { name, id, settings, paused, growingFrom, partitions, ...counts } = report;
   return {
@@ -40,7 +39,7 @@ export function queueJson(report: QueueReport): Record<string, unknown> {
   };
 }
 
-/** Counts the messages of a queue by their state. */
+/** Summarizes the message counts of a queue by state. */
 export function countsLine(report: QueueReport): string {
   const gone = (["dead", "expired", "purged", "dropped", "repeated"] as const)
     .filter((name) => report[name] > 0)
@@ -56,7 +55,7 @@ export function countsLine(report: QueueReport): string {
   ].join(", ");
 }
 
-/** Says that a queue is getting more partitions, if it is. */
+/** Reports that a queue is adding partitions, if it is. */
 export function growthLine({ growingFrom, settings }: QueueReport): string[] {
   if (growingFrom === undefined) return [];
   return [
@@ -67,7 +66,7 @@ export function growthLine({ growingFrom, settings }: QueueReport): string[] {
   ];
 }
 
-/** Says how far partitions are that are on their way to other shards, if any are. */
+/** Reports the progress of partitions that are moving to other shards, if any. */
 export function moveLine(reports: readonly QueueReport[]): string[] {
   const moves = movesIn(reports);
   if (moves.length === 0) return [];
@@ -80,7 +79,7 @@ export function moveLine(reports: readonly QueueReport[]): string[] {
   ];
 }
 
-/** Why the last attempt to bring a partition to another shard has failed, if one has. */
+/** Returns why the last attempt to move a partition failed, if it did. */
 export function moveObstacle(reports: readonly QueueReport[]): string | undefined {
   return movesIn(reports).find((one) => one.obstacle !== undefined)?.obstacle;
 }
@@ -89,7 +88,7 @@ function movesIn(reports: readonly QueueReport[]): MoveProgress[] {
   return reports.flatMap(({ partitions }) => partitions.flatMap(({ moving }) => moving ?? []));
 }
 
-/** Says how many messages are on their way to a queue, and why they wait if they do. */
+/** Reports the messages in transfer to a queue, and the reason if they are blocked. */
 export function incomingLine(
   { count, obstacle }: IncomingReport,
   what: string,
@@ -99,10 +98,10 @@ export function incomingLine(
     (obstacle === undefined ? "" : `, not taken there yet: ${obstacle}`);
 }
 
-/** No table has more rows of consumers. */
+/** The maximum number of rows in the consumer table. */
 const rowsMax = 50;
 
-/** Says how fast messages go through a queue, and how old the oldest one is. */
+/** Reports a queue's throughput and the age of its oldest message. */
 export function trafficLine(activity: readonly PartitionActivity[]): string {
   const total = (count: keyof FlowRates) =>
     activity.reduce((sum, { rates }) => sum + rates[count], 0);
@@ -116,7 +115,7 @@ export function trafficLine(activity: readonly PartitionActivity[]): string {
     : `${rates}; the oldest message is ${formatMs(Math.max(0, ...ages))} old`;
 }
 
-/** Says how many keys there are and how many messages they hold back, if keys matter in the queue. */
+/** Reports the number of keys and of messages blocked by them, if the queue tracks keys. */
 export function keyLine(activity: readonly PartitionActivity[]): string[] {
   const counts = activity.flatMap(({ keys }) => keys ?? []);
   if (counts.length === 0) return [];
@@ -128,7 +127,7 @@ export function keyLine(activity: readonly PartitionActivity[]): string[] {
   ];
 }
 
-/** Says what the history of a queue holds, if there is one. */
+/** Summarizes a queue's history, if it is enabled. */
 export function historyLine(
   activity: readonly PartitionActivity[],
   storage: readonly PartitionStorageReport[],
@@ -151,7 +150,7 @@ export function historyLine(
   ];
 }
 
-/** An empty line and a table of the consumers of a queue, or nothing when there are none. */
+/** Returns a blank line and the consumer table, or no lines if the queue has no consumers. */
 export function consumerTable(activity: readonly PartitionActivity[], paint: Paint): string[] {
   const rows = activity.flatMap(({ partition, nowMs, consumers }) =>
     consumers.map(({ clientName, address, held, prefetch, heldSinceMs }) => [

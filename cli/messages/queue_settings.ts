@@ -1,5 +1,5 @@
 /**
- * The settings of a queue on the command line: a flag for each, and how each is shown.
+ * Queue settings on the command line: the flag and display format of each.
  *
  * @module
  */
@@ -28,17 +28,19 @@ import { formatBytes, formatMany, formatMs, oneLine } from "../terminal/format.t
 
 type Name = keyof QueueSettings;
 
-/** A setting on the command line. Its limits and its default are those of {@linkcode QUEUE_SETTINGS}. */
+/**
+ * The command-line form of a setting. Its bounds and default come from {@linkcode QUEUE_SETTINGS}.
+ */
 interface Row<T> {
   /** The key of its flag. */
   readonly flag: string;
-  /** How a value is written, if that is not obvious. Help shows it after the description. */
+  /** The value syntax, if it is not obvious. Help shows it after the description. */
   readonly syntax?: string;
-  /** Tells its value to people. */
+  /** Formats the value for display. */
   readonly show: (value: T) => string;
 }
 
-/** Every setting, in the order in which help and `queue info` have them. */
+/** All settings, in the order used by help and `queue info`. */
 const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
   partitions: { flag: "partitions", show: (count) => formatMany(count, "partition") },
   leaseMs: { flag: "lease", show: (ms) => `lease ${formatMs(ms)}` },
@@ -105,7 +107,7 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     show: (ms) => ms === 0 ? "stays when unused" : `removed when unused for ${formatMs(ms)}`,
   },
   messageBytesMax: {
-    // The variable of `messageBytesMax` is one of the node.
+    // Not `messageBytesMax`, whose variable already belongs to the node setting.
     flag: "maxMessageBytes",
     show: (bytes) =>
       bytes === 0 ? "messages as large as a node takes" : `messages to ${formatBytes(bytes)}`,
@@ -138,10 +140,10 @@ function showRate(perSecond: number): string {
   return `${count} a ${time}`;
 }
 
-/** The flags of `queue add`. One that is not given leaves the setting at its default. */
+/** The flags of `queue add`. An omitted flag selects the default. */
 export const settingFlags = flagsWith((name) => typed(name, QUEUE_SETTINGS[name].default));
 
-/** The flags of `queue edit`. One that is not given leaves the setting as it is. */
+/** The flags of `queue edit`. An omitted flag leaves the setting unchanged. */
 export const editFlags = flagsWith(() => "");
 
 function flagsWith(defaultText: (name: Name) => string): Flags {
@@ -171,7 +173,7 @@ function flagOf(name: Name, defaultText: string): Flag {
   return makeFlag({ help, defaultText, minimum, maximum });
 }
 
-/** Writes a value as it is typed. */
+/** Formats a value in command-line form. */
 function typed(name: Name, value: QueueSettings[Name]): string {
   if (typeof value === "object") return isFeeds(value) ? writeFeeds(value) : writeTags(value);
   if (name.endsWith("PerSecond")) return writeRate(value as number);
@@ -183,7 +185,7 @@ function isFeeds(value: QueueSettings["feeds" | "tags"]): value is QueueSettings
   return Array.isArray(value);
 }
 
-/** Takes the settings from what was given on the command line. */
+/** Converts the flags that were given to queue settings. */
 export function givenSettings(values: Readonly<Record<string, unknown>>): Partial<QueueSettings> {
   const tags = values[ROWS.tags.flag] as readonly (readonly [string, string])[];
   const given: Readonly<Record<string, unknown>> = {
@@ -195,7 +197,7 @@ export function givenSettings(values: Readonly<Record<string, unknown>>): Partia
   );
 }
 
-/** Names the settings of a queue that differ from those asked for: `--lease is 30s, not 5m`. */
+/** Lists the settings that differ from the requested ones: `--lease is 30s, not 5m`. */
 export function flagDifferences(is: QueueSettings, given: Partial<QueueSettings>): string {
   const wanted = queueSettings(given);
   return NAMES.filter((name) => !isSameSetting(is[name], wanted[name]))
@@ -205,7 +207,7 @@ export function flagDifferences(is: QueueSettings, given: Partial<QueueSettings>
     .join("; ");
 }
 
-/** Tells the settings of a queue in a line: partitions and lease always, others where they are not the default. */
+/** Summarizes a queue's settings in one line: partitions, lease and every non-default value. */
 export function describeSettings(settings: QueueSettings): string {
   const usual = queueSettings();
   const show = <N extends Name>(name: N) => ROWS[name].show(settings[name]);

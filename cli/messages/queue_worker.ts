@@ -90,7 +90,7 @@ export async function workByCommand(
         if (!interrupted.aborted) throw error;
         terminated++;
       } else if (!(error instanceof OutputLostError)) throw error;
-      // The message is not at fault, so this must not use up an attempt.
+      // The message is not at fault, so this must not count as a failed attempt.
       await job.release({ reason: error });
     } finally {
       running--;
@@ -103,7 +103,7 @@ export async function workByCommand(
     onFailure: (error, { id }) => stderr.line(`flowmq: ${id} has failed: ${firstLine(error)}`),
   });
   if (watch.hasGivenUp) {
-    // Nobody answers, so do not wait for an orderly close.
+    // The cluster is not responding, so do not wait for a graceful close.
     await client.close({ timeoutMs: 1 });
     throw new CommandError(
       `${watch.problem} for ${formatMs(patienceMs)}: without --timeout this waits on`,
@@ -136,7 +136,10 @@ export async function workByCommand(
   return failEmpty && begun === 0 ? ExitCode.nothingCame : ExitCode.ok;
 }
 
-/** Waits out an outage, as the worker would. Resolves early when the signal is aborted. */
+/**
+ * Creates the queue if needed, waiting out an outage as the worker would. Resolves early when the
+ * signal is aborted.
+ */
 async function createIfMissing(client: Client, queue: string, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     try {
@@ -180,7 +183,7 @@ async function runForReply(
   return "body" in json ? json.body : bytes;
 }
 
-/** The command has written the others itself. */
+/** The remaining lines are the command's stderr, which was already printed. */
 function firstLine(error: unknown): string {
   return (error as Error).message.split("\n", 1)[0]!;
 }

@@ -1,5 +1,5 @@
 /**
- * Schedules as people read them.
+ * Formats schedules for display.
  *
  * @module
  */
@@ -9,26 +9,25 @@ import { ScheduleError, ScheduleTimes } from "../../broker/time/schedule_times.t
 import type { ScheduleInfo, ScheduleTiming } from "../../mod.ts";
 import { formatMs, oneLine } from "../terminal/format.ts";
 
-/** Writes a moment. */
+/** Formats a timestamp in UTC. */
 export function formatMoment(ms: number): string {
   return new Date(ms).toISOString().replace("T", " ").replace(/(\.000)?Z$/, "Z");
 }
 
-/** Writes when a schedule is due. */
 export function formatTiming(timing: ScheduleTiming): string {
   return "everyMs" in timing
     ? `every ${formatMs(timing.everyMs)}`
     : `${timing.cron} (${timing.timeZone})`;
 }
 
-/** Writes what else decides when the messages of a schedule come: `, 5 s later, unique by index`. */
+/** Formats a schedule's delay and deduplication key: `, 5 s later, unique by index`. */
 export function formatAsked({ delayMs = 0, unique, uniqueUntil }: ScheduleInfo): string {
   const later = delayMs === 0 ? "" : `, ${formatMs(delayMs)} later`;
   if (unique === undefined) return later;
   return `${later}, unique by ${oneLine(unique, 24)}${uniqueUntil ? " until delivery" : ""}`;
 }
 
-/** Writes when a schedule is due next: `2026-05-04 06:30:00Z, in 3 h 12 min`, `paused` or `never`. */
+/** Formats the next due time: `2026-05-04 06:30:00Z, in 3 h 12 min`, `paused` or `never`. */
 export function formatNext({ paused, nextMs }: ScheduleInfo, nowMs: number): string {
   if (nextMs === 0) return "never";
   if (paused) return "paused";
@@ -36,8 +35,8 @@ export function formatNext({ paused, nextMs }: ScheduleInfo, nowMs: number): str
 }
 
 /**
- * Warns of a schedule whose `?` is read in the old way. The first release took `?` for every day, even where
- * the other field for days names some. Schedules made then are still due at those times.
+ * Warns about a schedule with the legacy meaning of `?`. The first release treated `?` as every
+ * day, even if the other day field was restricted. Schedules created by it keep those due times.
  */
 export function oldFormNote({ id, timing }: ScheduleInfo): string | undefined {
   if ("everyMs" in timing || !timing.cron.includes("?")) return undefined;

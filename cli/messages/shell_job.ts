@@ -1,6 +1,6 @@
 /**
- * Has the shell run a command for a message: the body is its stdin, all else is in variables of its environment. So
- * nothing that somebody has published is ever read as a part of the command.
+ * Runs a shell command for a message. The body is passed on stdin and the metadata in environment
+ * variables, so published data is never interpreted as part of the command.
  *
  * @module
  */
@@ -11,20 +11,23 @@ import { formatCount } from "../terminal/format.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-/** How long a command has from SIGTERM to SIGKILL. */
+/** The grace period between SIGTERM and SIGKILL. */
 const killAfterMs = 3_000;
 
-/** How long to wait for more output when a command has ended: it may have left others behind that keep the pipe. */
+/**
+ * How long to wait for more output after the command exits. Its background processes may keep the
+ * pipe open.
+ */
 const outputPatienceMs = 500;
 const flushStepMs = 10;
 
-/** So much of the end of stderr goes into the reason of a failure: room is left for what stands before it. */
+/** How much of the end of stderr goes into the failure reason, leaving space for a prefix. */
 const reasonTailBytes = reasonBytesMax - 64;
 
-/** Values over this size would keep the system from starting the command. */
+/** Longer values would prevent the OS from starting the command. */
 const variableLengthMax = 32_768;
 
-/** What a command is told of its message. */
+/** The message fields that are passed to the command. */
 export type ShellMessage = Pick<
   Delivery,
   "id" | "queue" | "key" | "headers" | "deliveryCount" | "publishedAt" | "body"
@@ -33,15 +36,15 @@ export type ShellMessage = Pick<
 /** The command succeeded, but its stdout could not be written. */
 export class OutputLostError extends Error {}
 
-/** The command was ended by SIGTERM. */
+/** The command was terminated by SIGTERM. */
 export class TerminatedError extends Error {}
 
-/** How a shell reports that SIGTERM ended its child. */
+/** The exit code of a shell whose child was terminated by SIGTERM. */
 const terminatedCode = 128 + 15;
 
 const isWindows = Deno.build.os === "windows";
 
-/** Commands that run. If this process ends at once, they do as well. */
+/** The running commands, which are terminated if this process exits abruptly. */
 const running = new Set<Deno.ChildProcess>();
 
 function endAll(): void {
@@ -51,9 +54,9 @@ function endAll(): void {
 /**
  * Runs a command for a message.
  *
- * @param signal Stops the command and its child processes: with SIGTERM, and a little later with SIGKILL.
- * @throws When its exit code is not 0, with the end of its stderr.
- * @throws {OutputLostError} When its stdout could not be written.
+ * @param signal Stops the command and its child processes with SIGTERM, and later SIGKILL.
+ * @throws If the exit code is not 0. The message includes the end of stderr.
+ * @throws {OutputLostError} If the command's stdout could not be written.
  */
 export async function runShellJob(
   command: string,
@@ -68,7 +71,8 @@ export async function runShellJob(
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",
-    // A group of its own: Ctrl-C is for this program, which lets the command finish.
+    // Use a separate process group, so that Ctrl-C reaches only this process, which lets the
+    // command finish.
     detached: !isWindows,
   }).spawn();
   if (running.size === 0) globalThis.addEventListener("unload", endAll);
@@ -94,7 +98,8 @@ export async function runShellJob(
     // A command need not read its stdin.
     const input = ReadableStream.from([job.body]).pipeTo(child.stdin).catch(() => {});
     const status = await child.status;
-    // The shell may exit before its children, which must not go on working when the message is redelivered.
+    // The shell may exit before its children, which must not keep running once the message is
+    // redelivered.
     if (killed !== undefined) await Promise.race([output, killed]);
     ended.abort();
     await Promise.all([
@@ -117,17 +122,20 @@ export async function runShellJob(
   }
 }
 
-/** Sends a signal to a command and all that it has started. */
+/** Sends a signal to a command's process group. */
 function send(child: Deno.ChildProcess, signal: Deno.Signal): void {
   try {
     if (isWindows) child.kill(signal);
     else Deno.kill(-child.pid, signal);
   } catch {
-    // It has just ended.
+    // The process has just exited.
   }
 }
 
-/** What a command is told about its message. Headers are there in one variable, and each in one of its own. */
+/**
+ * Returns the command's environment variables. Headers are passed both together as JSON and
+ * individually.
+ */
 function variablesOf(
   job: ShellMessage,
   terminal: Pick<Terminal, "stderr" | "variableNames">,
@@ -135,7 +143,7 @@ function variablesOf(
   const { id, queue, key = "", headers, deliveryCount, publishedAt } = job;
   const prefix = "MESSAGE_HEADER_";
   const variables = Object.entries({
-    // Of the message that has started this program, if there is one.
+    // Clear header variables inherited from a message that started this process.
     ...Object.fromEntries(
       terminal.variableNames().filter((name) => name.startsWith(prefix)).map((name) => [name, ""]),
     ),
@@ -152,7 +160,7 @@ function variablesOf(
     MESSAGE_DELIVERY_COUNT: `${deliveryCount}`,
     MESSAGE_PUBLISHED_AT: publishedAt.toISOString(),
   });
-  // No system takes these. The command gets an empty text.
+  // No OS accepts such values, so the command gets an empty string.
   const fits = (value: string) => value.length <= variableLengthMax && !value.includes("\0");
   const emptied = variables.filter(([, value]) => !fits(value)).map(([name]) => name);
   if (emptied.length > 0) {
@@ -208,7 +216,7 @@ class Tail {
   }
 
   get text(): string {
-    // The first character may be cut in two.
+    // The cut may have split the first character.
     return new TextDecoder().decode(this.#bytes).replace(/^\ufffd+/, "");
   }
 }

@@ -1,5 +1,5 @@
 /**
- * What stands in the way of an upgrade, one node after the other.
+ * Preflight checks for a rolling upgrade.
  *
  * @module
  */
@@ -10,10 +10,10 @@ import type { ClusterHealth, NodeHealth } from "../../health/cluster_health.ts";
 import { type ClusterVersions, compareVersions } from "./cluster_versions.ts";
 import { namesOf } from "../../text/node_names.ts";
 
-/** From older versions there is no direct way to this one. */
+/** The oldest version that can be upgraded directly to this one. */
 const OLDEST_VERSION = LEVEL_VERSIONS[0]!;
 
-/** Why a node that is in this state must be seen to first. */
+/** Why a node in each of these states blocks the upgrade. */
 const reasons: Partial<Record<NodeHealth["state"], string>> = {
   "catching up": "is catching up: wait until it has everything",
   "starting": "is starting: wait until it serves",
@@ -23,7 +23,7 @@ const reasons: Partial<Record<NodeHealth["state"], string>> = {
   "down": "is down: start it first",
 };
 
-/** Says what stands in the way of upgrading a cluster to a version, a sentence each. */
+/** Returns one sentence for each problem that blocks an upgrade to `version`. */
 export function obstaclesTo(
   version: string,
   { nodes, leaderless, gaps, faultTolerance }: ClusterHealth,
@@ -43,7 +43,7 @@ export function obstaclesTo(
   if (leaderless.length > 0) {
     obstacles.push(`${formatMany(leaderless.length, "shard")} without a leader`);
   }
-  // Fewer nodes never have one to spare: see `pauses`.
+  // Smaller clusters never tolerate a failure: see `pauses`.
   if (nodes.length > 2 && faultTolerance === 0) {
     obstacles.push(
       "while one more node restarts, there is no majority, and the cluster stands still",
@@ -73,7 +73,7 @@ export function obstaclesTo(
   return obstacles;
 }
 
-/** Whether the cluster stands still while a node restarts, as it has too few of them. */
+/** Whether the cluster is too small to stay available while a node restarts. */
 export function pauses({ nodes }: ClusterHealth): boolean {
   return nodes.length <= 2;
 }
