@@ -1,6 +1,7 @@
 /**
- * The file by which those who own the machine of a node become admin again. `flowmq secure admin` leaves the hash of a
- * new token in the data directory, and the node takes it from there (`broker/node/admins.ts`).
+ * The file with which the owner of a node's machine regains admin access. `flowmq secure admin`
+ * writes the hash of a new token to the data directory, and the node picks it up
+ * (`broker/node/admins.ts`).
  *
  * @module
  */
@@ -10,20 +11,20 @@ import type { Logger } from "../../broker/common/logger.ts";
 import { denoFileSystem } from "../../runtime/platforms/deno_file_system.ts";
 import { exists } from "../terminal/paths.ts";
 
-/** Where the file is, in the data directory of a node. */
 export function adminFileIn(directory: string): string {
   return `${directory}/admin-request`;
 }
 
-/** Leaves a token's hash for the node. */
+/** Writes a token hash for the node to pick up. */
 export function leaveAdminHash(directory: string, tokenHash: string): void {
   const path = adminFileIn(directory);
   const unfinished = `${path}.new`;
   if (exists(unfinished)) Deno.removeSync(unfinished);
-  // The hash is no secret, and the node may be another user than whoever leaves it.
+  // The hash is not secret, and the node may run as a different user.
   const umask = Deno.build.os === "windows" ? undefined : Deno.umask(0o022);
   try {
-    // This may be root in the directory of somebody else: a new file is no link to another one.
+    // This may run as root in another user's directory. `createNew` ensures that no symlink is
+    // followed.
     Deno.writeTextFileSync(unfinished, `${tokenHash}\n`, { createNew: true, mode: 0o644 });
   } finally {
     if (umask !== undefined) Deno.umask(umask);
@@ -31,7 +32,7 @@ export function leaveAdminHash(directory: string, tokenHash: string): void {
   Deno.renameSync(unfinished, path);
 }
 
-/** What the node finds there, if anything. */
+/** Returns the pending admin request, if any. */
 export function findAdminRequest(directory: string, log: Logger): AdminRequest | undefined {
   const path = adminFileIn(directory);
   if (!exists(path)) return undefined;
@@ -48,13 +49,17 @@ export function findAdminRequest(directory: string, log: Logger): AdminRequest |
     tokenHash,
     async done() {
       files.remove(path);
-      // After a power cut it must not be there again: the token may have been taken away by then.
+      // The file must not reappear after a power loss, because the token may have been revoked by
+      // then.
       await files.syncDirectory(directory);
     },
   };
 }
 
-/** Reads the hash, if it is from root or from this user: others may be able to write to the directory. */
+/**
+ * Reads the hash only if root or this user owns the file, because the directory may be writable by
+ * others.
+ */
 function readOwn(path: string): string | undefined {
   if (!Deno.lstatSync(path).isFile) return undefined;
   using file = Deno.openSync(path);

@@ -1,8 +1,8 @@
 /**
- * A certificate in files, which are read again when somebody has renewed it.
+ * Loads a certificate from files, and reloads it when it is renewed.
  *
- * A node starts with any certificate that a server can have, and warns of one that others refuse. While it runs, it
- * gives up a good one only for another good one.
+ * A node starts with any certificate that a server can load, and warns if clients or peers would
+ * reject it. A running node replaces a valid certificate only with another valid one.
  *
  * @module
  */
@@ -23,49 +23,49 @@ import { readCertificates, readKey } from "./pem_files.ts";
 
 const dayMs = 86_400_000;
 
-/** How long before the end of a certificate the log tells of it, unless it counts for a short time anyway. */
+/** How long before expiry to start warning. Short-lived certificates use a shorter period. */
 const warningMs = 14 * dayMs;
 
-/** Where a certificate is, and what others make of it. */
+/** The paths of a certificate, and how clients and peers verify it. */
 interface Source {
   readonly cert: string;
   readonly key: string;
-  /** A CA that goes with it. */
+  /** The associated CA file. */
   readonly ca: string | undefined;
-  /** Whether others know the certificate by that CA. */
+  /** Whether the certificate is verified against that CA. */
   readonly isSignedByCa: boolean;
-  /** The hosts that others dial, as far as that is known here. */
+  /** The hosts that clients and peers dial, as far as this node knows. */
   readonly hosts: readonly string[];
 }
 
-/** What is in the files. */
+/** The contents of the files. */
 interface Texts {
   readonly certs: readonly string[];
   readonly key: string;
   readonly cas: readonly string[];
 }
 
-/** A certificate that a server can have. */
+/** A certificate and key that a server can load. */
 interface Identity extends ServerTls {
   readonly cas: readonly string[];
   readonly startsAtMs: number;
-  /** From when on the log tells that the certificate ends. */
+  /** When to start warning about the expiry. */
   readonly warnAtMs: number;
 }
 
-/** Certificates that are taken as soon as they are in their files. */
+/** A certificate that is reloaded when its files change. */
 export class CertificateFiles<T extends ServerTls> {
   readonly current: Renewable<T>;
   readonly #source: Source;
   readonly #log: Logger;
   readonly #use: (identity: Identity) => T;
   #identity: Identity;
-  /** The texts that are in use. */
+  /** The file contents in use. */
   #used: string;
-  /** Other texts, which cannot be used. */
+  /** The file contents that were last rejected. */
   #refused: string | undefined;
   #isTold = false;
-  /** When the log tells next that the certificate ends. */
+  /** When to log the next expiry warning. */
   #warnAtMs: number;
 
   private constructor(
@@ -85,10 +85,10 @@ export class CertificateFiles<T extends ServerTls> {
   }
 
   /**
-   * Reads a certificate.
+   * Loads a certificate.
    *
-   * @param use Makes what the node needs of it.
-   * @throws {UsageError} If no server can have it.
+   * @param use Converts it to the form that the node needs.
+   * @throws {UsageError} If a server cannot load it.
    */
   static async open<T extends ServerTls>(
     source: Source,
@@ -100,16 +100,17 @@ export class CertificateFiles<T extends ServerTls> {
     const files = new CertificateFiles(source, log, use, JSON.stringify(texts), first);
     files.#warnOfEnd();
     if (first.endsAtMs < Date.now()) return files;
-    // What cannot be found out does not keep a node from starting.
+    // A failure of the check itself must not prevent the node from starting.
     files.#warnOfFault(await faultOf(first, source).catch(() => undefined));
     return files;
   }
 
   /**
-   * Takes what is in the files, if that is new and as good as the certificate in use. Otherwise that one stays.
+   * Reloads the files if they have changed. Keeps the current certificate if the new one is worse.
    *
-   * @param isAsked Whether somebody waits for an answer. If not, the files may be on their way, one after the other:
-   * what is wrong with them counts only when they are still the same at the next look.
+   * @param isAsked Set for an explicit reload, which reports errors immediately. Otherwise the
+   *   files may be in the middle of being copied, so an error is reported only if they are
+   *   unchanged at the next check.
    */
   async look(isAsked = false): Promise<void> {
     let found = "";
@@ -132,7 +133,8 @@ export class CertificateFiles<T extends ServerTls> {
 
   async #take(texts: string, next: Identity): Promise<void> {
     const { cert: file } = this.#source;
-    // A single node does not know how it is dialed, but its current certificate does.
+    // A single node does not know which host clients dial, so use the one in its current
+    // certificate.
     const source = this.#source.hosts.length > 0
       ? this.#source
       : { ...this.#source, hosts: await firstHostOf(this.#identity.cert) };
@@ -172,12 +174,12 @@ function read({ cert, key, ca }: Source): Texts {
   return { certs: readCertificates(cert), key: readKey(key), cas };
 }
 
-/** @throws {UsageError} If no server can have this certificate with this key. */
+/** @throws {UsageError} If a server cannot load this certificate with this key. */
 async function identityOf({ certs, key, cas }: Texts, source: Source): Promise<Identity> {
   try {
     const own = certificateOf(key, certs);
     const cert = [own, ...certs.filter((one) => one !== own)].join("");
-    // Loaded only by nodes that have a certificate, as it takes a while.
+    // Imported lazily: it is slow to load, and only nodes with a certificate need it.
     const { X509Certificate } = await import("node:crypto");
     const { validFrom, validTo } = new X509Certificate(own);
     const [startsAtMs, endsAtMs] = [Date.parse(validFrom), Date.parse(validTo)];
@@ -192,12 +194,14 @@ async function identityOf({ certs, key, cas }: Texts, source: Source): Promise<I
 
 /** The first host that a certificate names, if any. A wildcard is replaced by a name that it matches. */
 async function firstHostOf(cert: string): Promise<string[]> {
-  // Not by `node:crypto`, which has no alternative names in older versions of Deno.
+  // Avoids `node:crypto`, which lacks subject alternative names in older versions of Deno.
   const [host] = await hostsOf(certificatesIn(cert)[0]!);
   return host === undefined ? [] : [host.replace("*", "any")];
 }
 
-/** Says why others would refuse a certificate at this moment; `undefined` if they would not. */
+/**
+ * Returns why clients or peers would currently reject a certificate, or `undefined` if it is valid.
+ */
 async function faultOf(identity: Identity, source: Source): Promise<string | undefined> {
   const { cert, cas, startsAtMs, endsAtMs } = identity;
   const nowMs = Date.now();

@@ -1,5 +1,5 @@
 /**
- * Makes certificates: an authority for a cluster, and certificates that it signs.
+ * Creates a cluster's certificate authority (CA) and the certificates that it signs.
  *
  * @module
  */
@@ -19,7 +19,7 @@ export interface Certificate {
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const dayMs = 86_400_000;
 
-/** Makes an authority, which counts for ten years. */
+/** Creates a CA that is valid for ten years. */
 export async function createAuthority(): Promise<Certificate> {
   const x509 = await library();
   const keys = await generateKeys();
@@ -37,15 +37,16 @@ export async function createAuthority(): Promise<Certificate> {
   return { cert: cert.toString("pem") + "\n", key: await exportKey(x509, keys) };
 }
 
-/** A server may be asked from its own machine, too. */
+/** Added to every certificate, so that a server is also reachable from its own machine. */
 const loopback = ["localhost", "127.0.0.1", "::1"];
 
 /**
- * Makes a certificate for a server or a client.
+ * Creates a server or client certificate.
  *
- * @param authority Signs it. Of several certificates, the one counts that its key belongs to.
+ * @param authority The signing CA. If it has several certificates, the one that matches its key is
+ *   used.
  * @param hosts Names and IP addresses of the server.
- * @throws {SyntaxError} If the authority cannot sign; the message says why.
+ * @throws {SyntaxError} If the CA cannot sign. The message gives the reason.
  */
 export async function createCertificate(
   authority: Certificate,
@@ -59,9 +60,9 @@ export async function createCertificate(
 }
 
 /**
- * Makes another certificate for the hosts of an old one.
+ * Creates a new certificate for the hosts of an old one.
  *
- * @throws {SyntaxError} If the authority cannot sign, or the old one names no hosts.
+ * @throws {SyntaxError} If the CA cannot sign, or the old certificate names no hosts.
  */
 export async function renewCertificate(authority: Certificate, old: string): Promise<Certificate> {
   const names = await namesOf(old);
@@ -69,7 +70,7 @@ export async function renewCertificate(authority: Certificate, old: string): Pro
   return await sign(authority, names);
 }
 
-/** The hosts that a certificate is for, as {@linkcode certifiedHost} writes them. */
+/** Returns the hosts of a certificate, normalized by {@linkcode certifiedHost}. */
 export async function hostsOf(cert: string): Promise<string[]> {
   const names = await namesOf(cert);
   return (names?.names.items ?? []).map(({ value }) => certifiedHost(value));
@@ -82,7 +83,7 @@ export async function namesHost(cert: string, host: string): Promise<boolean> {
   return (await hostsOf(cert)).some((one) => accepted.includes(one));
 }
 
-/** Writes a host as certificates have it: the library would take some forms of IPv6 for other addresses. */
+/** Normalizes a host for use in a certificate. The library would misparse some IPv6 forms. */
 export function certifiedHost(host: string): string {
   return host.includes(":")
     ? new URL(`http://[${host}]`).hostname.slice(1, -1)
@@ -106,10 +107,11 @@ async function sign(authority: Certificate, hosts: Extension): Promise<Certifica
     signingKey,
     signingAlgorithm,
     notBefore,
-    // Some systems refuse certificates that count for much longer than a year, or longer than their authority.
+    // Some systems reject certificates that are valid for much more than a year, or that outlive
+    // their CA.
     notAfter: notAfter < issuer.notAfter ? notAfter : issuer.notAfter,
     extensions: [
-      // Deno refuses the certificate of a server that could sign others.
+      // Deno rejects a server certificate that is also a CA.
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([
@@ -123,10 +125,12 @@ async function sign(authority: Certificate, hosts: Extension): Promise<Certifica
   return { cert: cert.toString("pem") + "\n", key: await exportKey(x509, keys) };
 }
 
-/** The hashes that go with larger keys. */
+/** The hash algorithms for larger curves. */
 const hashes: Readonly<Record<string, string>> = { "P-384": "SHA-384", "P-521": "SHA-512" };
 
-/** Finds out how an authority signs: it may be anybody's own, with a key of another kind than ours. */
+/**
+ * Derives the signing parameters of a CA, which may be user-supplied and have a different key type.
+ */
 async function signerOf({ cert, key }: Certificate) {
   const x509 = await library();
   const { createPrivateKey } = await import("node:crypto");
@@ -149,14 +153,14 @@ async function signerOf({ cert, key }: Certificate) {
 
 type Library = Awaited<ReturnType<typeof library>>;
 
-/** Loaded when it is needed: hardly any command makes certificates. */
+/** Loads the X.509 library lazily, because few commands create certificates. */
 async function library() {
-  // Without this, the library does not load.
+  // The library needs this polyfill to load.
   await import("npm:reflect-metadata@0.2.2");
   return await import("npm:@peculiar/x509@3.1.0");
 }
 
-/** Certificates count from an hour ago, as clocks of other machines may be behind. */
+/** Validity starts an hour in the past, to tolerate clock skew. */
 function validFor(days: number): { readonly notBefore: Date; readonly notAfter: Date } {
   const nowMs = Date.now();
   return { notBefore: new Date(nowMs - 3_600_000), notAfter: new Date(nowMs + days * dayMs) };

@@ -1,6 +1,6 @@
 /**
- * Errors that nobody has caught: they end a node, with one line in its log. Deno would print them as they are,
- * whatever text of users they quote.
+ * Handles uncaught errors: logs one line and exits. Deno would print them unescaped, including any
+ * user data that they quote.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import type { Logger } from "../../broker/common/logger.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-/** Sees to such errors until it is disposed of. */
+/** Installs the handlers until the result is disposed. */
 export function logCrashes(log: Logger): Disposable {
   const watching = new AbortController();
   function end(event: Event, error: unknown): void {

@@ -1,5 +1,5 @@
 /**
- * The data directory of a node, opened for looking only: the node may be running.
+ * Read-only access to the data directory of a node, which may be running.
  *
  * @module
  */
@@ -12,22 +12,23 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { mountOf } from "./mounts.ts";
 
-/** A data directory at one moment. */
+/** A point-in-time view of a data directory. */
 export interface DataView extends Disposable {
   readonly files: ReadOnlyView;
   readonly directory: string;
-  /** Its shards, ascending. */
+  /** Shard IDs in ascending order. */
   readonly shards: readonly number[];
-  /** Whose it is. */
+  /** The identity of the node that owns the directory. */
   readonly meta: DataDirectoryMeta | undefined;
-  /** The process that uses it, where that can be told. */
+  /** The process that holds the directory's lock, if known. */
   readonly holder: number | undefined;
 }
 
 /**
- * Opens a data directory for looking.
+ * Opens a data directory read-only.
  *
- * With `ignoreDamage` a damaged meta file or journal is no obstacle: `flowmq log verify` reports it with all else.
+ * `ignoreDamage` tolerates a damaged meta file or journal, so that `flowmq log verify` can report
+ * it with its other findings.
  */
 export function openDataView(path: string, { ignoreDamage = false } = {}): DataView {
   const directory = path.length > 1 ? path.replace(/\/+$/, "") : path;
@@ -36,7 +37,7 @@ export function openDataView(path: string, { ignoreDamage = false } = {}): DataV
   } catch (error) {
     const { line, exitCode } = describeError(error);
     if (exitCode !== ExitCode.failed) throw error;
-    // The exit code of a failure would say that something is damaged: see flowmq log verify.
+    // Exit code 1 would mean that flowmq log verify found damage.
     throw new CommandError(`cannot read ${directory}: ${line}`, ExitCode.dataDirectory, {
       cause: error,
     });
@@ -83,8 +84,8 @@ function checkDirectory(directory: string): void {
 }
 
 /**
- * The process that holds the lock of a data directory. To try the lock could keep a node from starting,
- * so this reads the system's list of locks, where there is one.
+ * Returns the process that holds the directory's lock. Trying to acquire the lock could prevent a
+ * node from starting, so this reads the OS lock table instead, if there is one.
  */
 function holderOf(directory: string): number | undefined {
   try {
@@ -94,19 +95,19 @@ function holderOf(directory: string): number | undefined {
     const file = [...device, Deno.statSync(path).ino].join(":");
     return findHolder(Deno.readTextFileSync("/proc/locks"), file);
   } catch {
-    // Another system, or no such file.
+    // Not Linux, or there is no lock file.
     return undefined;
   }
 }
 
-/** Finds who has locked a file, in the table of the system. */
+/** Finds the process that has locked `file` in the contents of `/proc/locks`. */
 export function findHolder(locks: string, file: string): number | undefined {
   const rows = locks.split("\n").map((line) => line.split(/\s+/));
   const found = rows.find(([, kind, , , , place]) => kind === "FLOCK" && place === file);
   return found && Number(found[4]);
 }
 
-/** Says whose a data directory is, and whether a node is running in it. */
+/** Describes which node owns a data directory, and whether it is running. */
 export function describeOwner({ meta, holder }: DataView): string {
   const owner = meta === undefined
     ? "no node"

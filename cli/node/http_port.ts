@@ -1,5 +1,5 @@
 /**
- * Where a node takes HTTP, and when it opens that port.
+ * Chooses and opens the HTTP port of a node.
  *
  * @module
  */
@@ -11,24 +11,23 @@ import { formatAddress, parseAddress } from "../../runtime/address.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-/** Who listens here for clients takes HTTP at the next port, unless told otherwise. */
+/** A node with this client port serves HTTP on the next port by default. */
 const CLIENT_PORT = 7400;
 
-/** How often a node looks whether its neighbours have told where they listen, in milliseconds. */
+/** The interval for polling the client addresses of other nodes on this machine. */
 const LOOK_MS = 1_000;
 
-/** What the flags say about the port. */
 export interface HttpSettings {
-  /** Where to listen; absent for the usual place. */
+  /** The listen address, or `undefined` for the default. */
   readonly listen?: Address | undefined;
   readonly isOff: boolean;
-  /** Whose pages may use the port. */
+  /** The origins that may send cross-origin browser requests. */
   readonly origins: readonly string[];
   readonly bufferBytes?: number | undefined;
   readonly hasAccessLog?: boolean | undefined;
 }
 
-/** The HTTP port of a node. It is open before the node serves, as others want to know how it is. */
+/** The HTTP port of a node. It opens before the node starts serving, so that health checks work. */
 export class HttpPort {
   readonly #runtime: NodeRuntime;
   readonly #config: NodeConfig & { readonly log: Logger };
@@ -46,15 +45,15 @@ export class HttpPort {
     this.#settings = settings;
   }
 
-  /** Where it listens, once it does. */
+  /** The listen address, once the port is open. */
   get address(): Address | undefined {
     return this.#server?.address;
   }
 
   /**
-   * Opens the port, or, where nobody has named one, sees whether the usual one is left.
+   * Opens the configured port. Without one, opens the default port if it is available.
    *
-   * @throws {ListenError} If the address that somebody has named cannot be had.
+   * @throws {ListenError} If the configured address cannot be bound.
    */
   async open(node: RunningNode): Promise<void> {
     const { listen, isOff } = this.#settings;
@@ -63,7 +62,7 @@ export class HttpPort {
     if (listen !== undefined) return await this.#serve(node, listen);
     if (node.clientAddress.port !== CLIENT_PORT) return;
     const port = CLIENT_PORT + 1;
-    // The other nodes may not be there yet, and this one goes on.
+    // Runs in the background, because the other nodes may not be up yet.
     void (async () => {
       const isLeft = await isLeftByNeighbours(node, this.#config, port, this.#closed.signal);
       if (this.#closed.signal.aborted) return;
@@ -104,8 +103,8 @@ export class HttpPort {
 }
 
 /**
- * Whether no other node on this machine has the port for its clients. It may be down, and must find the port free when
- * it starts: so this waits until each has told where it listens.
+ * Whether no other node on this machine is configured for `port`. Such a node may be down and must
+ * find its port free when it starts, so this waits until each has announced its client address.
  */
 async function isLeftByNeighbours(
   node: RunningNode,

@@ -1,6 +1,7 @@
 /**
- * The text that lets a new node into a secured cluster: the files of its secure folder, and a login that may do nothing
- * but join. `flowmq secure join-token` makes it, and `flowmq serve --join` unpacks it.
+ * The token that admits a new node to a secured cluster. It contains the node's secure folder and a
+ * login with only the join permission. `flowmq secure join-token` creates it, and `flowmq serve
+ * --join` unpacks it.
  *
  * @module
  */
@@ -11,19 +12,18 @@ import { namesHost } from "./certificates.ts";
 import { readFile, readSecret } from "./secret_file.ts";
 import { SecureFile, type SecureFiles, tokenIn, writeFiles } from "./secure_folder.ts";
 
-/** What is in a join token. */
 export interface JoinToken {
-  /** By which the node logs in when it asks for its number. */
+  /** The login token with which the node requests its ID. */
   readonly login: string;
-  /** Until when that counts, in milliseconds since 1970. */
+  /** The expiry of `login`, in milliseconds since the epoch. */
   readonly endsAtMs: number;
   readonly files: SecureFiles;
 }
 
-/** Tells people, and tools that look for secrets, what it is. */
+/** A prefix that identifies join tokens to users and secret scanners. */
 const START = "fmqjoin_";
 
-/** The files that a node gets: it never needs the key of the CA. */
+/** The files that a node receives. It never needs the CA key. */
 const NAMES = [
   SecureFile.ca,
   SecureFile.peerSecret,
@@ -32,20 +32,21 @@ const NAMES = [
   SecureFile.cert,
 ];
 
-/** Makes one line of a join token. */
+/** Encodes a join token as one line. */
 export function packJoinToken(token: JoinToken): string {
   const text = btoa(JSON.stringify(token));
   return `${START}${text.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "")}`;
 }
 
 /**
- * Unpacks a join token for a node that has no number yet. Doing it twice does no harm.
+ * Unpacks a join token for a node that has no ID yet. Idempotent.
  *
- * @param path The file with the token.
- * @param folder Where the node has its certificates and secrets from now on.
- * @returns The login for the request `joinCluster`; `undefined` if the token has expired but the node has its folder,
- * as a member with a new disk does.
- * @throws {UsageError} If there is no join token in the file, or it has expired and the folder is missing.
+ * @param path The token file.
+ * @param folder The destination of the node's certificates and secrets.
+ * @returns The login for the `joinCluster` request. `undefined` if the token has expired but the
+ *   folder exists, as for a member with a new disk.
+ * @throws {UsageError} If the file has no join token, or the token has expired and the folder is
+ *   missing.
  */
 export function unpackJoinToken(path: string, folder: string): string | undefined {
   const { login, endsAtMs, files } = parse(readSecret(path), path);
@@ -53,7 +54,7 @@ export function unpackJoinToken(path: string, folder: string): string | undefine
     writeFiles(folder, files);
     return login;
   }
-  // The folder may have a renewed certificate by now, so it stays as it is.
+  // Do not overwrite the folder, which may have a renewed certificate by now.
   if (hasCertificate(folder)) return undefined;
   throw new UsageError(
     `the join token in ${path} has ended on ${new Date(endsAtMs).toISOString()}: ` +
@@ -65,7 +66,7 @@ function hasCertificate(folder: string): boolean {
   return exists(`${folder}/${SecureFile.cert}`);
 }
 
-/** What a node that joins is told about secrets. */
+/** The flags that provide a joining node's credentials. */
 interface JoinValues {
   readonly data: string;
   readonly secureDir: string | undefined;
@@ -73,7 +74,10 @@ interface JoinValues {
   readonly adminTokenFile: string | undefined;
 }
 
-/** By what a node logs in to join: its join token, which is unpacked for that, or the admin's token, if it has one. */
+/**
+ * Returns the login for joining: from the join token, which this unpacks, or else the admin token
+ * if the node has it.
+ */
 export function loginToJoin(
   { data, secureDir, joinTokenFile, adminTokenFile }: JoinValues,
 ): string | undefined {
@@ -87,8 +91,8 @@ export function loginToJoin(
 }
 
 /**
- * For a node that already has a number: takes the certificate from its join token if the current one does not name the
- * node's host and the token's does. Returns whether it did.
+ * For a node that already has an ID: installs the certificate from its join token if that one is
+ * valid for the node's host and the current one is not. Returns whether it did.
  */
 export async function adoptCorrectedToken(
   { data, secureDir, joinTokenFile }: JoinValues,
@@ -116,7 +120,7 @@ function parse(text: string, path: string): JoinToken {
     const isWhole = [login, ...Object.values(known)].every((one) => typeof one === "string");
     if (isWhole && Number.isFinite(endsAtMs)) return { login, endsAtMs, files: known };
   } catch {
-    // Said below.
+    // Reported below.
   }
   throw new UsageError(
     `there is no whole join token in ${path}: it is one line that begins with ${START}, ` +

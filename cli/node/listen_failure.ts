@@ -1,5 +1,5 @@
 /**
- * Why a node could not listen on an address, and which flag to change.
+ * Explains why a node cannot listen on an address, and which flag to change.
  *
  * @module
  */
@@ -25,7 +25,6 @@ function reasonOf({ cause, message }: ListenError): string {
   return cause instanceof Error ? cause.message : message;
 }
 
-/** Says which address a node cannot listen on, and which flag chooses another. */
 export function listenFailure(
   error: ListenError,
   targets: readonly ListenTarget[],

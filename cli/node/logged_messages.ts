@@ -1,5 +1,5 @@
 /**
- * The messages in the log of a shard on disk, and what became of each.
+ * Reads the messages in a shard's on-disk log, with the final state of each.
  *
  * @module
  */
@@ -24,44 +24,42 @@ import {
 } from "../../wire/mod.ts";
 
 /**
- * What became of a message in the log:
+ * The final state of a message in the log:
  *
- * - `ready`, `delayed`, `leased`: it is still in its queue;
- * - `acked`: it has ended: acked, dead, expired, dropped or removed;
+ * - `ready`, `delayed`, `leased`: still in its queue;
+ * - `acked`: in any terminal state (acked, dead-lettered, expired, dropped or removed);
  * - `gone`: its queue was deleted;
- * - `duplicate`: it was published before, and this is the repetition;
- * - `refused`: the queue did not take it.
+ * - `duplicate`: a repeat of an earlier publish;
+ * - `refused`: rejected by the queue.
  */
 export type Fate = LiveState | "acked" | "gone" | "duplicate" | "refused";
 
-/** A message in a log. */
 export interface LoggedMessage extends Message {
-  /** The name of its queue; `null` where that part of the log is removed. */
+  /** The queue name, or `null` if the part of the log that names it was compacted. */
   readonly queue: string | null;
-  /** The partition of the queue, from 0. */
+  /** The zero-based partition number. */
   readonly partition: number | null;
-  /** Its place there; `null` where it has none, or the place is not known any more. */
+  /** `null` if the message has no offset, or it is no longer known. */
   readonly offset: number | null;
   readonly fate: Fate;
   readonly publishedAtMs: number;
   readonly index: number;
   readonly term: number;
-  /** The file that it is in. */
+  /** The segment file that contains the message. */
   readonly path: string;
-  /** Where in the file the record of its entry begins. */
+  /** The position of the entry's record in that file. */
   readonly byte: number;
 }
 
-/** A command that brings messages to a partition. */
+/** A command that adds messages to a partition. */
 type PublishingCommand = PublishCommand | FireScheduleCommand | TransferCommand;
 
-/** What the log calls a partition. */
 interface PartitionName {
   readonly queue: string;
   readonly partition: number;
 }
 
-/** Where a batch is. `stored` means that each of its messages has a state of its own. */
+/** The offset and outcome of a batch. With `stored`, each message has its own state. */
 interface Placement {
   readonly firstOffset: number | undefined;
   readonly fate: "stored" | "gone" | "duplicate" | "refused";
@@ -82,14 +80,14 @@ export class LoggedMessages {
     this.#shard = shard;
   }
 
-  /** The names of all queues that were seen so far. */
+  /** The names of all queues seen so far. */
   get queues(): ReadonlySet<string> {
     return new Set([...this.#names.values()].map(({ queue }) => queue));
   }
 
   /**
-   * The messages of one queue, or of all, in the order of the log. Reads the log twice: first for the
-   * states of the messages, then for the messages. A body is valid until the next message is read.
+   * Yields the messages of one queue, or of all, in log order. Reads the log twice: first for the
+   * final states, then for the messages. A body is valid only until the next message is read.
    */
   *read(queue?: string): Generator<LoggedMessage, void> {
     const end = this.#replay().finish();
@@ -117,7 +115,7 @@ export class LoggedMessages {
     return new LogReplay(this.#files, this.#directory, this.#shard);
   }
 
-  /** The partitions that the snapshot has. */
+  /** Records the names of the partitions in the snapshot. */
   #learn(machine: ShardMachine): void {
     for (const { identity: { id, queueName, number } } of machine.partitions()) {
       this.#names.set(id, { queue: queueName, partition: number });
@@ -170,15 +168,15 @@ function* messagesOf(
   }
 }
 
-/** The messages that one entry brought to a partition. */
+/** The messages that one entry added to a partition. */
 interface Batch {
   readonly firstOffset: number;
   readonly entryIndex: number;
 }
 
 /**
- * Finds batches that were applied before the snapshot, and whose entries are still in the log. They are
- * asked for in the order of the log.
+ * Looks up batches that precede the snapshot but are still in the log. Lookups must be in log
+ * order.
  */
 class BatchesBefore {
   readonly #walks: ReadonlyMap<number, Iterator<Batch, undefined>>;

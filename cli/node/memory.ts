@@ -1,30 +1,30 @@
 /**
- * Settings that let a node use freed memory again, which saves processor time.
+ * Allocator and V8 tuning that lets a node reuse freed memory, which saves CPU time.
  *
- * A node reads and writes through buffers of some hundred kilobytes, each used once. The C library of
- * Linux gets a block of that size from the kernel and gives it back when it is freed. So every buffer costs
- * a page fault for each 4 KiB, and the kernel fills it with zeros. The library stops doing this for blocks
- * up to the size of the largest one that was ever freed: {@linkcode keepFreedMemory}.
+ * A node's I/O uses single-use buffers of a few hundred kilobytes. The Linux C library gets each
+ * such block from the kernel and returns it when it is freed, so every buffer costs a page fault
+ * per 4 KiB, plus zeroing. The library stops doing so for blocks up to the size of the largest one
+ * ever freed: see {@linkcode keepFreedMemory}.
  *
- * V8 counts these buffers too. After 12 MiB of them it searches the whole heap for garbage, and finds
- * nothing but buffers: under load, several times a second. {@linkcode v8Flags} let more of them come and go before a
- * search.
+ * V8 also tracks these buffers, and runs a full garbage collection after every 12 MiB of them.
+ * Under load that happens several times per second, and frees only buffers. {@linkcode v8Flags}
+ * raises that threshold.
  *
  * @module
  */
 
-/** V8 collects no garbage while objects and buffers together have fewer MiB. */
+/** V8 runs no full collection while objects and buffers total fewer MiB than this. */
 const heapMiBMin = 96;
 
-/** V8 takes this at the start of a process only, so `deno task start` repeats it. */
+/** V8 reads these flags only at process start, so `deno task start` repeats them. */
 export const v8Flags = `--v8-flags=--initial-old-space-size=${heapMiBMin}`;
 
 /** The C library ignores larger blocks: its limit is 32 MiB. */
 const keptBytesMax = 24 << 20;
 
 /**
- * Makes the C library keep the memory of freed buffers. It frees one large block that was never written to,
- * and so never took any memory. On other systems than Linux this does nothing.
+ * Makes the C library retain freed buffers, by freeing one large block. The block is never written,
+ * so it uses no physical memory. Has no effect outside Linux.
  */
 export function keepFreedMemory(): void {
   new ArrayBuffer(keptBytesMax).transfer(0);

@@ -1,21 +1,21 @@
 /**
- * On which file system a path is, as Linux tells of all that are mounted: proc(5), `/proc/PID/mountinfo`.
+ * Finds the mount that contains a path, using `/proc/PID/mountinfo` on Linux. See proc(5).
  *
  * @module
  */
 
-/** A file system, or a part of one, that is mounted somewhere. */
+/** A mounted file system, or a bind mount of part of one. */
 export interface Mount {
-  /** Where it is: a directory, or a single file. */
+  /** The mount point: a directory or a single file. */
   readonly place: string;
-  /** The numbers of its device, such as `8:1`. */
+  /** The major and minor device numbers, such as `8:1`. */
   readonly device: string;
   /** Such as `ext4` or `tmpfs`. */
   readonly type: string;
   readonly isReadOnly: boolean;
 }
 
-/** Finds what a path is on; `undefined` where the system does not tell. */
+/** Returns the mount that contains a path, or `undefined` if the OS does not report it. */
 export function mountOf(path: string): Mount | undefined {
   try {
     return findMount(Deno.readTextFileSync("/proc/self/mountinfo"), Deno.realPathSync(path));
@@ -24,20 +24,20 @@ export function mountOf(path: string): Mount | undefined {
   }
 }
 
-/** Finds the mount of a path without links, in the table of the system. */
+/** Finds the mount of a symlink-free path in the contents of `mountinfo`. */
 export function findMount(table: string, path: string): Mount | undefined {
   let found: Mount | undefined;
   for (const line of table.trim().split("\n")) {
     const [ofPlace = "", ofAll = ""] = line.split(" - ");
     const [, , device = "", , written = "", options = ""] = ofPlace.split(" ");
     const [type = "", , ...more] = ofAll.split(" ");
-    // Blanks are written as octal numbers.
+    // Whitespace is escaped in octal.
     const place = written.replaceAll(
       /\\(\d{3})/g,
       (_, code) => String.fromCharCode(parseInt(code, 8)),
     );
     const isAbove = `${path}/`.startsWith(place.replace(/\/*$/, "/"));
-    // A later mount hides an earlier one at the same place.
+    // A later mount hides an earlier one at the same mount point.
     if (!isAbove || place.length < (found?.place.length ?? 0)) continue;
     const isReadOnly = `${options},${more.at(-1)}`.split(",").includes("ro");
     found = { place, device, type, isReadOnly };

@@ -1,6 +1,6 @@
 /**
- * The parts of a node that commands need on its own machine: half of the program. Only these commands load it, by
- * `await import()`, so that all others start faster.
+ * Re-exports the broker and storage code that local commands need, about half of the program. Those
+ * commands load it with `await import()`, so that all others start faster.
  *
  * @module
  */

@@ -1,8 +1,8 @@
 /**
- * Which node is started, and where the others reach it: from the flags, and from what its data directory knows.
+ * Determines a node's ID and peer address from its flags and its data directory.
  *
- * The first start of a cluster goes by `--cluster`. Once the directory has a list of the nodes, that counts, and
- * `--cluster` only says where to look.
+ * `--cluster` defines the members only at bootstrap. Once the directory has a member list, that
+ * list is authoritative, and `--cluster` only provides addresses to dial.
  *
  * @module
  */
@@ -19,7 +19,6 @@ import type { Address } from "../../runtime/runtime.ts";
 import type { DataDirectoryMeta } from "../../storage/mod.ts";
 import { UsageError } from "../terminal/failures.ts";
 
-/** The flags that matter here. */
 interface PlaceValues {
   readonly node: number;
   readonly cluster: readonly ClusterMember[] | undefined;
@@ -29,19 +28,22 @@ interface PlaceValues {
   readonly advertise: Address | undefined;
 }
 
-/** Which flags were given. */
+/** The flags that were set explicitly. */
 type Given = Pick<ReadonlyMap<string, unknown>, "has">;
 
-/** What a node is told of itself and the others. A node that is about to join has the number 0. */
+/** A node's ID, peers and peer listen address. The ID is 0 for a node that has yet to join. */
 export type NodePlace = Pick<NodeConfig, "nodeId" | "cluster" | "peerListen">;
 
-/** Where a node listens for the others, and where these reach it. */
+/** A node's peer listen address, and the address that its peers dial. */
 interface OwnPlace {
   readonly listen: Address;
   readonly address: Address;
 }
 
-/** The members of a new cluster, or of one without a list, and where this node listens for the others. */
+/**
+ * Returns the members and the peer listen address from the flags, for a cluster without a stored
+ * member list.
+ */
 export function membersOf(
   { cluster, node, peer }: Pick<PlaceValues, "cluster" | "node" | "peer">,
   given: Given,
@@ -61,9 +63,9 @@ export function membersOf(
 }
 
 /**
- * Says which node is started, and where.
+ * Resolves the node's ID and peer addresses.
  *
- * @throws {UsageError} If the flags contradict each other, or what is known.
+ * @throws {UsageError} If the flags contradict each other or the data directory.
  */
 export function placeOf(
   values: PlaceValues,
@@ -103,7 +105,10 @@ export function bootstrapDelayMs({ nodeId, cluster }: NodePlace, given: Given): 
   return isLoopback(own) ? 600 : 2_000;
 }
 
-/** A list of another cluster leads nowhere. */
+/**
+ * Rejects a `--cluster` that names none of the stored members, because it describes another
+ * cluster.
+ */
 function checkNamesMember(
   cluster: readonly ClusterMember[],
   listed: readonly ClusterMember[],
@@ -147,7 +152,7 @@ function ownPlace(
   return { listen: own, address: { hostname: (named ?? own).hostname, port: own.port } };
 }
 
-/** The cluster writes the address of a new node down, so it has to be right. */
+/** Checks a new node's address before the cluster records it. */
 function checkIsReached(address: Address, members: readonly string[]): void {
   if (members.some((member) => isReachableFrom(address, parseAddress(member)))) return;
   throw new UsageError(

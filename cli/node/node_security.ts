@@ -1,5 +1,6 @@
 /**
- * The certificates and secrets of a node: from the files that flags name, or from its folder of `flowmq secure init`.
+ * Loads a node's certificates and secrets, from files named by flags or from its `flowmq secure
+ * init` folder.
  *
  * @module
  */
@@ -16,10 +17,9 @@ import { readSecret } from "./secret_file.ts";
 import { SecureFile, tokenHashIn } from "./secure_folder.ts";
 import type { Terminal } from "../terminal/terminal.ts";
 
-/** How often files are looked at that may have changed, in milliseconds. */
+/** The interval for checking the certificate files for changes. */
 const LOOK_MS = 30_000;
 
-/** What a node can be told about certificates and secrets. */
 export const securityFlags = {
   secureDir: pathFlag({
     valueName: "DIR",
@@ -44,7 +44,7 @@ export const securityFlags = {
   }),
 };
 
-/** The settings that say where others reach a node. */
+/** The settings that determine the addresses at which a node is reached. */
 interface Place {
   readonly cluster?: readonly ClusterMember[] | undefined;
   readonly node?: number;
@@ -52,15 +52,16 @@ interface Place {
   readonly advertise?: Address | undefined;
 }
 
-/** What a node gets, until the end of the scope: then nobody looks at the files any more. */
+/** A node's security settings. Disposing it stops watching the files. */
 type NodeSecurity =
   & Pick<NodeConfig, "tls" | "peerTls" | "peerSecret" | "adminTokenHash">
   & Disposable;
 
 /**
- * Reads what a node needs, and reads certificates again when their files change, and at each SIGHUP.
+ * Loads the certificates and secrets. Certificates are reloaded when their files change, and on
+ * SIGHUP.
  *
- * @throws {UsageError} If a file is missing, or cannot be used.
+ * @throws {UsageError} If a file is missing or invalid.
  */
 export async function nodeSecurity(
   values: FlagValues<typeof securityFlags> & Place & { readonly data: string },
@@ -132,9 +133,10 @@ export async function nodeSecurity(
 }
 
 /**
- * Admins have the variable FLOWMQ_SECURE_DIR in their shells, and it names a folder without a certificate.
+ * Rejects an admin or client folder, which has no node certificate. Admins often have
+ * FLOWMQ_SECURE_DIR set to one in their shell.
  *
- * @param usual Where the node's own folder is if nobody names one.
+ * @param usual The default location of the node's own folder.
  */
 function checkIsOfNode(folder: string, usual: string): void {
   const isOfNode = (path: string) => exists(`${path}/${SecureFile.cert}`);
@@ -152,7 +154,7 @@ function checkIsOfNode(folder: string, usual: string): void {
   );
 }
 
-/** The hosts that others dial. Clients of a node that is alone may know it by any name. */
+/** Returns the hosts that peers and clients dial. Clients of a single node may use any name. */
 function hostsOf({ cluster = [], node: nodeId = 1, listen, advertise }: Place) {
   const self = cluster.length > 1 ? cluster.find(({ id }) => id === nodeId) : undefined;
   const told = self === undefined || listen === undefined
@@ -168,7 +170,7 @@ function secretIn(path: string | undefined): string | undefined {
   return path === undefined ? undefined : readSecret(path);
 }
 
-/** The paths, in their order; none where no flag is given. */
+/** Returns the paths in order. Throws unless all or none of the flags are set. */
 function allOrNone(paths: Readonly<Record<string, string | undefined>>): (string | undefined)[] {
   const missing = Object.keys(paths).filter((flag) => paths[flag] === undefined);
   const count = Object.keys(paths).length;

@@ -1,20 +1,22 @@
 /**
- * How many files and connections this process may have open.
+ * Raises the limit on open files and connections.
  *
- * Systems start programs with a soft limit, often 1,024, far below the hard one, up to which a program
- * may raise it by itself. That takes a call of the C library, which Deno does not make for compiled
- * programs.
+ * Processes usually start with a soft limit, often 1,024, far below the hard limit up to which they
+ * may raise it. That takes a C library call, which Deno does not make for compiled programs.
  *
  * @module
  */
 
-/** Enough for a node with 10,000 clients on each of its ports and as many shards as there may be. */
+/** Enough for 10,000 clients on each port and the maximum number of shards. */
 export const openFilesWanted = 32_768;
 
-/** Some versions of macOS take no more, whatever the hard limit says (setrlimit(2)). */
+/** Some versions of macOS reject a higher value, regardless of the hard limit (setrlimit(2)). */
 const openFilesOfDarwin = 10_240;
 
-/** The numbers are the same on all processors that Deno supports. Both glibc and musl answer to this name. */
+/**
+ * The resource numbers are the same on all architectures that Deno supports. Both glibc and musl
+ * load under this name.
+ */
 const systems = {
   linux: { library: "libc.so.6", resource: 7 },
   darwin: { library: "/usr/lib/libSystem.B.dylib", resource: 8 },
@@ -25,11 +27,11 @@ const functions = {
   setrlimit: { parameters: ["i32", "buffer"], result: "i32" },
 } as const;
 
-/** Raises the soft limit as far as a node needs it and the hard limit allows. A failure changes nothing. */
+/** Raises the soft limit to what a node needs, capped by the hard limit. Failures are ignored. */
 export function raiseOpenFilesMax(): void {
   const { os } = Deno.build;
   if (os !== "linux" && os !== "darwin") return;
-  // Do not ask for the permission: a node works without it.
+  // Do not prompt for the permission, because a node works without it.
   if (Deno.permissions.querySync({ name: "ffi" }).state !== "granted") return;
   const { library, resource } = systems[os];
   try {
@@ -45,6 +47,6 @@ export function raiseOpenFilesMax(): void {
     }
     close();
   } catch {
-    // A system with another C library.
+    // The system has a different C library.
   }
 }

@@ -1,5 +1,6 @@
 /**
- * Certificates and keys in files. What is no PEM, or not whole, is told with the command that helps.
+ * Reads certificates and keys from PEM files. Errors for other formats and truncated files include
+ * the command that fixes them.
  *
  * @module
  */
@@ -9,9 +10,9 @@ import { UsageError } from "../terminal/failures.ts";
 import { readFile, readSecret } from "./secret_file.ts";
 
 /**
- * Reads all certificates in a file, each as a text of its own.
+ * Returns each certificate in a file as a separate PEM string.
  *
- * @throws {UsageError} If there is none, or one is not whole.
+ * @throws {UsageError} If there is none, or one is truncated.
  */
 export function readCertificates(path: string): string[] {
   return readPem(path, readFile(path), "certificate", certificatesIn);
@@ -20,12 +21,12 @@ export function readCertificates(path: string): string[] {
 /**
  * Reads the private key in a file.
  *
- * @throws {UsageError} If there is none that can be read by itself, or others can read the file.
+ * @throws {UsageError} If there is no unencrypted key, or other users can read the file.
  */
 export function readKey(path: string): string {
   const [key] = readPem(path, readSecret(path), "private key", (text) => {
     return pemBlocks(text).filter(({ label }) => label.endsWith("PRIVATE KEY")).map((block) => {
-      // The older way to encrypt has its settings in front of the key.
+      // The legacy encryption format has headers before the key.
       const isEncrypted = block.label.startsWith("ENCRYPTED") || block.body.startsWith("Proc-Type");
       if (!isEncrypted) return formatPem(block);
       throw new SyntaxError(
@@ -52,7 +53,7 @@ function readPem(
   throw new UsageError(`there is no ${wanted} in ${path}: ${contentsOf(path, text, wanted)}`);
 }
 
-/** Says what is in a file instead, and how to make PEM of it. */
+/** Describes what a file contains instead, and how to convert it to PEM. */
 function contentsOf(path: string, text: string, wanted: "certificate" | "private key"): string {
   if (text.trim() === "") return "the file is empty";
   const labels = pemBlocks(text).map(({ label }) => label);
@@ -60,7 +61,8 @@ function contentsOf(path: string, text: string, wanted: "certificate" | "private
     return `it is PKCS#7, and openssl pkcs7 -print_certs -in ${path} -out NEW makes PEM of it`;
   }
   if (labels.length > 0) return `it has a ${labels.join(" and a ")}`;
-  // DER begins with a tag and a length, and PKCS#12 goes on with version 3. These bytes are no text.
+  // DER starts with a tag and a length, and PKCS#12 continues with version 3. These bytes are not
+  // valid UTF-8.
   if (text.startsWith("0\uFFFD") && text.slice(0, 7).includes("\x02\x01\x03")) {
     return `it is PKCS#12, and openssl pkcs12 -nodes -in ${path} -out NEW makes PEM of it`;
   }

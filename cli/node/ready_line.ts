@@ -1,11 +1,10 @@
 /**
- * The one line a node prints on stdout when it is ready. Programs that start nodes parse it: with port 0
- * only the node knows where it listens.
+ * The line that a node prints on stdout when it is ready. Programs that start nodes parse it,
+ * because with port 0 only the node knows its address.
  *
  * @module
  */
 
-/** What the line says. */
 export interface ReadyLine {
   readonly version: string;
   readonly nodeId: number;
@@ -14,14 +13,13 @@ export interface ReadyLine {
   readonly dataDirectory: string;
 }
 
-/** Writes the line. */
 export function formatReadyLine(ready: ReadyLine): string {
   return `flowmq ${ready.version} ready: node ${ready.nodeId}, clients ${ready.clientAddress}, ` +
     `peers ${ready.peerAddress}, data ${ready.dataDirectory}`;
 }
 
 /**
- * Reads the line; `undefined` if it is another one.
+ * Parses a ready line. Returns `undefined` for any other line.
  *
  * @example
  * ```ts

@@ -1,5 +1,5 @@
 /**
- * Files that hold secrets: keys, and tokens. They are their owner's alone.
+ * Reads and writes secret files, such as keys and tokens, which only their owner may access.
  *
  * @module
  */
@@ -24,7 +24,7 @@ export function readFile(path: string): string {
   }
 }
 
-/** In a container, people do not see whose a file is. */
+/** Adds the file's owner to a permission error, because that is hard to see in a container. */
 function ownerNote(path: string): string {
   try {
     const [owner, own] = [Deno.statSync(path).uid, Deno.uid()];
@@ -35,9 +35,9 @@ function ownerNote(path: string): string {
 }
 
 /**
- * Reads a secret, without blanks around it.
+ * Reads a secret and trims surrounding whitespace.
  *
- * @throws {UsageError} If the file cannot be read, or others can read it.
+ * @throws {UsageError} If the file cannot be read, or other users can read it.
  */
 export function readSecret(path: string): string {
   const text = readFile(path).trim();
@@ -48,10 +48,10 @@ export function readSecret(path: string): string {
 
 function checkOwnersOnly(path: string): void {
   const { mode, uid } = Deno.statSync(path);
-  // On Windows a file has neither: who may read it is a matter of its folder.
+  // Windows files have no mode or owner. Access is controlled by the folder.
   if (mode === null || uid === null) return;
   const own = Deno.uid();
-  // A file of somebody else, such as root, may be there for our group.
+  // A file owned by another user, such as root, may be shared with our group on purpose.
   const strangers = uid === own ? 0o077 : 0o007;
   if ((mode & strangers) === 0 || isForContainer(path)) return;
   throw new UsageError(
@@ -61,19 +61,19 @@ function checkOwnersOnly(path: string): void {
 }
 
 /**
- * Whether a secret was mounted for a container, by Docker or Kubernetes: whatever its mode, nobody else is there, and
- * nobody could change it.
+ * Whether Docker or Kubernetes mounted the secret. Its mode is irrelevant then: the container has
+ * no other users, and the mount is read-only.
  */
 function isForContainer(path: string): boolean {
   const mount = mountOf(path);
   if (mount?.isReadOnly !== true) return false;
-  // Docker Compose mounts files of the host, each by itself. All others keep secrets in memory.
+  // Docker Compose bind-mounts individual host files. The others keep secrets in memory.
   return /^(tmpfs|ramfs)$/.test(mount.type) || mount.place === Deno.realPathSync(path);
 }
 
-/** Writes a secret: whole or not at all, also after a power cut, and readable for its owner only. */
+/** Writes a secret atomically and durably, readable only by its owner. */
 export function writeSecret(path: string, text: string): void {
-  // Such a file is its owner's alone from the beginning.
+  // A temp file is private to its owner from the start.
   const unfinished = Deno.makeTempFileSync({ dir: dirname(path) });
   Deno.writeTextFileSync(unfinished, text);
   {
@@ -84,7 +84,7 @@ export function writeSecret(path: string, text: string): void {
   syncNames(dirname(path));
 }
 
-/** Makes a folder that is its owner's alone, and those above it, unless they are there. */
+/** Creates a folder and any missing parents, accessible only to their owner. */
 export function makeSecretFolder(path: string): void {
   if (exists(path)) return;
   makeSecretFolder(dirname(path));
@@ -92,12 +92,12 @@ export function makeSecretFolder(path: string): void {
   syncNames(dirname(path));
 }
 
-/** Waits until the names in a folder would survive a power cut. */
+/** Syncs a directory, so that its entries survive a power loss. */
 function syncNames(folder: string): void {
   try {
     using directory = Deno.openSync(folder, { read: true });
     directory.syncSync();
   } catch {
-    // Windows and some network file systems have no such call.
+    // Windows and some network file systems cannot sync directories.
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The folder `secure` of a node, with all that keeps strangers out: certificates, keys, secrets. `flowmq secure init`
- * makes one for each node, inside a folder that has the same for whoever runs the cluster, and the key of the CA.
+ * A node's `secure` folder, with its certificates, keys and secrets. `flowmq secure init` creates
+ * one per node, inside an admin folder that holds the operator's credentials and the CA key.
  *
  * @module
  */
@@ -20,35 +20,33 @@ import { exists } from "../terminal/paths.ts";
 import { readCertificates, readKey } from "./pem_files.ts";
 import { makeSecretFolder, readFile, readSecret, writeSecret } from "./secret_file.ts";
 
-/** The names of the files. */
 export const SecureFile = {
-  /** The certificate of the CA. */
   ca: "ca.pem",
-  /** The key of the CA; no node needs it. */
+  /** The CA's private key, which no node needs. */
   caKey: "ca.key",
-  /** The certificate of the node. */
+  /** The node's certificate. */
   cert: "node.pem",
   key: "node.key",
-  /** By which nodes know each other; the same on all. */
+  /** The shared secret with which nodes authenticate each other. */
   peerSecret: "peer.secret",
-  /** By which the first user logs in. Nodes that come later have its hash there. */
+  /** The token of the first user. Nodes that are added later get only its hash. */
   adminToken: "admin.token",
 } as const;
 
 const { ca, caKey, cert, key, peerSecret, adminToken } = SecureFile;
 
-/** What has become of the folders of nodes. */
 interface NodeFolders {
-  /** Those that are new. */
+  /** Newly created folders. */
   readonly made: readonly string[];
-  /** Those that have a new certificate, as their node has more names now. */
+  /** Folders whose certificate was reissued because the node has additional hosts. */
   readonly renewed: readonly string[];
 }
 
 /**
- * Makes folders for nodes. What is there stays as it is, but for the certificate of a node that has more names now.
+ * Creates node folders. Existing files are kept, except the certificate of a node with additional
+ * hosts.
  *
- * @param nodes For each node its names and addresses; the first one names its folder.
+ * @param nodes The hostnames and addresses of each node. The first one names its folder.
  * @throws {UsageError} If the CA in the folder cannot sign.
  */
 export async function makeNodeFolders(
@@ -58,7 +56,7 @@ export async function makeNodeFolders(
   makeSecretFolder(folder);
   if (!exists(`${folder}/${ca}`)) {
     const authority = await createAuthority();
-    // The certificate comes last: a key without one has signed nothing.
+    // Write the certificate last. A key without one has signed nothing and is safe to replace.
     writeSecret(`${folder}/${caKey}`, authority.key);
     writeSecret(`${folder}/${ca}`, authority.cert);
   }
@@ -71,7 +69,7 @@ export async function makeNodeFolders(
   for (const hosts of nodes) {
     const own = `${folder}/${folderName(hosts[0]!)}`;
     if (!exists(`${own}/${cert}`)) {
-      // A node that comes later has to know the admin's token, and must not have it.
+      // A node that is added later must be able to verify the admin token, but must not have it.
       const token = isFirstRun ? { [adminToken]: readFile(`${folder}/${adminToken}`) } : {};
       writeFiles(own, { ...await filesOfNode(folder, hosts), ...token });
       made.push(own);
@@ -88,13 +86,13 @@ export async function makeNodeFolders(
   return { made, renewed };
 }
 
-/** The texts of some files, by their names. */
+/** File contents by file name. */
 export type SecureFiles = { readonly [name: string]: string };
 
 /**
- * Makes what a node has that comes later.
+ * Creates the files for a node that is added later.
  *
- * @param folder That of the CA, which stays as it is.
+ * @param folder The CA's folder, which is not modified.
  * @param hosts The names and addresses of the node.
  * @throws {UsageError} If the CA cannot sign.
  */
@@ -109,7 +107,10 @@ export async function filesOfNode(folder: string, hosts: readonly string[]): Pro
   };
 }
 
-/** Puts files into the folder of a node. The certificate comes last: a folder without one is not whole. */
+/**
+ * Writes files to a node's folder. The certificate goes last, because it marks the folder as
+ * complete.
+ */
 export function writeFiles(folder: string, files: SecureFiles): void {
   makeSecretFolder(folder);
   for (const [name, text] of Object.entries(files)) writeSecret(`${folder}/${name}`, text);
@@ -117,18 +118,18 @@ export function writeFiles(folder: string, files: SecureFiles): void {
 
 const HASH_START = "sha256:";
 
-/** The hash of the token in a file that may have the hash in place of the token. */
+/** Returns the token hash from a file that contains either the token or its hash. */
 export function tokenHashIn(secret: string): string {
   return secret.startsWith(HASH_START) ? secret.slice(HASH_START.length) : hashToken(secret);
 }
 
-/** The token itself, where the file has that. */
+/** Returns the token, or `undefined` if the file contains only its hash. */
 export function tokenIn(secret: string): string | undefined {
   return secret.startsWith(HASH_START) ? undefined : secret;
 }
 
 /**
- * Makes new certificates for all nodes that have a folder. Returns these folders.
+ * Renews the certificate in every node folder, and returns those folders.
  *
  * @throws {UsageError} If the CA in the folder cannot sign.
  */
@@ -142,7 +143,7 @@ export async function renewCertificates(folder: string): Promise<string[]> {
   return renewed;
 }
 
-/** Has the CA in a folder sign a certificate. */
+/** Signs a certificate with the CA in `folder`. */
 async function signed(
   folder: string,
   sign: (authority: Certificate) => Promise<Certificate>,
@@ -161,7 +162,7 @@ function writeCertificate(folder: string, certificate: Certificate): void {
   writeSecret(`${folder}/${cert}`, certificate.cert);
 }
 
-/** Windows has no colons and stars in names. */
+/** Windows does not allow colons and asterisks in file names. */
 function folderName(host: string): string {
   return Deno.build.os === "windows" ? host.replaceAll(/[:*]/g, "-") : host;
 }

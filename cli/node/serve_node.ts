@@ -1,5 +1,5 @@
 /**
- * Runs a node in this process until it is told to stop. A new node may have to join its cluster before that.
+ * Runs a node in this process until it is stopped. A new node may have to join its cluster first.
  *
  * @module
  */
@@ -38,27 +38,27 @@ import type { StderrLogger } from "./stderr_logger.ts";
 import { aborted } from "../terminal/waiting.ts";
 import { lookAfter, type Watchdog } from "./watchdog.ts";
 
-/** What a data directory knows; `undefined` if it belongs to no cluster yet. */
+/** Returns the metadata of a data directory, or `undefined` if it belongs to no cluster yet. */
 export function knownNode(path: string): DataDirectoryMeta | undefined {
   try {
     const meta = readMeta(denoNodeRuntime().files, path);
     return meta === undefined || meta.clusterId === null ? undefined : meta;
   } catch {
-    // Whatever is wrong with it comes out when the node opens it.
+    // The node reports the error when it opens the directory.
     return undefined;
   }
 }
 
-/** By what the node gets in. */
+/** The credentials with which a node joins. */
 interface JoinAccess extends Pick<NodeConfig, "tls" | "peerTls" | "peerSecret" | "log"> {
-  /** From its join token. */
+  /** The login from the join token. */
   readonly login: string | undefined;
 }
 
 /**
- * Gets a number from the cluster. Returns whether it did: not if the node was stopped before.
+ * Joins the cluster and obtains a node ID. Returns false if the node was stopped first.
  *
- * @throws {CommandError} If the cluster does not let the node in.
+ * @throws {CommandError} If the cluster rejects the node.
  */
 export async function joinNode(
   { data: dataDirectory, join = [], listen, http, noHttp }: {
@@ -95,7 +95,8 @@ export async function joinNode(
 }
 
 /**
- * Checks that a new node can run before it asks for a number, so that a local mistake leaves no trace in the cluster.
+ * Checks that a new node can run before it requests an ID, so that a local mistake leaves no trace
+ * in the cluster.
  *
  * @param targets The addresses that the node will listen on.
  * @param host The host by which its peers will dial it.
@@ -116,7 +117,7 @@ async function checkBeforeJoin(
     );
   }
   const runtime = denoNodeRuntime();
-  // All at once, as they may collide with each other.
+  // Bind all addresses at once, because they may collide with each other.
   const listeners: Listener[] = [];
   try {
     for (const { address } of targets) listeners.push(listenOn(runtime, address));
@@ -127,19 +128,21 @@ async function checkBeforeJoin(
   }
 }
 
-/** What a node is told, and whom it tells. */
 interface Surroundings {
-  /** Aborted when the node is to stop. */
+  /** Aborted to stop the node. */
   readonly ended: AbortSignal;
   readonly log: StderrLogger;
   readonly http: HttpSettings;
-  /** Gets the line that says that the node serves, at every start. */
+  /** Receives the ready line after every start. */
   readonly ready: (line: string) => void;
-  /** Is told while the node works. */
+  /** Notified while the node is healthy. */
   readonly watchdog?: Watchdog;
 }
 
-/** Runs a node until `ended`. A node that has lost a replica starts again, and gets it from the others. */
+/**
+ * Runs a node until `ended`. After losing a replica, the node restarts and rebuilds it from its
+ * peers.
+ */
 export async function serveNode(config: NodeConfig, around: Surroundings): Promise<ExitCode> {
   const { log } = around;
   const runtime = denoNodeRuntime();
@@ -161,7 +164,7 @@ export async function serveNode(config: NodeConfig, around: Surroundings): Promi
     }
     if (isIdentityConflict(failure)) throw identityFailure(failure);
     if (!(failure instanceof ReplicaLostError)) {
-      // Memory and disk may differ now, so there is no orderly stop: that would write more.
+      // Memory and disk may have diverged, so skip the graceful stop, which would write more.
       throw new CommandError(
         `node ${config.nodeId} had to stop: ${describeError(failure).line}`,
         ExitCode.failed,
@@ -173,7 +176,7 @@ export async function serveNode(config: NodeConfig, around: Surroundings): Promi
   }
 }
 
-/** Waits until the node has failed, or has stopped as it was told: `undefined`. */
+/** Waits for the node to end. Returns its failure, or `undefined` after a requested stop. */
 async function untilOver(
   node: RunningNode,
   http: HttpPort,
@@ -196,11 +199,11 @@ async function untilOver(
   await http.close();
   if (failure !== undefined) return failure;
   await node.stop();
-  // Its disk may have failed during the stop.
+  // The disk may have failed during the stop.
   return await Promise.race([node.failed, Promise.resolve(undefined)]);
 }
 
-/** Starts the node; `undefined` if it was interrupted while it waited for the others. */
+/** Starts the node. Returns `undefined` if it was interrupted while waiting for its peers. */
 async function start(
   config: NodeConfig,
   runtime: NodeRuntime,
@@ -249,7 +252,7 @@ function tellOfFewFiles(shards: number, { openFilesMax }: NodeRuntime, log?: Log
   );
 }
 
-/** Says which address clients of other nodes are sent to, if the user did not name one. */
+/** Logs the address to which other nodes redirect clients, if the user did not set one. */
 function tellOfAdvertised(config: NodeConfig, node: RunningNode): void {
   const { advertise, cluster, log } = config;
   if (advertise !== undefined && isWildcard(advertise)) {

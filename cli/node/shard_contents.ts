@@ -1,5 +1,5 @@
 /**
- * What the directory of a shard holds, and how much of it is still of use.
+ * Summarizes a shard's directory, including how much of its data is live.
  *
  * @module
  */
@@ -14,32 +14,30 @@ import {
   type ShardSummary,
 } from "../../storage/mod.ts";
 
-/** One file of the log. */
+/** One segment file of the log. */
 export interface SegmentContents {
   readonly path: string;
   readonly firstIndex: number;
-  /** `firstIndex - 1` where it is empty. */
+  /** `firstIndex - 1` if the segment is empty. */
   readonly lastIndex: number;
-  /** Whether it was rewritten, with only those records of its range that were still needed. */
+  /** Whether the segment was compacted to the records that were still needed. */
   readonly sparse: boolean;
   readonly records: number;
-  /** The terms of its first and its last record, `null` where it has none. */
+  /** The terms of the first and last record, or `null` if there is none. */
   readonly terms: readonly [number, number] | null;
   readonly bytes: number;
-  /** Bytes of records with a message that is not acked; all others are dead, or soon will be. */
+  /** Bytes of records with an unacked message. All other records are dead, or soon will be. */
   readonly liveBytes: number;
 }
 
-/** What a shard holds. */
 export interface ShardContents extends Omit<ShardSummary, "segments"> {
   readonly shard: number;
   readonly segments: readonly SegmentContents[];
-  /** Messages that wait, and that are with consumers, at the end of the log. */
+  /** The numbers of ready and leased messages at the end of the log. */
   readonly ready: number;
   readonly leased: number;
 }
 
-/** What is counted of a segment. */
 interface Count {
   records: number;
   firstTerm: number;
@@ -47,7 +45,7 @@ interface Count {
   liveBytes: number;
 }
 
-/** Reads all of a shard. Throws when a file is damaged or missing. */
+/** Reads a whole shard. Throws if a file is damaged or missing. */
 export function shardContents(files: FileSystem, directory: string, shard: number): ShardContents {
   const summary = inspectShard(files, directory);
   const machine = new LogReplay(files, directory, shard).finish();
@@ -74,7 +72,7 @@ export function shardContents(files: FileSystem, directory: string, shard: numbe
   };
 }
 
-/** Counts the records of each segment. `live` has the indexes of those that are still needed. */
+/** Counts the records of each segment. `live` holds the indexes that are still needed. */
 function countRecords(
   files: FileSystem,
   directory: string,

@@ -1,5 +1,5 @@
 /**
- * The node's log on stderr: one line an event, for people (`text`) or for programs (`json`).
+ * The node's log on stderr: one line per event, in `text` or `json` format.
  *
  * ```text
  * 2026-01-31T10:20:30.123Z INFO  leader elected shard=0 term=7
@@ -11,28 +11,29 @@
 
 import type { LogFields, Logger } from "../../broker/common/logger.ts";
 
-/** From the least important events to the most. */
+/** In ascending order of severity. */
 export const logLevels = ["debug", "info", "warn", "error"] as const;
 export type LogLevel = (typeof logLevels)[number];
 
-/** The forms a line can have. */
 export const logFormats = ["text", "json"] as const;
 export type LogFormat = (typeof logFormats)[number];
 
-/** What {@linkcode StderrLogger} needs. */
 export interface StderrLoggerOptions {
   readonly format: LogFormat;
-  /** Less important events are not written. */
+  /** The minimum level to write. */
   readonly level: LogLevel;
-  /** Fields that every line gets, such as the node's id. */
+  /** Fields added to every line, such as the node ID. */
   readonly fields?: LogFields;
-  /** Takes a finished line without its end. */
+  /** Receives each formatted line, without a line ending. */
   write(line: string): void;
   /** Milliseconds since the epoch. */
   now(): number;
 }
 
-/** Errors become their message, with causes; what JSON cannot hold becomes text. */
+/**
+ * Converts a field for logging. An error becomes its message and causes, and non-JSON values become
+ * strings.
+ */
 function plainValue(value: unknown): unknown {
   if (value instanceof Error) {
     return value.cause === undefined
@@ -53,7 +54,6 @@ function textValue(value: unknown): string {
   return JSON.stringify(plain) ?? "null";
 }
 
-/** {@linkcode Logger} that writes lines. */
 export class StderrLogger implements Logger {
   readonly #options: StderrLoggerOptions;
   readonly #threshold: number;

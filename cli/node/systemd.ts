@@ -1,5 +1,5 @@
 /**
- * Tells systemd how a node is doing, as units with `Type=notify` want it (sd_notify(3)).
+ * Reports a node's state to systemd, for units with `Type=notify`. See sd_notify(3).
  *
  * @module
  */
@@ -8,28 +8,29 @@ import type { Logger } from "../../broker/common/logger.ts";
 import { sendDatagram } from "../../runtime/platforms/deno_libc.ts";
 import { safeLine } from "../terminal/safe_text.ts";
 
-/** Tells that a node is ready, works or stops, with a line for `systemctl status` where that changes. */
+/** Sends a state notification, with an optional line for `systemctl status`. */
 export type TellSystemd = (news: "READY" | "WATCHDOG" | "STOPPING", status?: string) => void;
 
 /**
- * Finds out how often systemd is to be told that a node works, in milliseconds; `undefined` for never.
+ * Returns the interval between watchdog pings, or `undefined` if the watchdog is off.
  *
- * @param limitMicroseconds The variable `WATCHDOG_USEC`: after so long without a word, systemd ends the node.
+ * @param limitMicroseconds The value of `WATCHDOG_USEC`. systemd kills a node that sends no ping
+ *   for this long.
  */
 export function watchdogMs(limitMicroseconds: string | undefined): number | undefined {
   return Number(limitMicroseconds) / 4_000 || undefined;
 }
 
 /**
- * Makes the function that tells systemd. Where no service manager listens, it does nothing.
+ * Returns the notification function, which does nothing without a service manager.
  *
- * @param socketName The variable `NOTIFY_SOCKET`.
+ * @param socketName The value of `NOTIFY_SOCKET`.
  */
 export function systemdNews(socketName: string | undefined, log: Logger): TellSystemd {
   return (news, status) => {
     if (socketName === undefined || socketName === "") return;
     try {
-      // Another line would be another order to systemd.
+      // Escape newlines, which would inject another directive.
       const line = status === undefined ? "" : `\nSTATUS=${safeLine(status)}`;
       sendDatagram(socketName, `${news}=1${line}`);
     } catch (error) {

@@ -1,17 +1,15 @@
 /**
- * The file of `--raft-trace`. Lines are gathered and written a few times a second, so that a trace costs a
- * busy node little. A process that is killed loses the end of its trace.
+ * The `--raft-trace` file. Lines are buffered and flushed a few times per second, so that tracing
+ * costs a busy node little. A killed process loses the end of its trace.
  *
  * @module
  */
 
-/** More than this does not wait. */
+/** The buffer is flushed when it reaches this size. */
 const gatherBytesMax = 64 * 1024;
 
-/** Nothing waits longer, in milliseconds. */
 const flushIntervalMs = 200;
 
-/** A file of lines that grows. */
 export class TraceFile implements Disposable {
   readonly #file: Deno.FsFile;
   readonly #timer: ReturnType<typeof setInterval>;
@@ -22,8 +20,8 @@ export class TraceFile implements Disposable {
   #length = 0;
 
   /**
-   * Opens the file, or makes it, and appends to it. When it cannot be written, as on a full disk, the trace
-   * ends and `onFailed` is called; the node goes on.
+   * Opens or creates the file for appending. After a write error, such as a full disk, tracing
+   * stops and `onFailed` is called. The node keeps running.
    */
   constructor(path: string, onFailed: (error: unknown) => void) {
     this.#onFailed = onFailed;
@@ -32,7 +30,7 @@ export class TraceFile implements Disposable {
     Deno.unrefTimer(Number(this.#timer));
   }
 
-  /** Adds a line, given without its line break. */
+  /** Appends a line. `line` must not include a line ending. */
   write(line: string): void {
     if (this.#hasFailed) return;
     this.#lines.push(line);
@@ -40,7 +38,6 @@ export class TraceFile implements Disposable {
     if (this.#length >= gatherBytesMax) this.flush();
   }
 
-  /** Writes what was gathered. */
   flush(): void {
     if (this.#lines.length === 0) return;
     const bytes = this.#encoder.encode(this.#lines.join("\n") + "\n");
@@ -54,7 +51,6 @@ export class TraceFile implements Disposable {
     }
   }
 
-  /** Writes what was gathered, and closes the file. */
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
     this.flush();

@@ -1,5 +1,5 @@
 /**
- * Tells a service manager again and again that a node works: one that does not is started again.
+ * Pings the service manager while a node is healthy, so that it restarts an unhealthy one.
  *
  * @module
  */
@@ -8,13 +8,14 @@ import type { RunningNode } from "../../broker/mod.ts";
 import { allIsWell, liveness } from "../../http/health/readiness.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-/** Whom to tell, and how often. */
 export interface Watchdog {
   readonly everyMs: number;
   readonly tell: () => void;
 }
 
-/** Looks after a node until it fails or `ended`. */
+/**
+ * Pings the watchdog after each passing liveness check, until the node fails or `ended` is aborted.
+ */
 export async function lookAfter(
   node: RunningNode,
   { everyMs, tell }: Watchdog,
