@@ -1,5 +1,5 @@
 /**
- * What a command tells in the end: text for people, or JSON for programs.
+ * The final output of a command, as text or JSON.
  *
  * @module
  */
@@ -8,36 +8,35 @@ import { ExitCode } from "./exit_codes.ts";
 import { safeLine } from "./safe_text.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** The answer of a command. */
 export interface Answer {
-  /** With `--json`: an object, or several, one a line. */
+  /** The output with `--json`: one object per line. */
   readonly json: object | readonly object[];
-  /** Without: a line, or several. */
+  /** The output without `--json`. */
   readonly text: string | readonly string[];
-  /** Remarks on stderr, with and without `--json`; an `undefined` is left out. */
+  /** Notes for stderr in both formats. `undefined` items are skipped. */
   readonly notes?: readonly (string | undefined)[];
-  /** Remarks on stderr that programs do not get. */
+  /** Notes for stderr that are omitted with `--json`. */
   readonly textNotes?: readonly (string | undefined)[];
-  /** 0 where it is left out. */
+  /** Defaults to 0. */
   readonly exitCode?: ExitCode;
 }
 
 const encoder = new TextEncoder();
 
-/** A line of JSON in bytes, for commands that print more of them than one `Answer` holds. */
+/** Encodes one JSON line, for commands that stream more output than an `Answer` can hold. */
 export function jsonLine(object: object): Uint8Array {
   return encoder.encode(safeLine(JSON.stringify(object)) + "\n");
 }
 
-/** Writes an answer. */
+/** Prints a command's output and returns its exit code. */
 export function tell(answer: Answer, asJson: boolean, { stdout, stderr }: Terminal): ExitCode {
   const { json, text, notes = [], textNotes = [], exitCode = ExitCode.ok } = answer;
   const lines = asJson ? [json].flat().map((object) => JSON.stringify(object)) : [text].flat();
   try {
-    // At once, as there may be very many.
+    // Use a single write, because there may be many lines.
     if (lines.length > 0) stdout.text(lines.map((line) => safeLine(line) + "\n").join(""));
   } catch (error) {
-    // A closed pipe alone is no failure, but it must not hide one: `flowmq verify | head -1`.
+    // A closed pipe is not a failure, but it must not hide one: `flowmq verify | head -1`.
     if (!(error instanceof Deno.errors.BrokenPipe) || exitCode === ExitCode.ok) throw error;
   }
   for (const note of asJson ? notes : [...notes, ...textNotes]) {

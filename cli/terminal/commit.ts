@@ -1,28 +1,31 @@
 /**
- * Which commit this program was made from.
+ * Finds the commit from which this program was built.
  *
  * @module
  */
 
-/** `git archive` writes the commit here (`.gitattributes`), and `deno task compile` does the same. */
+/** Replaced with the commit by `git archive` (`.gitattributes`) and by `deno task compile`. */
 const written = "$Format:%h$";
 
-/** The commit in short, with `-dirty` behind it where files were changed; `undefined` if nobody knows. */
+/**
+ * Returns the short commit hash, with `-dirty` if files were modified, or `undefined` if it is
+ * unknown.
+ */
 export function findCommit(): string | undefined {
   if (!written.startsWith("$")) return written;
   const root = new URL("../..", import.meta.url);
-  // Do not ask for the permission: this is not worth a question.
+  // Do not prompt for a permission just for this.
   if (root.protocol !== "file:" || !mayRunGit()) return undefined;
   try {
     const { success, stdout } = new Deno.Command("git", {
-      // Without the first, git would look for a repository in the directories above.
+      // Without --git-dir, git would search the parent directories for a repository.
       args: ["--git-dir=.git", "--work-tree=.", "describe", "--always", "--dirty", "--exclude=*"],
       cwd: root,
       stderr: "null",
     }).outputSync();
     return success ? new TextDecoder().decode(stdout).trim() : undefined;
   } catch {
-    // There is no git here, or no such directory.
+    // git is not installed, or the directory does not exist.
     return undefined;
   }
 }

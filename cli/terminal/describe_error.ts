@@ -1,5 +1,5 @@
 /**
- * Any error as one line for a person and an exit code for a script.
+ * Converts any error to a one-line message and an exit code.
  *
  * @module
  */
@@ -26,14 +26,15 @@ import {
 import { ExitCode } from "./exit_codes.ts";
 import { CommandError } from "./failures.ts";
 
-/** What a person and a script are told. */
 export interface ErrorDescription {
-  /** One line: what, with which value, what to do. */
+  /** One line with the problem, the value and the fix. */
   readonly line: string;
   readonly exitCode: ExitCode;
 }
 
-/** The exit code for each error of a cluster that is no failure, and what to do if its message does not say it. */
+/**
+ * Exit codes by error code, with advice if the error's message has none. Other errors exit with 1.
+ */
 const endings: Readonly<Record<number, readonly [exitCode: ExitCode, advice?: string]>> = {
   [ErrorCode.notLeader]: [ExitCode.unreachable],
   [ErrorCode.noLeader]: [ExitCode.unreachable],
@@ -119,7 +120,7 @@ function describeStorageError(error: Error): string | undefined {
         return `data directory ${path} belongs to another cluster (${found}, not ${expected}): ` +
           "start with the --node and --cluster it was made with, or choose another with --data";
       case "nodeId":
-        // A node has no number before the cluster has given it one.
+        // A node's ID is 0 until the cluster assigns one.
         if (found === "0") {
           return `data directory ${path} belongs to a node that was about to join a cluster: start it with --join, ` +
             "or choose another directory with --data";
@@ -154,7 +155,7 @@ function describeStorageError(error: Error): string | undefined {
   if (error instanceof CorruptRecordError || error instanceof CorruptFileError) {
     return `${lowerFirst(error.message)}; nothing was changed: restore the directory from a copy`;
   }
-  // It may come from another thread, as a plain error of that name.
+  // Matched by name, because an error from another thread arrives as a plain `Error`.
   if (error.name === "LaterVersionError") return lowerFirst(error.message);
   if (error instanceof DiskFullError) {
     return `${lowerFirst(error.message)}: make room on the disk and start the node again`;
@@ -173,23 +174,26 @@ function describeSystemError(error: Error): ErrorDescription | undefined {
   if (error instanceof Deno.errors.PermissionDenied && !/^permission denied/.test(message)) {
     return { line: `${message}: no permission`, exitCode: ExitCode.failed };
   }
-  // A full disk, a directory where a file should be: what the system refuses is no bug.
+  // OS errors, such as a full disk or a directory in place of a file, are not bugs.
   if (error instanceof Deno.errors.NotFound || /\(os error \d+\)/.test(message)) {
     return { line: message, exitCode: ExitCode.failed };
   }
   return undefined;
 }
 
-/** An argument that the client refuses, such as a key that is too long. Other such errors are bugs. */
+/**
+ * Recognizes arguments that the client rejects, such as an overlong key. Other range and type
+ * errors are bugs.
+ */
 function describeArgumentError(error: Error): ErrorDescription | undefined {
   if (!(error instanceof RangeError || error instanceof TypeError)) return undefined;
-  // Errors of the language itself, such as "Cannot read properties of undefined", have other verbs.
+  // The engine's own errors, such as "Cannot read properties of undefined", use other verbs.
   return /^Cannot (bring|consume|make|open|publish) |: of what was given, /.test(error.message)
     ? { line: lowerFirst(error.message), exitCode: ExitCode.usage }
     : undefined;
 }
 
-/** What the runtime was doing with a file, where "open" would not say it. */
+/** The verb for each file operation that "open" does not describe. */
 const callVerbs: Readonly<Record<string, string>> = {
   readfile: "read",
   readdir: "read",
@@ -200,8 +204,8 @@ const callVerbs: Readonly<Record<string, string>> = {
 };
 
 /**
- * Names a file once. The runtime says `no such file or directory (os error 2): readfile 'mail.txt'`, often behind
- * words that name the file already.
+ * Rewrites an OS error so that it names the file once. The runtime reports `no such file or
+ * directory (os error 2): readfile 'mail.txt'`, often after text that already names the file.
  *
  * @example
  * ```ts
@@ -220,19 +224,21 @@ export function nameFileOnce(line: string): string {
   return start + lowerFirst(reason!) + rest;
 }
 
-/** Describes whatever a command threw. */
+/** Describes any error that a command throws. */
 export function describeError(error: unknown): ErrorDescription {
   const description = describe(error);
   return { ...description, line: description.line.replaceAll(/\s*\n\s*/g, " ").trim() };
 }
 
-/** Says why a file cannot be used, for a line that names the file itself. */
+/**
+ * Returns the reason for a file error without the path, for messages that already name the file.
+ */
 export function fileFailure(error: unknown): string {
   return describeError(error).line.replace(/ \(os error.*/s, "");
 }
 
 function describe(error: unknown): ErrorDescription {
-  // The first error matters. Another one while tidying up only follows from it.
+  // Report the original error. An error during cleanup is only a consequence of it.
   if (error instanceof SuppressedError) return describe(error.suppressed);
   if (error instanceof CommandError) return { line: error.message, exitCode: error.exitCode };
   if (error instanceof FlowMQError) return describeClientError(error);
@@ -249,7 +255,7 @@ function describe(error: unknown): ErrorDescription {
   };
 }
 
-/** A sentence as the continuation of `flowmq: `; an abbreviation such as `TLS` keeps its capitals. */
+/** Lowercases the first letter to follow `flowmq: `. Acronyms such as `TLS` are kept. */
 function lowerFirst(text: string): string {
   return /^[A-Z][a-z' ]/.test(text) ? text[0]!.toLowerCase() + text.slice(1) : text;
 }

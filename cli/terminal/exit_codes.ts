@@ -1,10 +1,9 @@
 /**
- * What a command's exit code says. Scripts depend on the numbers: they never change their meaning.
+ * The exit codes of commands. Scripts depend on them, so their meanings never change.
  *
  * @module
  */
 
-/** The exit codes by name. */
 export const ExitCode = {
   ok: 0,
   failed: 1,
@@ -15,12 +14,12 @@ export const ExitCode = {
   dataDirectory: 6,
   addressInUse: 7,
   nothingCame: 8,
-  /** As shells say it for Ctrl-C: 128 and the number of the signal, 2. */
+  /** The shell convention for Ctrl-C: 128 plus the number of SIGINT. */
   interrupted: 130,
 } as const;
 export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
 
-/** What the help says about each exit code. */
+/** The help text of each exit code. */
 export const exitCodeMeanings: Readonly<Record<ExitCode, string>> = {
   [ExitCode.ok]: "Done.",
   [ExitCode.failed]:

@@ -1,22 +1,22 @@
 /**
- * Figures and tables for people.
+ * Formats numbers and tables for display.
  *
  * @module
  */
 
 import { safeLine, withoutColors } from "./safe_text.ts";
 
-/** Writes a count with its digits in groups of three. */
+/** Formats a count with thousands separators. */
 export function formatCount(count: number): string {
   return Math.round(count).toString().replace(/\B(?=(\d{3})+$)/g, ",");
 }
 
-/** Writes a count with its noun: `1 node`, `3 nodes`, or with a plural of its own. */
+/** Formats a count with its noun: `1 node`, `3 nodes`. Pass `many` for an irregular plural. */
 export function formatMany(count: number, one: string, many = one + "s"): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;
 }
 
-/** Writes a number of bytes with three digits and a binary unit. */
+/** Formats a size with three digits and a binary unit. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
   let unit = "B";
@@ -28,7 +28,7 @@ export function formatBytes(bytes: number): string {
   return `${unit === "B" ? value : threeDigits(value)} ${unit}`;
 }
 
-/** Writes a time span with three digits and a fitting unit. */
+/** Formats a duration with three digits and a suitable unit. */
 export function formatMs(ms: number): string {
   if (ms < 999.5) return `${threeDigits(ms)} ms`;
   if (ms < 59_950) return `${threeDigits(ms / 1_000)} s`;
@@ -40,49 +40,48 @@ export function formatMs(ms: number): string {
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-/** Writes a rate, with one decimal where it is small. */
+/** Formats a rate, with one decimal if it is below 100. */
 export function formatRate(rate: number): string {
   if (rate >= 100) return formatCount(Math.round(rate));
   return rate === 0 ? "0" : rate < 0.05 ? "<0.1" : rate.toFixed(1);
 }
 
-/** Three significant digits, but never fewer than the whole part and never more than two decimals. */
+/** Three significant digits, but always the full integer part and at most two decimals. */
 function threeDigits(value: number): string {
   return value >= 99.95 ? value.toFixed(0) : value >= 9.995 ? value.toFixed(1) : value.toFixed(2);
 }
 
-/** A column of a table. */
 export interface Column {
   readonly title: string;
-  /** Where the cells stand: on the left, if it is not said. */
+  /** Defaults to left. */
   readonly align?: "left" | "right";
 }
 
-/** Columns of numbers. */
+/** Creates right-aligned columns, for numbers. */
 export function right(...titles: string[]): Column[] {
   return titles.map((title) => ({ title, align: "right" }));
 }
 
-/** Letters that take two columns. */
+/** Double-width characters. */
 const wideLetters =
   /(?![\uff61-\uffdc])[\p{Script=Han}\p{Script=Hangul}\p{Script=Hiragana}\p{Script=Katakana}\p{Emoji_Presentation}\u3000-\u303e\uff01-\uffe6]/gu;
 
-/** Counts the columns that a text takes, without its colour marks. */
+/** Returns the display width of text, ignoring color marks. */
 export function visibleLength(text: string): number {
   if (/^[ -~]*$/.test(text)) return text.length;
   const letters = withoutColors(text).replaceAll(/[\p{Mn}\p{Me}\u200c\u200d]/gu, "");
   return [...letters].length + (letters.match(wideLetters)?.length ?? 0);
 }
 
-/** Fills a text up with blanks to a number of columns. */
+/** Pads text with spaces to a display width. */
 export function pad(text: string, width: number, align: "left" | "right" = "left"): string {
   const space = " ".repeat(Math.max(0, width - visibleLength(text)));
   return align === "right" ? space + text : text + space;
 }
 
 /**
- * Lays a table out: every column as wide as its widest cell, two spaces between. Cells may hold colour
- * marks, and a line end in a cell begins no row.
+ * Formats a table. Each column is as wide as its widest cell, with two spaces between columns.
+ * Cells may contain color marks, and newlines in cells are escaped.
  *
  * @example
  * ```ts
@@ -118,7 +117,7 @@ export function formatTable(
   ];
 }
 
-/** Breaks text into lines of a width, at spaces. */
+/** Wraps text at spaces. */
 export function wrap(text: string, width: number): string[] {
   const lines: string[] = [];
   for (const paragraph of text.split("\n")) {
@@ -136,7 +135,7 @@ export function wrap(text: string, width: number): string[] {
   return lines;
 }
 
-/** Text from outside on one line, which is cut with an ellipsis if it takes more columns. */
+/** Makes untrusted text a safe single line, truncated with an ellipsis to `columns`. */
 export function oneLine(text: string, columns: number): string {
   const line = safeLine(text.replaceAll(/[\r\n\t]+/g, " "));
   if (visibleLength(line) <= columns) return line;

@@ -1,5 +1,5 @@
 /**
- * Lines of a byte stream, as bytes: text that is not UTF-8 passes unharmed.
+ * Splits a byte stream into lines without decoding it, so that non-UTF-8 data is preserved.
  *
  * @module
  */
@@ -9,10 +9,10 @@ import { DelimiterStream } from "npm:deno-std@1.4.0/streams/mod.js";
 const newline = 10;
 const carriageReturn = 13;
 
-/** A line is longer than any message may be. */
+/** A line exceeds the maximum message size. */
 export class LineTooLongError extends Error {
   override readonly name = "LineTooLongError";
-  /** Counted from 1. */
+  /** Starts at 1. */
   readonly lineNumber: number;
 
   constructor(lineNumber: number, bytesMax: number) {
@@ -21,11 +21,11 @@ export class LineTooLongError extends Error {
   }
 }
 
-/** Passes chunks on, counts line ends, and ends before a line that is too long. */
+/** Passes chunks through, counts newlines, and ends the stream before an overlong line. */
 class LineGuard extends TransformStream<Uint8Array, Uint8Array> {
-  /** Line ends in what has passed. */
+  /** The number of newlines passed through. */
   ends = 0;
-  /** Why not all has passed. */
+  /** Set if the stream was ended early. */
   error: LineTooLongError | undefined;
 
   constructor(bytesMax: number) {
@@ -53,8 +53,8 @@ class LineGuard extends TransformStream<Uint8Array, Uint8Array> {
 }
 
 /**
- * Splits a stream into lines, which end with `\n` or `\r\n`. The last one needs no end. Behind
- * the lines before it, one that is longer than `lineBytesMax` throws a {@linkcode LineTooLongError}.
+ * Splits a stream at `\n` or `\r\n`. The last line needs no terminator. A line longer than
+ * `lineBytesMax` throws a {@linkcode LineTooLongError} after the preceding lines are yielded.
  *
  * @example
  * ```ts
@@ -75,7 +75,7 @@ export async function* readLines(
   const guard = new LineGuard(lineBytesMax);
   let number = 0;
   for await (const line of stream.pipeThrough(guard).pipeThrough(splitter)) {
-    // Behind the last line end the splitter always has one more piece, which may be empty, or cut off.
+    // The splitter always emits a piece after the last newline, which may be empty or truncated.
     number++;
     if (number <= guard.ends || line.length > 0 && guard.error === undefined) {
       yield withoutReturn(line);

@@ -1,12 +1,11 @@
 /**
- * A terminal for tests: what a command reads is given, what it writes is kept.
+ * An in-memory terminal for tests, with preset input and captured output.
  *
  * @module
  */
 
 import { type Sink, StreamOutput, type Terminal } from "./terminal.ts";
 
-/** An output that keeps what is written. */
 export class MemoryOutput extends StreamOutput {
   readonly #sink: MemorySink;
 
@@ -20,22 +19,20 @@ export class MemoryOutput extends StreamOutput {
     return 100;
   }
 
-  /** Whether its reader has closed the pipe, as `head` does. */
+  /** Simulates a reader that has closed the pipe, as `head` does. */
   set isClosed(isClosed: boolean) {
     this.#sink.isClosed = isClosed;
   }
 
-  /** All that was written. */
   get bytes(): Uint8Array {
     return Uint8Array.from(this.#sink.chunks.flatMap((chunk) => [...chunk]));
   }
 
-  /** All that was written, as text. */
+  /** All output as text. */
   get all(): string {
     return this.#sink.chunks.map((chunk) => new TextDecoder().decode(chunk)).join("");
   }
 
-  /** The lines that were written. */
   get lines(): string[] {
     const lines = this.all.split("\n");
     if (lines.at(-1) === "") lines.pop();
@@ -43,7 +40,6 @@ export class MemoryOutput extends StreamOutput {
   }
 }
 
-/** Keeps what is written. */
 class MemorySink implements Sink {
   readonly #isTerminal: boolean;
   readonly chunks: Uint8Array[] = [];
@@ -113,7 +109,7 @@ export class MemoryTerminal implements Terminal {
     return () => {};
   }
 
-  /** Does what Ctrl-C does. */
+  /** Simulates Ctrl-C. */
   interrupt(): void {
     this.#controller.abort(new DOMException("Interrupted", "AbortError"));
   }

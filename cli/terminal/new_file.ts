@@ -1,5 +1,5 @@
 /**
- * Files that a command writes for its user: exports and backups.
+ * Writes the output files of commands, such as exports and backups.
  *
  * @module
  */
@@ -10,8 +10,8 @@ import { dirname, exists } from "./paths.ts";
 import { type Output, StreamOutput, type Terminal } from "./terminal.ts";
 
 /**
- * Writes a file that only its owner can read, and that is not there yet. It gets its name when all of it is on the disk:
- * until then the name ends in `.unfinished`. If anything fails, there is no file.
+ * Creates a new file that only its owner can read. The file has the suffix `.unfinished` until it
+ * is complete and synced. On failure, no file is left.
  */
 export async function writeNewFile<T>(
   path: string,
@@ -19,13 +19,14 @@ export async function writeNewFile<T>(
   write: (output: Output) => Promise<T>,
 ): Promise<T> {
   if (exists(path)) throw isThere(path);
-  // SIGHUP would end the process without cleanup. Now a lost terminal interrupts it, and under nohup it continues.
+  // By default SIGHUP would kill the process without cleanup. With a listener, losing the terminal
+  // interrupts the command, and under nohup it continues.
   using _hangup = { [Symbol.dispose]: terminal.onReload(() => {}) };
   const unfinished = `${path}.unfinished`;
   const opened = open(unfinished);
   try {
     const result = await writeAndSync(opened, write);
-    // Another command may have been quicker.
+    // Another command may have created the file in the meantime.
     if (exists(path)) throw isThere(path);
     Deno.renameSync(unfinished, path);
     await denoFileSystem().syncDirectory(dirname(path));

@@ -1,6 +1,6 @@
 /**
- * Paths of this machine. Deno takes up to 20 ms and 8 MB to load `node:fs` and `node:path`, which every command would
- * pay for.
+ * Path helpers that avoid `node:fs` and `node:path`. Loading those takes Deno up to 20 ms and 8 MB,
+ * which every command would pay.
  *
  * @module
  */
@@ -12,13 +12,12 @@ import { resolve as windowsResolve } from "npm:deno-std@1.4.0/path/windows/resol
 
 const isWindows = Deno.build.os === "windows";
 
-/** The directory that a path is in. */
 export const dirname: (path: string) => string = isWindows ? windowsDirname : posixDirname;
 
-/** The whole path of the last one, which may begin where those before it are, or in the current directory. */
+/** Resolves path segments to an absolute path, starting from the working directory. */
 export const resolve: (...paths: string[]) => string = isWindows ? windowsResolve : posixResolve;
 
-/** Whether there is a file or a directory that this user may know of. */
+/** Whether the path exists and this user can stat it. */
 export function exists(path: string): boolean {
   try {
     Deno.statSync(path);

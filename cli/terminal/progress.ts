@@ -1,5 +1,5 @@
 /**
- * One line on a terminal that says how far the work is, written over again and again.
+ * A progress line that is updated in place.
  *
  * @module
  */
@@ -7,10 +7,10 @@
 import { oneLine } from "./format.ts";
 import type { Output } from "./terminal.ts";
 
-/** How often the line changes, in milliseconds. */
+/** The minimum time between updates. */
 const intervalMs = 100;
 
-/** The line. It does nothing where the output is no terminal. */
+/** Does nothing if the output is not a terminal. */
 export class ProgressLine implements Disposable {
   readonly #output: Output;
   readonly #now: () => number;
@@ -22,18 +22,18 @@ export class ProgressLine implements Disposable {
     this.#now = now;
   }
 
-  /** Shows a new text, unless the line has changed a moment ago: then `text` is not called. */
+  /** Updates the line. Updates are throttled, and `text` is not called for a skipped one. */
   update(text: () => string): void {
     if (!this.#output.isTerminal) return;
     const now = this.#now();
     if (now - this.#shownAt < intervalMs) return;
     this.#shownAt = now;
     this.#shown = true;
-    // A line that is wider than the terminal would leave parts behind when it is written over.
+    // A line wider than the terminal would wrap, and leave remnants when it is overwritten.
     this.#output.rewrite(oneLine(text(), this.#output.columns - 1));
   }
 
-  /** Removes the line, so that something else can be written. */
+  /** Erases the line before other output is written. */
   clear(): void {
     if (!this.#shown) return;
     this.#shown = false;

@@ -1,40 +1,44 @@
 /**
- * Text from outside that does no harm where people read it.
+ * Escapes untrusted text for display.
  *
- * A client's name, a key or a body may hold escape sequences that move the cursor, line ends that fake a row of
- * a table or a line of the log, marks that turn the direction of the text, or letters that nobody sees. Everything
- * that a command or a node writes for people goes through this file: see `StreamOutput` and `formatTable()`.
+ * A client name, key or body may contain escape sequences that move the cursor, newlines that forge
+ * a table row or a log line, bidirectional overrides, or invisible characters. All human-readable
+ * output of commands and nodes passes through this module: see `StreamOutput` and `formatTable()`.
  *
  * @module
  */
 
-/** Begins the colour marks of this process. Nobody can put it into a text, as nobody knows it. */
+/** The prefix of this process's color marks. It is random, so untrusted text cannot forge one. */
 const secret = `\x1b${crypto.randomUUID()}:`;
 
-/** Marks that a colour, or bold letters, begin or end here. `code` is that of the escape sequence. */
+/** Returns a mark that starts or ends a color or style. `code` is the ANSI code. */
 export function colorMark(code: number): string {
   return `${secret}${code}m`;
 }
 
 const colorMarks = new RegExp(`${secret}(\\d+)m`, "g");
 
-/** Makes escape sequences of the colour marks: the last step, when all else is safe. */
+/** Converts color marks to escape sequences. Must run last, after all other text is escaped. */
 export function drawColors(text: string): string {
   return text.replaceAll(colorMarks, "\x1b[$1m");
 }
 
-/** Removes the colour marks. */
 export function withoutColors(text: string): string {
   return text.replaceAll(colorMarks, "");
 }
 
-/** Control characters, line ends of all kinds, halves of characters, and what is not seen or turns the text. */
+/**
+ * Control characters, line separators, lone surrogates, and invisible or bidirectional characters.
+ */
 const unsafe = /[\p{Cc}\p{Zl}\p{Zp}\p{Cs}\p{Default_Ignorable_Code_Point}\ufff9-\ufffb]/u.source;
 
-/** Some letters have marks above and below. Endless ones cover the lines around. */
+/** Combining marks beyond the sixth in a row, which would draw over adjacent lines. */
 const endlessMarks = /(?<=\p{M}{6})\p{M}/u.source;
 
-/** Unseen characters where people need them: in emoji, and between letters from Arabic to Sinhala. */
+/**
+ * Legitimate invisible characters: in emoji, and between letters of the scripts from Arabic to
+ * Sinhala.
+ */
 const needed = [
   /(?<=\p{Extended_Pictographic})[\ufe0e\ufe0f]/u,
   /\ufe0f(?=\u20e3)/u,
@@ -42,7 +46,7 @@ const needed = [
   /(?<=[\u0600-\u0dff])[\u200c\u200d](?=[\u0600-\u0dff])/u,
 ].map(({ source }) => source);
 
-/** Finds what has to be shown in other letters; its first group is what may stay. */
+/** Builds a pattern that matches unsafe text. Its first group captures text that is kept. */
 function finder(...kept: string[]): RegExp {
   const stays = [`${secret}\\d+m`, ...kept, ...needed].join("|");
   return new RegExp(`(${stays})|${unsafe}|${endlessMarks}`, "gu");
@@ -52,7 +56,8 @@ const inText = finder("\\r\\n", "[\\n\\t]");
 const inLine = finder();
 
 /**
- * Writes what could do harm as JSON does, so that JSON text keeps its meaning. Line ends and tabs stay.
+ * Escapes unsafe characters in JSON style, so that JSON text keeps its meaning. Newlines and tabs
+ * are kept.
  *
  * @example
  * ```ts
@@ -65,9 +70,9 @@ export function safeText(text: string): string {
   return text.replaceAll(inText, shown);
 }
 
-/** As {@linkcode safeText}, but line ends and tabs are replaced, too. */
+/** Like {@linkcode safeText}, but also escapes newlines and tabs. */
 export function safeLine(text: string): string {
-  // Most lines have nothing else, and `flowmq sub --json` writes many.
+  // Fast path for printable ASCII: `flowmq sub --json` writes many such lines.
   return /^[ -~]*$/.test(text) ? text : text.replaceAll(inLine, shown);
 }
 
@@ -77,7 +82,7 @@ function shown(match: string, kept: string | undefined): string {
   if (kept !== undefined) return kept;
   const short = shortForms[match];
   if (short !== undefined) return short;
-  // Beyond U+FFFF there are two, as in JSON.
+  // Characters above U+FFFF become a surrogate pair, as in JSON.
   const units = Array.from({ length: match.length }, (_, i) => match.charCodeAt(i));
   return units.map((unit) => `\\u${unit.toString(16).padStart(4, "0")}`).join("");
 }

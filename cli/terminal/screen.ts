@@ -1,6 +1,6 @@
 /**
- * The whole terminal as a screen, for commands that people watch. It takes the place of what was there, and gives it
- * back in the end, whatever happens.
+ * A full-screen terminal display for interactive commands. It uses the alternate screen, and always
+ * restores the terminal afterward.
  *
  * @module
  */
@@ -8,45 +8,46 @@
 import type { ReadStream } from "node:tty";
 import { drawColors, safeLine } from "./safe_text.ts";
 
-/** A key that was pressed. */
+/** A key press. */
 export interface Key {
-  /** What it is called, such as `up`, `return`, `escape` or `ctrl-c`; empty where it has no name. */
+  /** The key's name, such as `up`, `return`, `escape` or `ctrl-c`. Empty if it has none. */
   readonly name: string;
-  /** What it types; empty where it types nothing. */
+  /** The typed text. Empty for a non-printing key. */
   readonly text: string;
 }
 
-/** What happens to a screen. */
 export interface ScreenEvents {
   pressed(key: Key): void;
   resized(): void;
 }
 
-/** See the module comment. */
 export interface Screen {
   readonly columns: number;
   readonly rows: number;
-  /** Shows these lines, and nothing else. Control characters in them are shown as text. */
+  /** Replaces the screen's contents. Control characters are escaped. */
   draw(lines: readonly string[]): void;
-  /** Leaves the terminal as it was. */
+  /** Restores the terminal. */
   close(): void;
 }
 
-/** Goes to the other screen of the terminal, hides the cursor, and cuts lines off that are too long. */
+/** Switches to the alternate screen, hides the cursor and disables line wrapping. */
 const BEGIN = "\x1b[?1049h\x1b[?25l\x1b[?7l";
 const END = "\x1b[?7h\x1b[?25h\x1b[?1049l";
 
-/** The terminal waits with showing anything until it has all lines. Those that cannot take no notice. */
+/**
+ * Synchronized output: the terminal renders only complete frames. Terminals without support ignore
+ * it.
+ */
 const HOLD = "\x1b[?2026h";
 const SHOW = "\x1b[?2026l";
 
-/** Writes lines from the top, and clears the rest of each and all below. */
+/** Returns a frame that draws the lines from the top and clears the rest of the screen. */
 export function frameOf(lines: readonly string[]): string {
   const drawn = lines.map((line) => `${drawColors(safeLine(line))}\x1b[K`);
   return `${HOLD}\x1b[H${drawn.join("\r\n")}\x1b[J${SHOW}`;
 }
 
-/** The key of an event of Node.js. */
+/** Converts a Node.js keypress event. */
 export function keyOf(
   typed: string | undefined,
   { name = "", ctrl = false, meta = false }: { name?: string; ctrl?: boolean; meta?: boolean },
@@ -55,7 +56,7 @@ export function keyOf(
   return { name: ctrl ? `ctrl-${name}` : name, text: isText ? typed : "" };
 }
 
-/** Takes the terminal of this process over. */
+/** Takes over this process's terminal. */
 export async function openScreen(events: ScreenEvents): Promise<Screen> {
   const [{ emitKeypressEvents }, { default: process }] = await Promise.all([
     import("node:readline"),
@@ -83,7 +84,7 @@ export async function openScreen(events: ScreenEvents): Promise<Screen> {
     stdin.pause();
     write(END);
   };
-  // A second Ctrl-C ends the process at once.
+  // A second Ctrl-C exits the process immediately, so also restore the terminal on unload.
   globalThis.addEventListener("unload", close);
   if (canTellSize) Deno.addSignalListener("SIGWINCH", resized);
   emitKeypressEvents(stdin);

@@ -1,5 +1,5 @@
 /**
- * Sums up the seeds of `flowmq simulate`, while they run and in the end.
+ * Aggregates the seed results of `flowmq simulate`, for progress lines and the final summary.
  *
  * @module
  */
@@ -7,10 +7,9 @@
 import type { SeedReport } from "../../tests/simulation/mod.ts";
 import { formatCount, formatMany } from "./format.ts";
 
-/** How many seeds lie between two pieces of news. */
+/** The number of seeds between two progress reports. */
 const SEEDS_PER_NEWS = 1_000;
 
-/** The sums. */
 export class SeedTotals {
   readonly failed: number[] = [];
   #done = 0;
@@ -34,7 +33,10 @@ export class SeedTotals {
     return `${formatMany(this.#done, "seed")}, ${rate} a second, ${this.failed.length} failed`;
   }
 
-  /** How far the run is, after each thousand seeds. A run that was cut off can go on from there. */
+  /**
+   * Returns a progress report every thousand seeds. An interrupted run can resume from the reported
+   * seed.
+   */
   news(): string | undefined {
     if (this.#done % SEEDS_PER_NEWS !== 0) return undefined;
     return `up to seed ${this.#last}: ${this.progress()}`;

@@ -1,27 +1,25 @@
 /**
- * An async iteration that can be stopped from outside, even while it waits for its next value.
+ * An async iterator that can be stopped externally, even while it awaits the next value.
  *
- * `Promise.race()` with one promise for the stop would keep memory for every value until that promise
- * ends. This keeps none.
+ * Using `Promise.race()` against one stop promise would retain memory for every value until that
+ * promise settles. This class retains none.
  *
  * @module
  */
 
-/** Passes the values of an iterator on until it is stopped. */
 export class Stoppable<T> implements AsyncIterableIterator<T> {
   readonly #iterator: AsyncIterator<T>;
   #stopped = false;
   #wake: ((result: IteratorResult<T>) => void) | undefined;
 
   /**
-   * Stopping does not close `values`: a read that is under way may never end, and its value may be
-   * needed.
+   * Stopping does not close `values`: a pending read may never finish, and its value may be needed.
    */
   constructor(values: AsyncIterable<T>) {
     this.#iterator = values[Symbol.asyncIterator]();
   }
 
-  /** Ends the iteration now. May be called again. */
+  /** Ends the iteration immediately. Idempotent. */
   stop(): void {
     this.#stopped = true;
     this.#wake?.({ done: true, value: undefined });

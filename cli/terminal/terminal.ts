@@ -1,6 +1,6 @@
 /**
- * The world of a command: its streams, its environment, and Ctrl-C. Commands get it as an argument, so
- * that tests can play the terminal.
+ * A command's I/O: its streams, environment and signals. Commands receive it as an argument, so
+ * that tests can substitute it.
  *
  * @module
  */
@@ -9,7 +9,10 @@ import { colorMark, drawColors, safeLine, safeText } from "./safe_text.ts";
 import { openScreen, type Screen, type ScreenEvents } from "./screen.ts";
 import { sleep } from "./waiting.ts";
 
-/** Colours text for a terminal, and leaves it as it is elsewhere. Only an {@linkcode Output} can write it. */
+/**
+ * Colors text for a terminal, and leaves it unchanged otherwise. The result must be written through
+ * an {@linkcode Output}.
+ */
 export interface Paint {
   bold(text: string): string;
   dim(text: string): string;
@@ -20,46 +23,44 @@ export interface Paint {
 }
 
 /**
- * One of the two streams a command writes to. Control characters could take a terminal over, so they are
- * shown as text. Only bytes that do not go to a terminal pass unchanged.
+ * stdout or stderr. Control characters are escaped, because they could take over a terminal. Only
+ * raw bytes written to a non-terminal pass unchanged.
  */
 export interface Output {
-  /** Whether a person watches it. */
   readonly isTerminal: boolean;
-  /** Columns of the terminal; 100 where there is none. */
+  /** The terminal's width, or 100 if the output is not a terminal. */
   readonly columns: number;
   readonly paint: Paint;
-  /** Writes one line at once; line ends and tabs in the text are shown as `\n` and `\t`. */
+  /** Writes one line synchronously. Newlines and tabs in the text are shown as `\n` and `\t`. */
   line(text: string): void;
-  /** Writes lines at once. */
+  /** Writes multi-line text synchronously. */
   text(text: string): void;
-  /** Replaces the line that the cursor is on: for terminals. */
+  /** Overwrites the current line. For terminals only. */
   rewrite(text: string): void;
-  /** Writes all of the bytes; resolves when the system has taken them. */
+  /** Writes all of the bytes, and resolves when the OS has accepted them. */
   write(bytes: Uint8Array): Promise<void>;
 }
 
-/** The world of a command. */
 export interface Terminal {
   readonly stdin: ReadableStream<Uint8Array>;
   readonly stdinIsTerminal: boolean;
   readonly stdout: Output;
   readonly stderr: Output;
   environment(name: string): string | undefined;
-  /** The names of all variables of the environment. */
+  /** The names of all environment variables. */
   variableNames(): string[];
-  /** Takes the whole terminal; absent where nobody can see it, or press keys. */
+  /** Enters full-screen mode. Absent unless both stdin and stdout are terminals. */
   readonly openScreen?: (events: ScreenEvents) => Promise<Screen>;
   /** Aborted by the first Ctrl-C or SIGTERM. */
   readonly interrupted: AbortSignal;
   /**
-   * Calls back at each SIGHUP, by which services are told to read their files again. If a terminal has gone, that is a
-   * Ctrl-C instead. Returns a function that ends this.
+   * Calls back on each SIGHUP, the conventional reload signal. A SIGHUP caused by a lost terminal
+   * counts as Ctrl-C instead. Returns a function that removes the listener.
    */
   onReload(callback: () => void): () => void;
   /**
-   * From now on Ctrl-C and SIGTERM end the process at once. For work that keeps the thread too busy to notice
-   * them, and leaves nothing to tidy up.
+   * Makes Ctrl-C and SIGTERM kill the process immediately. For work that blocks the event loop and
+   * needs no cleanup.
    */
   endWhenInterrupted(): void;
 }
@@ -73,7 +74,7 @@ const plain: Paint = {
   cyan: (text) => text,
 };
 
-/** The codes of ANSI that begin and end it. */
+/** Returns a function that wraps text in two ANSI codes. */
 function between(begin: number, end: number): (text: string) => string {
   return (text) => colorMark(begin) + text + colorMark(end);
 }
@@ -87,12 +88,11 @@ const colored: Paint = {
   cyan: between(36, 39),
 };
 
-/** Chooses how text is marked up. */
 export function paintFor(colors: boolean): Paint {
   return colors ? colored : plain;
 }
 
-/** Where a stream writes; `Deno.stdout` is one. */
+/** A write target, such as `Deno.stdout`. */
 export interface Sink {
   isTerminal(): boolean;
   write(bytes: Uint8Array): Promise<number>;
@@ -121,7 +121,7 @@ export function ignoringClosedPipe(sink: Sink): Sink {
   };
 }
 
-/** How soon a full pipe is tried again. */
+/** The retry delay for a full pipe. */
 const fullPipeMs = 5;
 
 /** {@linkcode Output} on a stream of the process. */
@@ -143,7 +143,7 @@ export class StreamOutput implements Output {
     try {
       return Deno.consoleSize().columns || 100;
     } catch {
-      return 100; // stdin, stdout and stderr are no terminal after all
+      return 100; // no standard stream is a terminal after all
     }
   }
 
@@ -165,7 +165,7 @@ export class StreamOutput implements Output {
       try {
         done += this.#sink.writeSync(bytes.subarray(done));
       } catch (error) {
-        // The pipe is full, and in non-blocking mode as another program shares it.
+        // The pipe is full, and another program that shares it has made it non-blocking.
         if (!(error instanceof Deno.errors.WouldBlock)) throw error;
       }
     }
@@ -179,7 +179,7 @@ export class StreamOutput implements Output {
       try {
         done += await this.#sink.write(bytes.subarray(done));
       } catch (error) {
-        // As above; its reader may be slow.
+        // As in `#put()`, but sleep, because the reader may be slow.
         if (!(error instanceof Deno.errors.WouldBlock)) throw error;
         await sleep(fullPipeMs);
       }
@@ -187,7 +187,9 @@ export class StreamOutput implements Output {
   }
 }
 
-/** Listens to a signal, if the system has it: on Windows, Deno refuses SIGTERM before 2.8. */
+/**
+ * Adds a signal listener if the platform supports it. On Windows, Deno rejects SIGTERM before 2.8.
+ */
 function listenTo(signal: Deno.Signal, heard: () => void): boolean {
   try {
     Deno.addSignalListener(signal, heard);
@@ -198,8 +200,8 @@ function listenTo(signal: Deno.Signal, heard: () => void): boolean {
 }
 
 /**
- * The terminal of this process. Takes SIGINT and SIGTERM over: the first asks the command to stop,
- * the second stops the process.
+ * Returns this process's terminal. The first SIGINT or SIGTERM interrupts the command, and the
+ * second exits the process.
  */
 export function processTerminal(exitAtOnce: () => void): Terminal {
   const controller = new AbortController();
@@ -236,7 +238,7 @@ export function processTerminal(exitAtOnce: () => void): Terminal {
   };
 }
 
-/** `deno run` may not let this program read the environment: then it is empty. */
+/** Treats the environment as empty if `deno run` has not granted access to it. */
 function withoutPermission<T>(read: () => T, none: T): T {
   try {
     return read();

@@ -1,6 +1,6 @@
 /**
- * Reads text as Windows saves it: UTF-16 becomes UTF-8, and the byte order mark at the beginning is left
- * out. All other bytes pass unchanged.
+ * Reads text files saved on Windows: converts UTF-16 to UTF-8 and strips a leading byte order mark
+ * (BOM). All other bytes pass unchanged.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { concat } from "npm:deno-std@1.4.0/bytes/mod.js";
 import { CommandError } from "./failures.ts";
 
-/** Byte order marks, and the encoding that each stands for. */
+/** The byte order marks and their encodings. */
 const marks = [
   { bytes: [0xef, 0xbb, 0xbf], encoding: "utf-8" },
   { bytes: [0xff, 0xfe], encoding: "utf-16le" },
@@ -19,13 +19,13 @@ function markOf(bytes: Uint8Array) {
   return marks.find((mark) => mark.bytes.every((byte, i) => byte === bytes[i]));
 }
 
-/** Reads a text that is there as a whole. Bytes that are no text become U+FFFD. */
+/** Decodes a complete text. Invalid bytes become U+FFFD. */
 export function decodeText(bytes: Uint8Array): string {
   return new TextDecoder(markOf(bytes)?.encoding).decode(bytes);
 }
 
 /**
- * Reads text, and yields it in UTF-8 as it comes. Refuses UTF-16 that is broken or has no mark.
+ * Streams text as UTF-8. Rejects UTF-16 that is malformed or has no BOM.
  *
  * @example
  * ```ts
@@ -58,7 +58,7 @@ export async function* readText(stream: AsyncIterable<Uint8Array>): AsyncGenerat
   yield convert === undefined ? head : convert();
 }
 
-/** Converts piece by piece; without an argument, at the end. */
+/** Returns a streaming converter. Call it without an argument to flush it. */
 function fromUtf16(encoding: "utf-16le" | "utf-16be"): (bytes?: Uint8Array) => Uint8Array {
   const decoder = new TextDecoder(encoding, { fatal: true });
   const encoder = new TextEncoder();
@@ -76,8 +76,9 @@ function fromUtf16(encoding: "utf-16le" | "utf-16be"): (bytes?: Uint8Array) => U
 }
 
 /**
- * UTF-16 without a mark cannot be cut into lines. With Latin letters every other byte of it is 0, and the bytes
- * between are no control characters. Other bytes are taken as they are: lines need not be text.
+ * Rejects UTF-16 without a BOM, which cannot be split into lines. In Latin text, its bytes
+ * alternate between 0 and a non-control character. Other input is accepted, because lines may be
+ * binary.
  */
 function checkIsNoUtf16(head: Uint8Array): void {
   const isLetter = (byte: number) => byte >= 32 || byte === 9 || byte === 10 || byte === 13;

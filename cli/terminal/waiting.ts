@@ -1,5 +1,5 @@
 /**
- * Waiting in commands: real time, and Ctrl-C is no error but the end of a wait.
+ * Real-time waits for commands. Ctrl-C ends a wait instead of throwing.
  *
  * @module
  */
@@ -21,9 +21,9 @@ export function sleep(ms: number, signal?: AbortSignal): Promise<void> {
 }
 
 /**
- * Waits until a count has reached a goal, or has stood still for too long.
+ * Polls until `count` reaches `goal` or stalls for `stallMs`.
  *
- * @returns The count in the end.
+ * @returns The final count.
  * @throws The signal's reason when it is aborted.
  */
 export async function waitForCount(
@@ -42,10 +42,10 @@ export async function waitForCount(
   }
 }
 
-/** How long work that is under way may still take after Ctrl-C. */
+/** The grace period for in-flight work after Ctrl-C. */
 const graceMs = 2_000;
 
-/** Waits for Ctrl-C, and then as long as work under way may still take. */
+/** Resolves after Ctrl-C and the grace period. */
 export async function interruptGrace(interrupted: AbortSignal): Promise<void> {
   await aborted(interrupted);
   await sleep(graceMs);
