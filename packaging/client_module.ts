@@ -1,8 +1,9 @@
 /**
- * Makes what nodes give out as the client: `http/module/versions.ts`. Prints it as JSON, or keeps it with `--keep`.
+ * Builds the client module that nodes serve (`http/module/versions.ts`). Prints it as JSON, or
+ * saves it as released with `--keep`.
  *
- * Run it without a lock file: its tools are imported by variables, so that nobody downloads them who only runs the
- * program.
+ * Run it without a lock file. Its tools are imported through variables, so that users who only run
+ * the program do not download them.
  *
  * @module
  */
@@ -15,10 +16,12 @@ import { runProgram } from "./run_program.ts";
 
 const tools = { rollup: "npm:rollup@4.53.3", dts: "npm:rollup-plugin-dts@6.3.0" };
 
-/** The modules of released versions, which never change; `SHA256SUMS` there has their sums. */
+/** The immutable modules of released versions, with their checksums in `SHA256SUMS`. */
 export const releasedFolder: string = `${repositoryRoot}http/module/released`;
 
-/** Collects the modules of all released versions, and makes that of this one if it is not among them. */
+/**
+ * Collects the modules of all released versions, and builds the current one if it is unreleased.
+ */
 export async function clientModules(): Promise<ClientModules> {
   const versions: Record<string, ClientModule> = {};
   for (const { name } of exists(releasedFolder) ? Deno.readDirSync(releasedFolder) : []) {
@@ -33,14 +36,14 @@ export async function clientModules(): Promise<ClientModules> {
   return { newest: version, versions };
 }
 
-/** Makes the module of this version: the same bytes wherever that is done. */
+/** Builds the current version's module. The output is reproducible. */
 export async function makeClientModule(): Promise<ClientModule> {
   const [bundle, types] = await Promise.all([
     runProgram(Deno.execPath(), [
       "bundle",
       "--quiet",
       "--platform=deno",
-      // Without names of packages and their places on this machine.
+      // Minifying also removes package names and local paths.
       "--minify",
       "http/module/client.ts",
     ]),
@@ -50,7 +53,10 @@ export async function makeClientModule(): Promise<ClientModule> {
   return { code: head + bundle, types, isReleased: false };
 }
 
-/** Makes the types of the client. `deno bundle --declaration` leaves out what modules import from each other. */
+/**
+ * Bundles the client's type declarations. `deno bundle --declaration` omits types that modules
+ * import from each other.
+ */
 export async function bundleTypes(): Promise<string> {
   const [{ rollup }, { dts }] = await Promise.all([import(tools.rollup), import(tools.dts)]);
   const compilerOptions = { allowImportingTsExtensions: true, skipLibCheck: true, types: [] };
@@ -58,15 +64,15 @@ export async function bundleTypes(): Promise<string> {
     input: `${repositoryRoot}mod.ts`,
     plugins: [dts({ compilerOptions })],
   });
-  // For `await using`. TypeScript knows it only where a project asks for it.
+  // Needed for `await using`, whose types TypeScript loads only on request.
   const banner = '/// <reference lib="esnext.disposable" />';
   return (await types.generate({ banner })).output[0].code;
 }
 
 /**
- * Keeps the module of this version for good.
+ * Saves the current version's module as released.
  *
- * @throws {Error} If there is another one.
+ * @throws {Error} If a different module was already released under this version.
  */
 async function keep(): Promise<void> {
   const { code, types } = await makeClientModule();

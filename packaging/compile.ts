@@ -1,11 +1,11 @@
 /**
- * `deno task compile`: makes the stand-alone executable `dist/flowmq`.
+ * `deno task compile`: builds the standalone executable `dist/flowmq`.
  *
- * The modules are bundled first. Packages that the program takes one function of would be in the executable as a
- * whole otherwise, and each module would be found and read at every start.
+ * The modules are bundled first. Otherwise the executable would contain whole packages for the sake
+ * of one function, and would resolve and load each module at every start.
  *
- * `deno compile` downloads a runtime base from Deno's release server. Where that is out of reach, a
- * script beside the checkout that brings its own base takes the same arguments.
+ * `deno compile` downloads a base runtime from Deno's release server. If that is unreachable, a
+ * script next to the checkout can supply its own base. It takes the same arguments.
  *
  * @module
  */
@@ -19,13 +19,15 @@ import { runProgram } from "./run_program.ts";
 
 const substitute = `${repositoryRoot}../shared/deno-compile/deno-compile`;
 
-/** Modules that threads are started with, by their names beside the program: no import leads there. */
+/**
+ * Worker entry modules, keyed by their file names next to the program. No import refers to them.
+ */
 const workers: Readonly<Record<string, string>> = {
   "shard_worker.ts": "broker/threads/shard_worker.ts",
   "seed_worker.ts": "tests/simulation/seed_worker.ts",
 };
 
-/** Makes one file of each part that is loaded by itself, in a new directory. */
+/** Bundles each separately loaded part into one file, in a new directory. */
 export async function bundle(): Promise<string> {
   const folder = await Deno.makeTempDir({ prefix: "flowmq-bundle-" });
   const entries = ["main.ts", ...Object.values(workers)];
@@ -41,19 +43,19 @@ export async function bundle(): Promise<string> {
   return folder;
 }
 
-/** Parts of the program that are made from other sources, by the texts that they replace: `http/common/packed.ts`. */
+/** The generated parts of the program, keyed by their placeholders. See `http/common/packed.ts`. */
 const PARTS: Readonly<Record<string, string>> = {
   $ClientModules$: "packaging/client_module.ts",
   $Dashboard$: "packaging/dashboard.ts",
 };
 
-/** Makes these parts. */
+/** Builds and compresses the generated parts. */
 export async function packParts(): Promise<Readonly<Record<string, string>>> {
   const parts: Record<string, string> = {};
   for (const [name, script] of Object.entries(PARTS)) {
     const args = ["run", "--quiet", "--allow-all", "--no-lock", script];
     const part = await runProgram(Deno.execPath(), args);
-    // The versions of the client have most in common, and all of them fit into the window.
+    // The client versions are mostly identical, and all fit into the largest compression window.
     const params = { [constants.BROTLI_PARAM_LGWIN]: constants.BROTLI_MAX_WINDOW_BITS };
     parts[name] = brotliCompressSync(part, { params }).toString("base64");
   }
@@ -61,11 +63,11 @@ export async function packParts(): Promise<Readonly<Record<string, string>>> {
 }
 
 /**
- * Writes the parts into the program, the commit where `git archive` would (`cli/terminal/commit.ts`), packages
- * without their place on this machine, and letters outside ASCII as escapes: with a single one in a file, V8 keeps a
- * copy of the whole source, and perhaps two bytes a letter.
+ * Post-processes a bundle. Embeds the generated parts and the commit (`cli/terminal/commit.ts`),
+ * strips local paths from package names, and escapes non-ASCII characters. A single one in a file
+ * makes V8 keep a copy of the whole source, possibly at two bytes per character.
  *
- * @param parts As `packParts()` makes them.
+ * @param parts The result of `packParts()`.
  */
 export async function finish(
   folder: string,
@@ -87,9 +89,9 @@ function escapeOf(unit: string): string {
 }
 
 /**
- * Makes an executable of a bundle.
+ * Compiles a bundle to an executable.
  *
- * @param target What Deno calls the platform, such as `aarch64-apple-darwin`: this machine's where there is none.
+ * @param target The Deno target, such as `aarch64-apple-darwin`. Defaults to this machine's.
  */
 export async function compile(folder: string, output: string, target?: string): Promise<void> {
   const hasSubstitute = exists(substitute);
@@ -100,7 +102,8 @@ export async function compile(folder: string, output: string, target?: string): 
     "--no-check",
     "--allow-all",
     v8Flags,
-    // It would lie among temporary files, where others can write: `docs/design/process.md`.
+    // The cache would be in the temp directory, which other users can write to: see
+    // `docs/design/process.md`.
     "--no-code-cache",
     ...(target === undefined ? [] : [`--target=${target}`]),
     ...Object.keys(workers).map((name) => `--include=${folder}/${name}`),

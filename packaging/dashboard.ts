@@ -1,5 +1,6 @@
 /**
- * Makes the pages of the dashboard from `dashboard/`, for `http/dashboard/files.ts`, and prints them as JSON.
+ * Builds the dashboard's files from `dashboard/` for `http/dashboard/files.ts`, and prints them as
+ * JSON.
  *
  * @module
  */

@@ -1,5 +1,6 @@
 /**
- * The Debian package: the executable as a service, with completion for the shells. It needs `dpkg-deb`.
+ * Builds the Debian package: the executable as a service, with shell completions. Requires
+ * `dpkg-deb`.
  *
  * @module
  */
@@ -11,22 +12,18 @@ import { repositoryRoot } from "../tests/paths.ts";
 import { licences } from "./licences.ts";
 import { runProgram } from "./run_program.ts";
 
-/** What a package is made of. */
 export interface DebianPackage {
   readonly executable: string;
-  /** The version of FlowMQ. */
   readonly version: string;
-  /** What Debian calls the processor. */
+  /** The Debian architecture name. */
   readonly architecture: "amd64" | "arm64";
-  /** A name and an address for mail. */
+  /** A name and an email address. */
   readonly maintainer: string;
-  /** Where the project is, if that is known. */
   readonly homepage?: string | undefined;
-  /** How `dpkg-deb` compresses it. Not every version reads zstd. @default {"xz"} */
+  /** The `dpkg-deb` compression. Not every version can read zstd. @default {"xz"} */
   readonly compression?: "xz" | "none";
 }
 
-/** Makes the package at a path. */
 export async function makeDebianPackage(contents: DebianPackage, output: string): Promise<void> {
   const folder = await Deno.makeTempDir({ prefix: "flowmq-debian-" });
   try {
@@ -39,7 +36,9 @@ export async function makeDebianPackage(contents: DebianPackage, output: string)
 }
 
 async function fill(folder: string, contents: DebianPackage): Promise<void> {
-  /** Whatever the umask is: others must be able to read what is installed. */
+  /**
+   * Sets the mode explicitly, so that installed files are world-readable regardless of the umask.
+   */
   async function put(path: string, bytes: Uint8Array | string, mode = 0o644): Promise<void> {
     const whole = `${folder}/${path}`;
     await Deno.mkdir(whole.replace(/[^/]*$/, ""), { recursive: true, mode: 0o755 });
@@ -84,7 +83,7 @@ async function fill(folder: string, contents: DebianPackage): Promise<void> {
   }
 }
 
-/** The `-1` says that this is the first package of the version. A tilde sorts before the end of a version. */
+/** `-1` is the Debian revision. A tilde makes a prerelease sort before its release. */
 function debianVersion({ version }: DebianPackage): string {
   return `${version.replace("-", "~")}-1`;
 }

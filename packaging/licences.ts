@@ -1,5 +1,5 @@
 /**
- * The licences of what a bundle holds besides our own code.
+ * Collects the licenses of the third-party code in a bundle.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { repositoryRoot } from "../tests/paths.ts";
 import { runProgram } from "./run_program.ts";
 
-/** What `deno info` says. */
+/** The output of `deno info --json`. */
 interface Info {
   readonly modules: readonly { readonly npmPackage?: string }[];
   readonly npmPackages: Readonly<Record<string, Package>>;
@@ -20,10 +20,10 @@ interface Package {
   readonly localPath: string;
 }
 
-/** Made for each platform and loaded by `cbor-x` where it is there: no bundle has it. */
+/** A platform-specific addon that `cbor-x` loads if present. It is never bundled. */
 const native = /^cbor-extract@/;
 
-/** Our licence, and those of the packages that the program imports, and of those that these import. */
+/** Returns our license, followed by those of all direct and transitive dependencies. */
 export async function licences(): Promise<string> {
   const packages = new Map<string, Package>();
   for (const program of ["main.ts", "dashboard/main.tsx"]) {

@@ -1,5 +1,5 @@
 /**
- * `deno task release`: makes all that is published of a version, in `dist/release`.
+ * `deno task release`: builds all release artifacts in `dist/release`.
  *
  * @module
  */
@@ -15,11 +15,10 @@ import { licences } from "./licences.ts";
 import { makeDebianPackage } from "./debian_package.ts";
 import { runProgram } from "./run_program.ts";
 
-/** A platform with an executable of its own. */
 interface Platform {
-  /** What Deno calls it. */
+  /** The Deno target. */
   readonly target: string;
-  /** What Debian calls its processor, if there is a package for it. */
+  /** The Debian architecture, if the platform has a Debian package. */
   readonly debian?: "amd64" | "arm64";
 }
 
@@ -40,7 +39,6 @@ deno task release [flags]
   --keep-client         only write the client module of this version to http/module/released: nodes of all later
                         versions go on giving it out. Commit it before the tag`;
 
-/** What is asked for on the command line. */
 interface Settings {
   readonly names: readonly string[];
   readonly repository: string | undefined;
@@ -79,7 +77,7 @@ function readSettings(args: readonly string[]): Settings {
 
 const release = `${repositoryRoot}dist/release`;
 
-/** Makes the archive of a platform, and its Debian package if it has one. */
+/** Builds a platform's archive, and its Debian package if it has one. */
 async function pack(name: string, modules: string, settings: Settings): Promise<void> {
   const { target, debian } = platforms[name]!;
   const folder = await Deno.makeTempDir({ prefix: `flowmq-${name}-` });
@@ -116,7 +114,7 @@ async function pack(name: string, modules: string, settings: Settings): Promise<
   await Deno.remove(folder, { recursive: true });
 }
 
-/** Writes `install.sh`, which knows where its version is published. */
+/** Writes `install.sh` with this version's download URL filled in. */
 async function writeInstallScript({ repository }: Settings): Promise<void> {
   const text = await Deno.readTextFile(`${repositoryRoot}packaging/install.sh`);
   const released = repository === undefined ? "" : `${repository}/releases/download/v${version}`;
@@ -128,7 +126,7 @@ async function writeInstallScript({ repository }: Settings): Promise<void> {
   );
 }
 
-/** Packs the client and the program for npm, and adds the program as one file that Deno runs from a URL. */
+/** Builds the npm package, and adds the single-file program that Deno can run from a URL. */
 async function packForNpm(): Promise<void> {
   await runProgram(Deno.execPath(), ["run", "-A", "--no-lock", "packaging/npm/build.ts"]);
   await runProgram("npm", ["pack", "./dist/npm", `--pack-destination=${release}`]);

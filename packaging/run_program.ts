@@ -1,5 +1,5 @@
 /**
- * Programs that releases are made with.
+ * Runs external tools for release builds.
  *
  * @module
  */
@@ -7,9 +7,9 @@
 import { repositoryRoot } from "../tests/paths.ts";
 
 /**
- * Runs a program in the checkout, or in another directory, and returns what it prints.
+ * Runs a program, by default in the checkout, and returns its stdout.
  *
- * @throws If it fails: what is wrong is on stderr by then.
+ * @throws If the program fails. Its own error is already on stderr.
  */
 export async function runProgram(
   path: string,
@@ -22,7 +22,7 @@ export async function runProgram(
   return new TextDecoder().decode(stdout);
 }
 
-/** Whether this machine has a program. */
+/** Whether a program is installed. */
 export async function has(program: string): Promise<boolean> {
   try {
     return (await new Deno.Command(program, { args: ["--version"] }).output()).success;

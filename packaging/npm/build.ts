@@ -1,6 +1,6 @@
 /**
- * Makes the npm package in `dist/npm/`: the client with its types, and the program, each in one file that imports
- * nothing. Deno can use both by URL as well.
+ * Builds the npm package in `dist/npm/`: the client with its types, and the program, each as one
+ * self-contained file. Deno can also load both by URL.
  *
  * @module
  */
@@ -10,7 +10,10 @@ import { bundleTypes } from "../client_module.ts";
 import { finish, packParts } from "../compile.ts";
 import { licences } from "../licences.ts";
 
-/** Imported by variables, and without a lock file: otherwise everybody who runs the program would download them. */
+/**
+ * Imported through variables and without a lock file, so that users who only run the program do not
+ * download them.
+ */
 const tools = { rollup: "npm:rollup@4.53.3" };
 
 const folder = `${repositoryRoot}dist/npm`;
@@ -23,21 +26,21 @@ async function bundle(source: string, output: string): Promise<void> {
   if (!success) throw new Error(`deno bundle ${source} failed`);
 }
 
-/** Makes the module that `require()` and Jest load. */
+/** Builds the CommonJS module for `require()` and Jest. */
 async function bundleCommonJs(source: string, output: string): Promise<void> {
   const { rollup } = await import(tools.rollup);
   const modules = await rollup({ input: `${folder}/${source}`, external: /^node:/ });
   await modules.write({
     file: `${folder}/${output}`,
     format: "cjs",
-    // Jest has no import() for such modules.
+    // Jest does not support import() in CommonJS modules.
     dynamicImportInCjs: false,
-    // Nor does its jsdom have these.
+    // Jest's jsdom environment lacks these globals.
     intro: 'const { TextDecoder, TextEncoder } = require("node:util");',
   });
 }
 
-/** Lets the program start its threads from its own file: `program.ts`. */
+/** Makes the program start its worker threads from its own file. See `program.ts`. */
 async function nameThreads(program: string): Promise<void> {
   const text = await Deno.readTextFile(`${folder}/${program}`);
   const named = text.replaceAll(
@@ -57,14 +60,15 @@ const types = await bundleTypes();
 for (const name of ["client.d.ts", "client.d.cts"]) {
   await Deno.writeTextFile(`${folder}/${name}`, types);
 }
-// Deno finds the types of a module from a URL by this line.
+// This directive lets Deno find the types of a module loaded by URL.
 const client = await Deno.readTextFile(`${folder}/client.js`);
 await Deno.writeTextFile(`${folder}/client.js`, `// @ts-self-types="./client.d.ts"\n${client}`);
 
 await Deno.copyFile(`${repositoryRoot}packaging/npm/launcher.js`, `${folder}/launcher.js`);
 await Deno.copyFile(`${repositoryRoot}README.md`, `${folder}/README.md`);
 await Deno.writeTextFile(`${folder}/LICENSE`, await licences());
-// The package.json of the checkout is for those who install from git. npm would warn others of its script.
+// The checkout's package.json is for installs from git. Drop its script, which npm would warn
+// about.
 const text = await Deno.readTextFile(`${repositoryRoot}package.json`);
 const { scripts: _scripts, files: _files, ...manifest } = JSON.parse(
   text.replaceAll("dist/npm/", ""),

@@ -1,10 +1,11 @@
 /**
- * The whole program in one file. Its threads run the same file: behind the `#` of their address is which part they are.
+ * The entry point of the single-file program. Worker threads run the same file, and the URL
+ * fragment selects their role.
  *
  * @module
  */
 
-// In node_modules, Deno cuts that off import.meta.url. Only threads have a location.
+// In node_modules, Deno strips the fragment from import.meta.url. Only workers have a location.
 switch (globalThis.location?.hash) {
   case "#shard_worker.ts":
     await import("../../broker/threads/shard_worker.ts");
