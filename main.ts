@@ -1,5 +1,5 @@
 /**
- * The executable: `flowmq COMMAND …`. Everything it can do is in `cli/`.
+ * Entry point of the `flowmq` executable. The commands are in `cli/`.
  *
  * @module
  */
@@ -8,22 +8,22 @@ import { ExitCode } from "./cli/terminal/exit_codes.ts";
 import { run } from "./cli/run.ts";
 import { processTerminal } from "./cli/terminal/terminal.ts";
 
-/** Messages, logs and secrets that this program writes are for its user alone. */
+/** Makes the files that this process creates (messages, logs, secrets) private to their owner. */
 function keepFilesPrivate(): void {
   if (Deno.build.os === "windows") return;
-  // `deno run` may not permit it, and would stop to ask.
+  // `deno run` may not have granted the permission, and would prompt for it.
   const { state } = Deno.permissions.querySync({ name: "sys", kind: "umask" });
   if (state === "granted") Deno.umask(Deno.umask() | 0o077);
 }
 
-/** Deno has a list of public CAs of its own. A company's CA may be known to this machine only. */
+/** Adds the system trust store to Deno's bundled public CAs, so that corporate CAs are trusted. */
 function trustSystem(): void {
   const name = "DENO_TLS_CA_STORE";
   const { state } = Deno.permissions.querySync({ name: "env", variable: name });
   if (state === "granted" && !Deno.env.has(name)) Deno.env.set(name, "system,mozilla");
 }
 
-/** Carries out the command line, and ends the process. */
+/** Runs the command line and exits the process. */
 export async function main(): Promise<never> {
   keepFilesPrivate();
   trustSystem();

@@ -1,5 +1,5 @@
 /**
- * Commands for tests: run in this process, on terminals in memory, against a node of their own.
+ * Test helpers that run commands in-process, on in-memory terminals, against a dedicated node.
  *
  * @module
  */
@@ -10,14 +10,13 @@ import type { ExitCode } from "./terminal/exit_codes.ts";
 import { MemoryTerminal } from "./terminal/memory_terminal.ts";
 import { run } from "./run.ts";
 
-/** What a command did. */
 export interface Outcome {
   readonly code: ExitCode;
   readonly stdout: string;
   readonly stderr: string[];
 }
 
-/** Runs the program on a terminal of its own. */
+/** Runs a command line and captures its exit code and output. */
 export async function flowmq(
   words: readonly string[],
   terminal = new MemoryTerminal(),
@@ -26,13 +25,13 @@ export async function flowmq(
   return { code, stdout: terminal.stdout.all, stderr: terminal.stderr.lines };
 }
 
-/** Runs a command; one with a blank in a word is given as its words. */
+/** Runs a command. Pass an array if an argument contains a space. */
 export type Call = (
   command: string | readonly string[],
   input?: string | Uint8Array | MemoryTerminal,
 ) => Promise<Outcome>;
 
-/** A node of its own for a test, at `server`; `call` runs a command against it. */
+/** Starts a node for one test. `server` is its address, and `call` runs a command against it. */
 export async function withNode(
   test: (call: Call, server: string) => Promise<void>,
   config: Partial<NodeConfig> = {},
@@ -48,7 +47,7 @@ export async function withNode(
   }, cluster.server());
 }
 
-/** A directory for the time of a test. */
+/** Runs `test` with a temporary directory, and removes the directory afterward. */
 export async function withDirectory(test: (directory: string) => Promise<void>): Promise<void> {
   const directory = await Deno.makeTempDir();
   try {

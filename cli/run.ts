@@ -1,6 +1,6 @@
 /**
- * From the words of the command line to an exit code: finds the command, reads its arguments, runs
- * it, and turns whatever it throws into one line on stderr.
+ * The command dispatcher: finds the command, parses its arguments, runs it, and turns any error
+ * into one line on stderr and an exit code.
  *
  * @module
  */
@@ -23,12 +23,11 @@ import { variableName, withdrawnKeys } from "./flags/variables.ts";
 import { version } from "../broker/common/version.ts";
 import { StderrLogger } from "./node/stderr_logger.ts";
 
-/** What the words call. */
 type Target =
   | { readonly kind: "command"; readonly command: Command; readonly rest: readonly string[] }
   | { readonly kind: "group"; readonly group: string; readonly commands: readonly Command[] };
 
-/** The command with these words, or the group that they name. */
+/** Resolves the leading arguments to a command or a command group. */
 function findTarget(words: readonly string[]): Target {
   for (const length of [3, 2, 1]) {
     const name = words.slice(0, length).join(" ");
@@ -112,8 +111,8 @@ async function dispatch(words: readonly string[], terminal: Terminal): Promise<E
 }
 
 /**
- * Whether the words ask for help. `-h HOST`, which names a server in other tools, is refused: it would show
- * help where somebody wanted an answer.
+ * Whether the arguments request help. Rejects `-h HOST`, which selects a server in other tools,
+ * instead of printing help that the user did not want.
  */
 function asksForHelp(rest: readonly string[], command: Command): boolean {
   const end = rest.indexOf("--");
@@ -129,9 +128,9 @@ function asksForHelp(rest: readonly string[], command: Command): boolean {
 }
 
 /**
- * With a letter wrong in the name of a variable, the default would silently be used.
+ * Warns about misspelled variables, which would otherwise silently leave the default in effect.
  *
- * @param values The flags of the command, if they could be read.
+ * @param values The command's flags, if parsing succeeded.
  */
 function nameMisspeltVariables(terminal: Terminal, values: Arguments<Flags>["flags"] = {}): void {
   const flags = new Set(commands.flatMap(({ flags }) => Object.keys(flags)));
@@ -151,7 +150,10 @@ function warn(terminal: Terminal, values: Arguments<Flags>["flags"], text: strin
   );
 }
 
-/** `${HOSTNAME}` in a path or an address is usually a mistake, but 0.2.0 used it literally. */
+/**
+ * Warns about `${HOSTNAME}` and the like in a path or address. It is usually a mistake, but cannot
+ * be an error because 0.2.0 used it literally.
+ */
 function warnOfUnexpanded(command: Command, args: Arguments<Flags>, terminal: Terminal): void {
   for (const [key, { texts, place }] of args.given) {
     const flag = command.flags[key] ?? command.settings?.[key];
@@ -163,7 +165,10 @@ function warnOfUnexpanded(command: Command, args: Arguments<Flags>, terminal: Te
   }
 }
 
-/** A script may rely on such a variable, unless it passes the flag as well. */
+/**
+ * Warns about variables that a script may expect this command to read, unless the flag is passed
+ * too.
+ */
 function warnOfIgnoredVariables(
   { name, flags }: Command,
   { given }: Arguments<Flags>,
@@ -181,10 +186,7 @@ function warnOfIgnoredVariables(
   }
 }
 
-/**
- * Without the permission to connect, which `deno run` gives by a flag, every server would seem to be
- * down.
- */
+/** Checks Deno's network permission. Without it, every server would appear to be down. */
 function checkPermission({ flags }: Arguments<Flags>): void {
   const servers: unknown = flags["server"];
   if (!Array.isArray(servers)) return;
@@ -196,7 +198,6 @@ function checkPermission({ flags }: Arguments<Flags>): void {
   }
 }
 
-/** Runs the program. */
 export async function run(words: readonly string[], terminal: Terminal): Promise<ExitCode> {
   try {
     return await dispatch(words, terminal);
@@ -214,7 +215,7 @@ export async function run(words: readonly string[], terminal: Terminal): Promise
   }
 }
 
-/** Whether an error only says that work was interrupted. */
+/** Whether an error only reports an interruption. */
 function isAbort(error: unknown): boolean {
   if (error instanceof SuppressedError) return isAbort(error.suppressed);
   return error instanceof DOMException && error.name === "AbortError";

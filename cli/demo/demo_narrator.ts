@@ -1,5 +1,5 @@
 /**
- * The demo in words, for a person who watches.
+ * Prints the progress and result of `flowmq demo`.
  *
  * @module
  */
@@ -13,7 +13,6 @@ import type { Output } from "../terminal/terminal.ts";
 
 const indent = "     ";
 
-/** Tells what happens. */
 export class DemoNarrator implements DemoListener {
   readonly #out: Output;
   readonly #progress: ProgressLine;
@@ -21,7 +20,9 @@ export class DemoNarrator implements DemoListener {
   readonly #what: string;
   #step = 0;
 
-  /** Tells of so many messages; `what` says what they are: lines of some text. */
+  /**
+   * `total` is the message count, and `what` describes the messages, such as "lines of app.log".
+   */
   constructor(out: Output, total: number, what: string) {
     this.#out = out;
     this.#progress = new ProgressLine(out);
@@ -29,7 +30,7 @@ export class DemoNarrator implements DemoListener {
     this.#what = what;
   }
 
-  /** Says what is going to be seen. */
+  /** Prints the introduction. */
   begin(nodes: number): void {
     const { bold, dim } = this.#out.paint;
     this.#out.line("");
@@ -93,7 +94,7 @@ export class DemoNarrator implements DemoListener {
     this.#head("The rest of the messages");
   }
 
-  /** Draws the conclusion. */
+  /** Prints the verdict. */
   end(result: DemoResult): void {
     const { bold, dim, green, red } = this.#out.paint;
     const { verdict, consumers, failure, directory } = result;

@@ -1,6 +1,6 @@
 /**
- * The demo without its words: three nodes, a publisher, two consumers, and a leader that is killed in
- * the middle and comes back.
+ * The demo scenario, without output: three nodes, a publisher and two consumers. The leader is
+ * killed halfway through and then restarted.
  *
  * @module
  */
@@ -12,18 +12,15 @@ import { GapMeter } from "../bench/gap_meter.ts";
 import { LocalCluster } from "../local_cluster/local_cluster.ts";
 import { sleep, waitForCount } from "../terminal/waiting.ts";
 
-/** What is played. */
 export interface DemoSettings {
-  /** The messages. */
   readonly bodies: readonly Uint8Array[];
   readonly nodes: number;
-  /** How many messages are published in a second; a person has to be able to watch. */
+  /** The publish rate, low enough for a person to watch. */
   readonly ratePerSecond: number;
-  /** Stops the demo. */
   readonly signal: AbortSignal;
 }
 
-/** What happens, as it happens. */
+/** Receives the demo's events as they occur. */
 export interface DemoListener {
   started?(cluster: LocalCluster, ms: number): void;
   leading?(nodeId: number, term: number): void;
@@ -35,45 +32,42 @@ export interface DemoListener {
   caughtUp?(nodeId: number, ms: number): void;
 }
 
-/** How the cluster took the loss of its leader. */
 interface Failover {
   readonly killedNode: number;
   readonly leaderBefore: number;
   readonly leaderAfter: number;
-  /** From the kill to a new leader. */
+  /** Time from the kill to the election of a new leader. */
   readonly electionMs: number;
   /** The longest time without a confirmation around the kill. */
   readonly pauseMs: number;
-  /** From the restart of the node until it had all there was. */
+  /** Time from the node's restart until it caught up. */
   readonly catchUpMs: number;
 }
 
-/** What came of it. */
 export interface DemoResult extends Failover {
   readonly verdict: Verdict;
   /** Deliveries by consumer. */
   readonly consumers: readonly number[];
   readonly seconds: number;
-  /** The first publish or ack that failed, if any did, or how everything came to stand still. */
+  /** The first failed publish or ack, or a description of a stall. */
   readonly failure: string | undefined;
-  /** Where data and logs of the nodes are; they are kept only where something went wrong. */
+  /** The directory with the nodes' data and logs, kept only after a failure. */
   readonly directory: string | undefined;
 }
 
 const queueName = "demo";
 const consumerCount = 2;
-/** Messages that may be under way. */
+/** The maximum number of messages in flight. */
 const underWayMax = 4_096;
-/** A run has failed when no message was confirmed or acked for so long. */
+/** The run fails if no message is confirmed or acked for this long. */
 const stallMs = 20_000;
 const prefetch = 100;
 /**
- * This part of the messages is published only once the leader is dead. On a busy machine all others may be
- * confirmed before the kill, and the new leader would have nothing to do.
+ * This fraction of the messages is published only after the kill. On a busy machine, all others may
+ * be confirmed before it, which would leave the new leader without work.
  */
 const heldBackPart = 0.25;
 
-/** One run. */
 class Demo {
   readonly #settings: DemoSettings;
   readonly #listener: DemoListener;
@@ -83,7 +77,7 @@ class Demo {
   readonly #delivered: number[] = new Array(consumerCount).fill(0);
   readonly #clients: Client[] = [];
   #published = 0;
-  /** How many messages may be published so far. */
+  /** The current limit on the number of published messages. */
   #allowed: number;
   #over = false;
   #failure: string | undefined;
@@ -110,7 +104,7 @@ class Demo {
       consumers.push(this.#consume(await this.#connect(`consumer ${i + 1}`), i));
     }
     const publisher = this.#publish(await this.#connect("publisher"));
-    // They may fail long before anybody waits for them; the ledger shows it in any case.
+    // These may reject long before they are awaited. The ledger reflects the failure either way.
     for (const work of [publisher, ...consumers]) work.catch(() => {});
     const progress = setInterval(() => this.#listener.progress?.(ledger), 100);
     try {
@@ -119,7 +113,7 @@ class Demo {
       await publisher;
       const done = () => Math.min(ledger.confirmed, ledger.acked);
       await this.#until("consume everything", bodies.length, done);
-      // A message that comes twice needs some time to come.
+      // Leave time for duplicates to arrive.
       await sleep(200, signal);
       return {
         ...failover,
@@ -131,14 +125,14 @@ class Demo {
     } finally {
       clearInterval(progress);
       this.#over = true;
-      // After Ctrl-C the nodes may have stopped already: a client would wait for them in vain.
+      // After Ctrl-C the nodes may already have stopped, so do not wait for them.
       const timeoutMs = signal.aborted ? 1 : 2_000;
       await Promise.all(this.#clients.map((client) => client.close({ timeoutMs })));
       await Promise.allSettled([publisher, ...consumers]);
     }
   }
 
-  /** Kills the leader, watches the election, starts the node again and waits until it is level. */
+  /** Kills the leader, waits for the election, restarts the node and waits for it to catch up. */
   async #killLeader(admin: Client): Promise<Failover> {
     const { signal } = this.#settings;
     const servers = this.#cluster.servers;
@@ -147,12 +141,12 @@ class Demo {
     const survivors = servers.filter((server) => server !== node.clientAddress);
 
     const killedAt = performance.now();
-    // With nothing under way, the pause begins with the kill.
+    // With no message in flight, the pause starts at the kill.
     if (this.#ledger.confirmed === this.#published) this.#gap.event(killedAt);
     this.#gap.restart();
     await node.kill();
     this.#listener.killed?.(node.id, this.#ledger);
-    // Messages are confirmed in order: any beyond these was published to the new leader.
+    // Messages are confirmed in order, so any later confirmation comes from the new leader.
     const publishedBefore = this.#published;
     this.#allowed = this.#settings.bodies.length;
     const after = await waitForLeader(admin, survivors, 0, signal);
@@ -196,7 +190,7 @@ class Demo {
     return client;
   }
 
-  /** Publishes everything at the rate that is set; the number of a message goes with it as a header. */
+  /** Publishes all messages at the configured rate, each with its line number in a header. */
   async #publish(client: Client): Promise<void> {
     const { bodies, ratePerSecond, signal } = this.#settings;
     const queue = client.queue(queueName);
@@ -224,7 +218,7 @@ class Demo {
     }
   }
 
-  /** Checks and acks what comes. */
+  /** Verifies and acks each delivery. */
   async #consume(client: Client, consumer: number): Promise<void> {
     for await (const delivery of client.queue(queueName).consume({ prefetch })) {
       const number = Number(delivery.headers.line) - 1;
@@ -249,7 +243,7 @@ class Demo {
     this.#failure ??= `${what}: ${error instanceof Error ? error.message : String(error)}`;
   }
 
-  /** Waits for a count of messages; gives up when it stands still, or a failure makes it hopeless. */
+  /** Waits until `count()` reaches `messages`. Returns early after a stall or a failure. */
   async #until(what: string, messages: number, count: () => number): Promise<void> {
     const countOrEnd = () => this.#failure === undefined ? count() : Infinity;
     const { signal } = this.#settings;
@@ -258,7 +252,7 @@ class Demo {
       await this.#describeNodes();
   }
 
-  /** What each node says of itself. */
+  /** Summarizes the Raft status of each node. */
   async #describeNodes(): Promise<string> {
     const nodes = this.#cluster.nodes.map(async ({ id, clientAddress }) => {
       const shard = (await statusOf(this.#clients[0]!, clientAddress))?.shards[0];
@@ -271,12 +265,12 @@ class Demo {
   }
 }
 
-/** Two decimals are more than a measurement like this is worth. */
+/** Rounds to two decimals, which already exceeds the precision of these measurements. */
 function rounded(value: number): number {
   return Math.round(value * 100) / 100;
 }
 
-/** Plays the demo. */
+/** Runs the demo on a temporary cluster. */
 export async function playDemo(
   settings: DemoSettings,
   listener: DemoListener,

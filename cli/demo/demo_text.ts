@@ -1,10 +1,9 @@
 /**
- * The text that `flowmq demo` publishes where no file is given: the licence of FlowMQ itself.
+ * The default input of `flowmq demo`: FlowMQ's own license.
  *
  * @module
  */
 
-/** The MIT licence, line by line. */
 export const licenceLines: readonly string[] = `\
 MIT License
 

@@ -1,5 +1,6 @@
 /**
- * Draws `flowmq top`: lines of text, made of numbers and the size of the terminal and nothing else.
+ * Renders `flowmq top`, as pure functions from the statistics and the terminal size to lines of
+ * text.
  *
  * @module
  */
@@ -24,48 +25,51 @@ import { type Paint, paintFor } from "../terminal/terminal.ts";
 import { type ColumnName, COLUMNS, queuesInOrder } from "./queue_order.ts";
 import { FIRST_STATE, type TopState } from "./top_state.ts";
 
-/** All there is to show. */
+/** The data to render. */
 export interface TopView {
   readonly clusterId: string;
-  /** Absent until the first numbers have come. */
+  /** Absent until the first statistics arrive. */
   readonly overview: Overview | undefined;
-  /** The nodes and shards, where they are newer than the numbers. */
+  /** Node and shard data, if it is newer than `overview`. */
   readonly cluster: ClusterNumbers | undefined;
-  /** Why there are no newer numbers. */
+  /** Why the last refresh failed. */
   readonly problem: string | undefined;
-  /** Why messages of the chosen queue wait: a sentence for each partition; absent until that is known. */
+  /**
+   * Why the selected queue's messages are waiting, one sentence per partition. Absent until loaded.
+   */
   readonly reasons: readonly string[] | undefined;
 }
 
-/** Where it is drawn. */
 export interface Area {
   readonly columns: number;
   readonly rows: number;
 }
 
-/** How wide the columns of numbers are. */
+/** The widths of the numeric columns. */
 const WIDTHS = COLUMNS.slice(1).map((title) => Math.max(5, title.length));
 
-/** In a narrow terminal, the last columns of numbers make room for names. */
+/** In a narrow terminal, trailing numeric columns are dropped to keep this width for names. */
 const NAME_COLUMNS_MIN = 16;
 const NAME_COLUMNS_MAX = 64;
 
-/** The nodes get this part of the rows at most. */
+/** The node table gets at most 1/`NODES_SHARE` of the rows. */
 const NODES_SHARE = 5;
 
-/** With fewer rows than this, there is nothing but queues. */
+/** With fewer rows, only the queues are shown. */
 const ROWS_MIN = 12;
 
-/** So many rows are for sentences: then queues stay where they are while these change. */
+/**
+ * A fixed number of rows for explanations, so that the queue table does not shift when they change.
+ */
 const REASON_ROWS = 3;
 
 const KEYS = "↑↓ choose  ←→ sort  r reverse  / search  q quit";
 
-/** How many queues a page has. */
+/** Returns the number of queues per page. */
 export function pageRowsOf(view: TopView, area: Area): number {
   const { rows } = area;
   const head = headLines(view, rows, paintFor(false)).length;
-  // The titles of the columns and the keys take a row each.
+  // The column titles and the key help take one row each.
   return Math.max(1, rows - head - footRows(rows) - 2);
 }
 
@@ -73,7 +77,7 @@ function footRows(rows: number): number {
   return rows < ROWS_MIN ? 0 : REASON_ROWS + 1;
 }
 
-/** Draws all lines; there are as many as the terminal has rows, and none is wider than it is. */
+/** Renders exactly as many lines as the terminal has rows, none wider than the terminal. */
 export function drawTop(view: TopView, state: TopState, area: Area, paint: Paint): string[] {
   const { columns, rows } = area;
   const pageRows = pageRowsOf(view, area);
@@ -119,7 +123,7 @@ function findingLine({ overview, cluster = overview }: TopView, paint: Paint): s
   );
 }
 
-/** Writes the same for those who look once: all queues, and no keys. */
+/** Renders the non-interactive output: all queues, and no key help. */
 export function drawPage(
   clusterId: string,
   overview: Overview,
@@ -142,7 +146,7 @@ export function drawCluster(clusterId: string, cluster: ClusterNumbers, paint: P
   return headLines(view, Infinity, paint).map((line) => line.trimEnd());
 }
 
-/** Cuts a line off that is too long; then it has no colours. */
+/** Truncates an overlong line, which also drops its colors. */
 function fit(line: string, columns: number): string {
   return visibleLength(line) <= columns ? line : oneLine(withoutColors(line), columns);
 }
@@ -178,7 +182,7 @@ function summaryLines(
   ];
 }
 
-/** A table of the nodes. Where there are too many, those come first that are not well. */
+/** Renders the node table. If the nodes do not all fit, unhealthy ones come first. */
 function nodeLines(
   { overview, cluster = overview }: TopView,
   rowsMax: number,
@@ -272,13 +276,13 @@ function row(
   return paint(pad(name, nameWidth(columns)) + numbers.join(""));
 }
 
-/** Names get what the numbers leave, unless these would be too far away then. */
+/** Names get the width that the numbers leave, capped so that the numbers stay close to them. */
 function nameWidth(columns: number): number {
   const left = columns - widthsIn(columns).reduce((sum, width) => sum + width + 1, 0);
   return Math.min(left, NAME_COLUMNS_MAX);
 }
 
-/** How wide the numbers are for which there is room. */
+/** Returns the widths of the numeric columns that fit. */
 function widthsIn(columns: number): number[] {
   let end = 0;
   return WIDTHS.filter((width) => (end += width + 1) <= columns - NAME_COLUMNS_MIN);
@@ -290,7 +294,7 @@ function emptyLine({ search }: TopState): string {
     : "  no queue has that in its name";
 }
 
-/** Says why there are no new numbers, if there are none, or else why the chosen queue waits. */
+/** Shows why the last refresh failed, or else why the selected queue is waiting. */
 function reasonLines(
   { problem, reasons }: TopView,
   { chosen }: TopState,
@@ -303,7 +307,10 @@ function reasonLines(
   return textLines(text, columns);
 }
 
-/** Breaks text into all lines that there are for it. It may name queues and clients, as these call themselves. */
+/**
+ * Wraps text into exactly `REASON_ROWS` lines. The text may contain untrusted queue and client
+ * names.
+ */
 function textLines(text: string, columns: number): string[] {
   const lines = wrap(oneLine(text, Infinity), columns);
   const last = oneLine(lines.slice(REASON_ROWS - 1).join(" "), columns);
@@ -323,7 +330,7 @@ function keyLine(state: TopState, place: string, columns: number, paint: Paint):
   return paint.dim(pad(text, columns - place.length) + place);
 }
 
-/** Writes a count in five columns at most. */
+/** Formats a count in at most five characters. */
 function shortCount(count: number): string {
   if (count < 100_000) return String(count);
   for (const [unit, size] of [["k", 1e3], ["M", 1e6], ["G", 1e9]] as const) {
@@ -337,7 +344,7 @@ function shortRate(rate: number): string {
   return rate < 100 ? formatRate(rate) : shortCount(Math.round(rate));
 }
 
-/** Writes an age in four columns at most. */
+/** Formats an age in at most four characters. */
 function shortAge(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1_000));
   if (seconds < 100) return `${seconds}s`;

@@ -1,5 +1,5 @@
 /**
- * The columns of `flowmq top`, and the order of queues by them.
+ * The columns of `flowmq top`, and sorting queues by them.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { Overview } from "../../http/common/overview.ts";
 import type { QueueNumbers } from "../../http/common/shapes.ts";
 
-/** The columns, from left to right, by which the queues can be sorted. */
+/** The sortable columns, from left to right. */
 export const COLUMNS = [
   "queue",
   "ready",
@@ -20,19 +20,17 @@ export const COLUMNS = [
   "consumers",
 ] as const;
 
-/** A column. */
 export type ColumnName = typeof COLUMNS[number];
 
-/** Which queues are shown, and in which order. */
 export interface QueueOrder {
   readonly column: ColumnName;
-  /** From the smallest number, or the last name, on. */
+  /** Reverses the default order, which is descending for numbers and ascending for names. */
   readonly isReversed: boolean;
-  /** A part of their names. */
+  /** A substring that queue names must contain. */
   readonly search: string;
 }
 
-/** The numbers in a column; the oldest message has the highest one. */
+/** The sort key of each column. An older message has a higher key. */
 const VALUES: { readonly [Name in Exclude<ColumnName, "queue">]: (queue: QueueNumbers) => number } =
   {
     ready: ({ ready }) => ready,
@@ -45,7 +43,7 @@ const VALUES: { readonly [Name in Exclude<ColumnName, "queue">]: (queue: QueueNu
     consumers: ({ consumers }) => consumers,
   };
 
-/** The queues that are to be shown, in their order. Those with the same number are in the order of their names. */
+/** Filters and sorts the queues. Ties are ordered by name. */
 export function queuesInOrder(
   { queues }: Pick<Overview, "queues">,
   { column, isReversed, search }: QueueOrder,

@@ -1,5 +1,6 @@
 /**
- * Runs `flowmq top`: asks for numbers again and again, and draws them when they or the wishes of the user change.
+ * The main loop of `flowmq top`: polls the statistics, and redraws when they change or the user
+ * presses a key.
  *
  * @module
  */
@@ -15,17 +16,16 @@ import { drawTop, pageRowsOf, type TopView } from "./draw_top.ts";
 import { queuesInOrder } from "./queue_order.ts";
 import { afterKey, FIRST_STATE, type TopState } from "./top_state.ts";
 
-/** How soon the cluster is asked again that has not answered, in milliseconds. */
+/** The retry delay after a failed refresh. */
 const RETRY_MS = 1_000;
 
-/** How long an explanation may take, in milliseconds. */
+/** Timeout for an explain request. */
 const REASON_MS = 5_000;
 
-/** See the module comment. */
 export class Top implements ScreenEvents {
   readonly #client: Client;
   readonly #paint: Paint;
-  /** Settled when the user has seen enough, or this program has failed. */
+  /** Resolves when the user quits, and rejects if drawing fails. */
   readonly #end = Promise.withResolvers<void>();
   #screen: Screen | undefined;
   #state: TopState = FIRST_STATE;
@@ -40,9 +40,9 @@ export class Top implements ScreenEvents {
   }
 
   /**
-   * Shows the cluster until the user has seen enough, or the command is interrupted.
+   * Runs until the user quits or the command is interrupted.
    *
-   * @throws {FlowMQError} If the user may not log in any more.
+   * @throws {FlowMQError} If authentication starts to fail.
    */
   async run(screen: Screen, interrupted: AbortSignal): Promise<void> {
     this.#screen = screen;
@@ -73,7 +73,7 @@ export class Top implements ScreenEvents {
     this.#draw();
   }
 
-  /** Asks for numbers until that is over. */
+  /** Polls the statistics until `over` is aborted. */
   async #follow(over: AbortSignal): Promise<void> {
     const overviews = new Overviews(this.#client);
     let overview: Overview | undefined;
@@ -93,7 +93,10 @@ export class Top implements ScreenEvents {
     }
   }
 
-  /** Finds out why the chosen queue waits. If another one is chosen meanwhile, that comes next. */
+  /**
+   * Loads the explanation for the selected queue. If the selection changes meanwhile, loads the new
+   * one next.
+   */
   async #explain(): Promise<void> {
     const { chosen } = this.#state;
     if (chosen === undefined || this.#isExplaining || this.#screen === undefined) return;
@@ -116,7 +119,7 @@ export class Top implements ScreenEvents {
     try {
       this.#screen?.draw(drawTop(this.#view, this.#state, this.#screen, this.#paint));
     } catch (error) {
-      // Perhaps nobody waits for whoever has called this.
+      // The caller may be an event handler that nothing awaits.
       this.#end.reject(error);
     }
   }

@@ -1,5 +1,5 @@
 /**
- * What somebody has chosen in `flowmq top`, and what keys do to it.
+ * The UI state of `flowmq top`, and its key bindings.
  *
  * @module
  */
@@ -7,16 +7,15 @@
 import type { Key } from "../terminal/screen.ts";
 import { COLUMNS, type QueueOrder } from "./queue_order.ts";
 
-/** See the module comment. */
 export interface TopState extends QueueOrder {
-  /** The queue that is explained. */
+  /** The selected queue, whose explanation is shown. */
   readonly chosen: string | undefined;
-  /** Letters go into the search. */
+  /** Set while keys edit the search. */
   readonly isTyping: boolean;
   readonly isOver: boolean;
 }
 
-/** How it begins: what waits most is on top. */
+/** The initial state: sorted by ready messages, descending. */
 export const FIRST_STATE: TopState = {
   column: "ready",
   isReversed: false,
@@ -27,10 +26,10 @@ export const FIRST_STATE: TopState = {
 };
 
 /**
- * Goes on after a key.
+ * Returns the state after a key press.
  *
- * @param names The queues that are shown, in their order, and those of the other pages.
- * @param pageRows How many of them a page has.
+ * @param names The matching queues of all pages, in display order.
+ * @param pageRows The number of queues per page.
  */
 export function afterKey(
   state: TopState,
@@ -71,14 +70,14 @@ export function afterKey(
   }
 }
 
-/** The queue that is so many rows further down. */
+/** Returns the queue `rows` rows below the selected one. */
 function moved(
   chosen: string | undefined,
   rows: number,
   names: readonly string[],
 ): string | undefined {
   const at = chosen === undefined ? -1 : names.indexOf(chosen);
-  // The first key chooses the first queue.
+  // With no selection, any step selects the first queue.
   const next = at < 0 && Number.isFinite(rows) ? 0 : at + rows;
   return names[Math.max(0, Math.min(next, names.length - 1))];
 }
