@@ -1,8 +1,9 @@
 /**
- * Compares the replicas of every shard: all nodes hash their state at the same place in the log.
+ * Compares the replicas of every shard. All nodes hash their state at the same log index.
  *
- * The client asks each node for its hash at a mark that is not in the log yet. When all nodes wait for the
- * mark, the client puts it into the log. So it does not matter how far each node is, or how busy.
+ * The client asks each node for its hash at a marker that is not in the log yet. Once all nodes are
+ * waiting, it appends the marker. The result therefore does not depend on how far behind or how
+ * busy a node is.
  *
  * @module
  */
@@ -15,34 +16,36 @@ import type { ClientCore } from "../cluster/core.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { parseServer } from "../cluster/servers.ts";
 
-/** What a node says about its replica of a shard. */
+/** The state hash of one replica of a shard. */
 export interface ReplicaHash {
-  /** The node. */
+  /** The node id. */
   readonly nodeId: number;
-  /** Where the node takes clients, `null` while nobody knows. */
+  /** The node's client address, or `null` if unknown. */
   readonly address: string | null;
-  /** The hash of its state; `undefined` if the node did not tell it. */
+  /** The state hash, or `undefined` if the node did not report it. */
   readonly hash: string | undefined;
   /** The log index at which the state was hashed. */
   readonly index: number | undefined;
-  /** Why there is no hash. */
+  /** Why the hash is missing. */
   readonly problem: string | undefined;
 }
 
-/** The replicas of a shard at one moment. */
+/** The hashes of a shard's replicas at the same log index. */
 export interface ShardComparison {
-  /** The number of the shard. */
+  /** The shard number. */
   readonly shard: number;
-  /** One for each node. */
+  /** One item per node. */
   readonly replicas: readonly ReplicaHash[];
 }
 
-/** Marks are random numbers up to this one, so that two comparisons do not share one. */
+/** Markers are random numbers up to this value, so that concurrent comparisons do not collide. */
 const markMax = 2 ** 52;
 
 type Answer = Pick<ReplicaHash, "hash" | "index" | "problem">;
 
-/** Compares the replicas of every shard; a shard without a leader makes it throw a `RequestTimeoutError`. */
+/**
+ * Compares the replicas of every shard. Throws a `RequestTimeoutError` if a shard has no leader.
+ */
 export async function compareReplicas(
   core: ClientCore,
   options: WaitOptions,
@@ -68,7 +71,7 @@ export async function compareReplicas(
   })));
 }
 
-/** Asks a node for the hashes of all its shards at the mark. The answers never reject. */
+/** Requests the hashes of all of a node's shards at the marker. The promises never reject. */
 async function askNode(
   core: ClientCore,
   { address }: NodeInfo,
@@ -81,7 +84,7 @@ async function askNode(
     if (address === null) return refusal("its address is not known");
     const connection = await core.cluster.connectTo(parseServer(address));
     answers = new Map(shards.map((shard) => [shard, hashOf(connection, shard, mark)]));
-    // A node takes requests in order. When it answers this one, it waits for the mark.
+    // A node handles requests in order, so this response proves that it is waiting for the marker.
     await connection.request({ kind: "ping" }, 0);
     return refusal("");
   })();
@@ -99,7 +102,7 @@ async function hashOf(connection: Connection, shard: number, mark: number): Prom
   }
 }
 
-/** Waits for an answer, but not longer than `ms`. */
+/** Waits up to `ms` for a response. */
 function answerOf({ runtime }: ClientCore, ms: number, answer: Promise<Answer>): Promise<Answer> {
   return inTime(answer, runtime.clock, ms, refusal("it does not answer"));
 }

@@ -1,5 +1,5 @@
 /**
- * Where the dead letters of a queue are. Several queues may have theirs in one.
+ * Locates a queue's dead letters. Several queues may share one dead-letter queue.
  *
  * @module
  */
@@ -14,13 +14,13 @@ import {
 } from "../../wire/mod.ts";
 import { hasCode, QueueNotFoundError } from "../common/errors.ts";
 
-/** Where the dead letters of a queue are, and which of the messages there they are. */
+/** A dead-letter queue, and a filter for the messages in it that belong to one source queue. */
 export interface DeadLetterPlace {
-  /** The queue that they are in. */
+  /** The dead-letter queue. */
   readonly queue: string;
-  /** The queue that they died in, where others may have theirs in the same place. */
+  /** The source queue. Set if the dead-letter queue may be shared. */
   readonly only?: string;
-  /** Whether a message there is one of them. */
+  /** Whether a message passes the filter. */
   has(message: { readonly headers: MessageHeaders }): boolean;
   /** `NAME.dead`, if the queue now has another dead-letter queue and the former one still exists. */
   readonly former?: DeadLetterPlace;
@@ -44,15 +44,16 @@ export async function inEachPlace<T>(
 }
 
 /**
- * Finds out where the dead letters of a queue are. Of a queue that takes those of others, they are all that it has.
+ * Locates a queue's dead letters. For a dead-letter queue, they are all of its messages.
  *
- * @param settingsOf Asks for the settings of a queue.
+ * @param settingsOf Fetches the settings of a queue.
  */
 export async function deadLetterPlace(
   name: string,
   settingsOf: (queue: string) => Promise<QueueSettings>,
 ): Promise<DeadLetterPlace> {
-  // Its letters may outlive a queue, and somebody may be allowed to see only these.
+  // Dead letters can outlive their queue, and a user may have permission only for the dead-letter
+  // queue.
   const find = async (queue: string) => {
     try {
       return await settingsOf(queue);
@@ -78,7 +79,7 @@ export async function deadLetterPlace(
   return { ...placeIn(queue, true), ...(ownSettings === undefined ? {} : { former: own }) };
 }
 
-/** The same for whoever has only a client. */
+/** Like `deadLetterPlace`, using only the public client API. */
 export function deadLetterPlaceBy(
   client: {
     queue(name: string): { info(): Promise<{ readonly settings: QueueSettings }> };

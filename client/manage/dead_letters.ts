@@ -1,5 +1,5 @@
 /**
- * Lists, scans and removes the dead letters of a queue. `redrive.ts` brings them back.
+ * Lists, scans and removes the dead letters of a queue. For redrive, see `redrive.ts`.
  *
  * @module
  */
@@ -25,7 +25,10 @@ import type { LeftDeadLetter } from "./redrive_tally.ts";
 
 /** A message in a dead-letter queue. `death` is `undefined` if it was published to that queue. */
 export interface DeadLetter extends IncomingMessage {
-  /** Its id in the dead-letter queue, as in `mail.dead/0/17`: for `Client.message()`, and for `ids` of a redrive. */
+  /**
+   * The id in the dead-letter queue, such as `mail.dead/0/17`. Accepted by `Client.message()` and
+   * by a redrive's `ids`.
+   */
   readonly id: string;
   /** Its offset in the dead-letter queue. */
   readonly offset: number;
@@ -63,16 +66,16 @@ class ListedDeadLetter implements DeadLetter {
   }
 }
 
-/** Settings of `Queue.deadLetters()`. */
+/** Options for `Queue.deadLetters()`. */
 export interface DeadLettersOptions {
-  /** The most dead letters to show, the oldest first. @default {100} */
+  /** The maximum number of dead letters to return, oldest first. @default {100} */
   readonly limit?: number | undefined;
 }
 
-/** So many dead letters are removed at the same time. */
+/** The number of concurrent removals. */
 const REMOVED_AT_ONCE = 100;
 
-/** Finds out where the dead letters of a queue are. */
+/** Locates a queue's dead letters. */
 export function placeOfDead(
   core: ClientCore,
   queue: string,
@@ -84,7 +87,7 @@ export function placeOfDead(
   );
 }
 
-/** Shows the oldest dead letters; none if there is no dead-letter queue. */
+/** Lists the oldest dead letters. Empty if the dead-letter queue does not exist. */
 export async function listDeadLetters(
   core: ClientCore,
   queue: string,
@@ -152,7 +155,8 @@ export async function scanDeadLetters(
 /**
  * Deletes dead letters of a queue by their ids in the dead-letter queue. Each id is either counted or in `left`.
  *
- * @throws If the user has no permission, or the cluster does not respond. Some letters may be deleted by then.
+ * @throws If the user lacks permission, or the cluster does not respond. Some dead letters may have
+ *   been deleted.
  */
 export async function deleteDeadLetters(
   core: ClientCore,
@@ -210,7 +214,7 @@ export async function purgeDeadLetters(
 ): Promise<number> {
   checkNoSelection(options);
   const place = await placeOfDead(core, queue, options);
-  // The current place goes first, because new letters arrive there.
+  // The current dead-letter queue goes first, because new dead letters arrive there.
   const count = await purgePlace(core, place, options, untilMs);
   const counts = await inEachPlace(
     place,
@@ -228,7 +232,7 @@ async function purgePlace(
   if (place.only === undefined && untilMs === Infinity) {
     return await ifThere(purgeQueue(core, place.queue, options), 0);
   }
-  // This takes a while, and must spare the letters that arrive meanwhile.
+  // This takes a while, and must spare dead letters that arrive in the meantime.
   const report = await ifThere(queueReport(core, place.queue, options), undefined);
   const ends = new Map(
     report?.partitions.map(({ partition, published }) => [partition, published]),
@@ -236,7 +240,7 @@ async function purgePlace(
   let purged = 0;
   let removals: Promise<void>[] = [];
   for await (const message of peekPlace(core, place, options)) {
-    // A purge leaves what consumers hold.
+    // A purge skips leased messages.
     if (message.state === "leased" || message.offset >= (ends.get(message.partition) ?? 0)) {
       continue;
     }
@@ -283,12 +287,12 @@ async function* peekPlace(
       if (place.has(message)) yield message;
     }
   } catch (error) {
-    // The dead-letter queue is created when the first message dies.
+    // The dead-letter queue is created with the first dead letter.
     if (!(error instanceof QueueNotFoundError)) throw error;
   }
 }
 
-/** Waits for an answer about a dead-letter queue; `none` if there is no such queue, as before the first death. */
+/** Awaits a request about a dead-letter queue. Returns `none` if the queue does not exist yet. */
 export async function ifThere<T, N>(answer: Promise<T>, none: N): Promise<T | N> {
   try {
     return await answer;

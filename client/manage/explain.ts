@@ -1,5 +1,5 @@
 /**
- * Asks the cluster what is needed to explain why messages are not being delivered. `explanation.ts` makes the
+ * Fetches the state that explains why messages are not being delivered. `explanation.ts` writes the
  * sentences.
  *
  * @module
@@ -29,9 +29,9 @@ import type { WaitOptions } from "../common/options.ts";
 import { type PeekedMessage, peekQueue } from "./peek.ts";
 import { type PartitionActivity, queueActivity, queueReport } from "./queue_report.ts";
 
-/** An election takes less time: a shard that does not answer for so long has a problem. */
+/** Longer than an election, so a shard that is silent for this long is unhealthy. */
 const PATIENCE_MS = 3_000;
-/** A node that does not answer for so long counts as unreachable. */
+/** A node that does not respond within this time counts as unreachable. */
 const NODE_PATIENCE_MS = 1_000;
 
 /** Explains a queue or a message. */
@@ -45,8 +45,8 @@ export async function explain(
     try {
       return await explainQueue(core, target, patient);
     } catch (error) {
-      // A queue may have a name that looks like the id of a message. Then the queue is meant. Whoever sees only some
-      // queues is not told that there is none of that name.
+      // A queue name can look like a message id, and the queue takes precedence. A user with
+      // limited permissions gets "permission denied" instead of "not found".
       const isMissing = error instanceof QueueNotFoundError || isForbidden(error);
       if (!isMissing || parseMessageId(target) === undefined) throw error;
       return [await explainOne(core, target, patient)];
@@ -56,7 +56,7 @@ export async function explain(
       error instanceof FlowMQError && isRetryable(error.code);
     if (!isSilent) throw error;
     const explanations = await explainShards(core, options).catch((refusal) => {
-      // Who may not see the nodes does not learn more.
+      // A user who may not inspect nodes gets only the original error.
       throw isForbidden(refusal) ? error : refusal;
     });
     if (explanations.length === 0) throw error;
@@ -74,7 +74,7 @@ async function explainOne(
   return explainMessage(report, activity.find((one) => one.partition === report.partition)!);
 }
 
-/** A receiver takes from one partition at a time, but serves all of them. */
+/** A receiver polls one partition at a time, but counts for all of them. */
 async function activityOf(
   core: ClientCore,
   name: string,
@@ -128,7 +128,7 @@ function explainNextMessages(
   }));
 }
 
-/** The oldest message that is ready, or else the oldest that there is. */
+/** Returns the oldest ready message, or else the oldest leased or delayed one. */
 async function nextOf(
   core: ClientCore,
   name: string,
@@ -143,11 +143,11 @@ async function nextOf(
   return undefined;
 }
 
-/** Asks every node, and explains each shard that has no leader with a majority. */
+/** Queries every node, and explains each shard that lacks a leader with a quorum. */
 async function explainShards(core: ClientCore, options: WaitOptions): Promise<Explanation[]> {
   const { nodes, shards } = await clusterMetadata(core, options);
   const statuses = await Promise.all(nodes.map((node) => statusOf(core, node)));
-  // Nodes that answer here may not be connected with each other.
+  // Nodes that respond to the client may still be unable to reach each other.
   const answering = new Set(statuses.map((status) => status?.nodeId));
   const peers = statuses.flatMap((status) => status?.peers ?? []);
   const obstacles = peers.flatMap(({ nodeId, obstacle }) => {

@@ -1,6 +1,6 @@
 /**
- * Says in a sentence why a message is not being delivered. It works out the reason from what the leader told
- * of the message and its partition, and asks the cluster nothing.
+ * Explains in one sentence why a message is not being delivered. It works only from the leader's
+ * reports on the message and its partition, and sends no requests.
  *
  * @module
  */
@@ -19,23 +19,24 @@ import type { PeekedMessage } from "./peek.ts";
 
 /**
  * - `empty`: there is nothing to deliver;
- * - `unpublished`: there is no such message yet;
- * - `gone`: the message was acked, or ended otherwise;
- * - `leased`: a consumer holds it;
- * - `delayed`: its time has not come;
+ * - `unpublished`: the message does not exist yet;
+ * - `gone`: the message was acked, or left the queue in another way;
+ * - `leased`: a consumer has leased it;
+ * - `delayed`: it is not due yet;
  * - `paused`: the queue is paused;
- * - `noConsumer`: nobody consumes from its partition;
- * - `consumersAway`: the consumers of its partition are not connected;
- * - `keyLeased`: consumers hold as many messages of its key as the queue allows;
- * - `keyReturned`: an earlier message of its key was nacked, has to go first, and is delayed;
- * - `keyRate`: its key has reached the rate that the queue allows;
- * - `queueRate`: its partition has reached its share of the rate that the queue has;
- * - `queueGrowing`: its queue is getting more partitions, and another one may have older messages of its key;
+ * - `noConsumer`: its partition has no consumer;
+ * - `consumersAway`: the consumers of its partition are disconnected;
+ * - `keyLeased`: its key has as many leased messages as the queue allows;
+ * - `keyReturned`: an earlier message with its key is waiting for a retry;
+ * - `keyRate`: its key has reached the per-key rate limit;
+ * - `queueRate`: its partition has reached its share of the queue's rate limit;
+ * - `queueGrowing`: the queue is adding partitions, and another partition may have older messages
+ *   with its key;
  * - `noCredit`: every consumer is busy: it has reached its prefetch limit, or has yet to send its next receive request;
  * - `heldBack`: key order or a rate limit holds it back; only for users who may not read the message;
- * - `underWay`: a consumer is just getting it;
- * - `noQuorum`: too few nodes answer for the shard to work;
- * - `noLeader`: enough nodes answer, but the shard has no leader.
+ * - `underWay`: it is being delivered right now;
+ * - `noQuorum`: the shard has lost its quorum;
+ * - `noLeader`: a quorum is reachable, but the shard has no leader.
  */
 export type ExplanationReason =
   | "empty"
@@ -59,17 +60,17 @@ export type ExplanationReason =
 
 /** Why a message is not being delivered. */
 export interface Explanation {
-  /** The reason, for programs. */
+  /** The machine-readable reason. */
   readonly reason: ExplanationReason;
-  /** The explanation, for people. */
+  /** The human-readable explanation. */
   readonly sentence: string;
-  /** The message that it explains. */
+  /** The id of the message. */
   readonly id?: string;
-  /** The shard that does not work, if that is the reason. */
+  /** The unavailable shard, if that is the reason. */
   readonly shard?: number;
 }
 
-/** A sentence names at most so many consumers or nodes. */
+/** The maximum number of consumers or nodes that a sentence names. */
 const NAMES_MAX = 3;
 
 /** Explains why a message is not being delivered. */
@@ -98,7 +99,7 @@ function because(reason: ExplanationReason, id: string, why: string): Explanatio
   return { reason, sentence: `${id} ${why}`, id };
 }
 
-/** Says what became of a message that is not in its queue any more. A dead letter may still be on its way. */
+/** Explains a message that has left its queue. A dead letter may still be in transit. */
 export function explainGone({ id, departure }: Pick<MessageReport, "id" | "departure">): string {
   if (departure === undefined) return `${id} is gone: it was acked, or came to another end`;
   const { queue, reason, detail, obstacle } = departure;
@@ -115,13 +116,13 @@ export function explainEmpty(name: string): Explanation {
   };
 }
 
-/** A node, and its replica of a shard; `undefined` if the node does not answer. */
+/** A node and its replica of a shard. `shard` is `undefined` if the node does not respond. */
 export interface ShardWitness extends Replica, Pick<NodeInfo, "address"> {}
 
 /**
- * Explains a shard that does not answer.
+ * Explains an unresponsive shard.
  *
- * @param obstacles Why nodes are not connected with each other, in their own sentences.
+ * @param obstacles The connection errors that the nodes report about each other.
  */
 export function explainShard(
   shard: number,
@@ -289,14 +290,14 @@ function absence({ receiving, sessionEndsAtMs }: ConsumerReport, nowMs: number):
     : `, which is not connected: its session ends at ${at(sessionEndsAtMs, nowMs)}`;
 }
 
-/** Joins items for a sentence, and leaves out those beyond `NAMES_MAX`. */
+/** Joins up to `NAMES_MAX` items for a sentence. */
 function listed(items: readonly string[], count = items.length): string {
   const shown = items.slice(0, NAMES_MAX);
   if (count > shown.length) shown.push(`${count - shown.length} more`);
   return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join("; ")} and ${shown.at(-1)}`;
 }
 
-/** A time, and how far it is from now. */
+/** Formats a time, with its distance from now. */
 function at(ms: number, nowMs: number): string {
   const away = Math.abs(ms - nowMs);
   const span = away < 60_000

@@ -1,5 +1,5 @@
 /**
- * Asks about what the first partition of a queue keeps for all of it: its schedules.
+ * Requests to a queue's first partition, which stores the queue's schedules.
  *
  * @module
  */
@@ -10,10 +10,10 @@ import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
 
 /**
- * Asks the shard of the first partition.
+ * Sends a request to the shard of the first partition.
  *
- * @param what What is asked for, for the error: "Cannot {what} within 500 ms".
- * @param request Makes the request, by the id of that partition and the number of all.
+ * @param what The operation, as in "Cannot {what} within 500 ms".
+ * @param request Builds the request from the partition id and the partition count.
  * @throws {QueueNotFoundError} when the queue does not exist.
  */
 export async function askFirstPartition<K extends RequestKind>(
@@ -31,7 +31,7 @@ export async function askFirstPartition<K extends RequestKind>(
   try {
     return await ask("find");
   } catch (error) {
-    // The queue that we knew was deleted. Another one may have its name.
+    // The cached queue was deleted, and may have been re-created.
     if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
   }
   return await ask("refresh");

@@ -1,5 +1,5 @@
 /**
- * Shows messages that are on their way to a queue, and why they have not arrived.
+ * Lists messages in transit to a queue, and why they have not arrived.
  *
  * @module
  */
@@ -18,44 +18,50 @@ import { hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 
-/** A message on its way to a queue: a dead letter, or one that was published with an ack, or replayed. */
+/**
+ * A message in transit to a queue: a dead letter, a message published with an ack, or a replayed
+ * message.
+ */
 export interface IncomingMessage {
-  /** How it died, if it is a dead letter. */
+  /** Why and where the message was dead-lettered, if it was. */
   readonly death: DeathNote | undefined;
-  /** The key it was published with. */
+  /** The message key. */
   readonly key: string | undefined;
-  /** The headers it was published with. */
+  /** The original headers. */
   readonly headers: MessageHeaders;
   /** The body. */
   readonly body: Uint8Array;
 }
 
-/** The messages that are on their way to a queue. */
+/** The messages in transit to a queue. */
 export interface IncomingReport {
-  /** How many there are. */
+  /** The total number of messages in transit. */
   readonly count: number;
-  /** What keeps some of them from arriving, for people; `undefined` if nothing does. */
+  /** A human-readable reason why some of them are blocked, or `undefined` if none is. */
   readonly obstacle: string | undefined;
-  /** As many of them as you asked for. */
+  /** Up to `limit` of the messages. */
   readonly messages: readonly IncomingMessage[];
 }
 
-/** Settings of `Queue.incoming()`. */
+/** Options for `Queue.incoming()`. */
 export interface IncomingOptions extends WaitOptions {
-  /** The most messages to show; 0 only counts them. @default {100} */
+  /** The maximum number of messages to return. With 0, they are only counted. @default {100} */
   readonly limit?: number | undefined;
-  /** Only dead letters that died in this queue. It takes nodes from 0.3.0 on. @default {all messages} */
+  /**
+   * Only dead letters from this source queue. Requires nodes at 0.3.0 or later. @default {all
+   * messages}
+   */
   readonly diedIn?: string | undefined;
 }
 
 const incomingOptionNames: OptionNames<IncomingOptions> = ["limit", "diedIn", ...waitOptionNames];
 
-/** A shard that does not answer within this time is left out, so that the others can be shown. */
+/** A shard that does not respond within this time is skipped, so that the others can be listed. */
 const PATIENCE_MS = 2_000;
 
 /**
- * Shows the messages on their way to a queue, from every shard that answers. Nodes that are too old to know
- * the request count as silent.
+ * Lists the messages in transit to a queue, from every shard that responds. Skips nodes that are
+ * too old to support the request.
  */
 export async function incomingMessages(
   core: ClientCore,
@@ -71,7 +77,7 @@ export async function incomingMessages(
       timeoutMs,
     });
   const found = [await from(0)];
-  // There may be more shards than before.
+  // Shards may have been added.
   const { shards } = await core.cluster.metadata();
   found.push(...await Promise.all(shards.slice(1).map(({ id }) => from(id))));
   return {
@@ -107,7 +113,7 @@ async function incomingFrom(
   return { count: page?.total ?? 0, obstacle: page?.obstacle, messages };
 }
 
-/** A message as it was published, and how it died since. */
+/** Separates a message's original headers from its dead-letter metadata. */
 export function asPublished(
   { key, headers, body }: Pick<IncomingMessage, "key" | "headers" | "body">,
 ): IncomingMessage {

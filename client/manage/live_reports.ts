@@ -1,6 +1,6 @@
 /**
- * Reports on all queues, for those who look again and again. After the first look, the shards only tell what has changed:
- * so ten thousand queues cost little while most of them are quiet.
+ * Incremental reports on all queues, for callers that poll. After the first poll the shards return
+ * only changes, so 10,000 mostly idle queues cost little.
  *
  * @module
  */
@@ -15,35 +15,34 @@ import {
   STATS_COUNT_MAX,
 } from "./queue_report.ts";
 
-/** How often the queues are listed anew, in milliseconds. */
+/** How often the queue list is refreshed. */
 const LIST_MS = 1_000;
 
-/** It takes long to list very many queues. This part of the time may go into it. */
+/** The maximum fraction of time spent listing queues, which is slow when there are very many. */
 const LIST_SHARE = 0.02;
 
 /** The partitions of a shard. */
 interface ShardPartitions {
-  /** By their ids: their numbers, and the places of their queues in the list. */
+  /** By partition id: the partition number, and its queue's index in the list. */
   readonly listed: Map<number, { readonly number: number; readonly place: number }>;
-  /** The ids of those for which changes are enough, and of those that must be counted in full. */
+  /** The ids of partitions that need only changes (`known`), or full counts (`unknown`). */
   known: number[];
   unknown: number[];
 }
 
-/** See the module comment. */
 export class LiveReports {
   readonly #core: ClientCore;
   #queues: readonly QueueInfo[] = [];
   #listedAtMs = -Infinity;
   #listMs = 0;
   #shards = new Map<number, ShardPartitions>();
-  /** By partition: its last counts. */
+  /** The latest counts, by partition id. */
   #counts = new Map<number, PartitionReport>();
-  /** By shard: up to which entry of its log all that has changed is known. */
+  /** By shard: the log index up to which all changes are known. */
   readonly #indexes = new Map<number, number>();
-  /** The places of queues whose reports are old. */
+  /** The list indexes of queues whose reports are stale. */
   readonly #changed = new Set<number>();
-  /** In the order of the list. Those of queues that have not changed are the same as before. */
+  /** In list order. The reports of unchanged queues keep their identity. */
   #reports: readonly QueueReport[] = [];
 
   constructor(core: ClientCore) {
@@ -51,10 +50,10 @@ export class LiveReports {
   }
 
   /**
-   * Reports on all queues as they are now, or were a second ago.
+   * Returns reports on all queues, up to about a second old.
    *
-   * @param options How long to wait for each answer.
-   * @returns The reports, sorted by the names of the queues.
+   * @param options The timeout for each request.
+   * @returns The reports, sorted by queue name.
    */
   async next(options: WaitOptions = {}): Promise<readonly QueueReport[]> {
     const { nowMs } = this.#core;
@@ -91,21 +90,21 @@ export class LiveReports {
         }
         shard.listed.set(id, { number, place });
         const counts = before.get(id);
-        // One that has come from another shard has to be counted there first.
+        // A partition that has moved from another shard needs a full count first.
         if (counts?.shard === home) this.#counts.set(id, counts);
         (this.#isKnown(id) ? shard.known : shard.unknown).push(id);
       }
     }
   }
 
-  /** Asks a shard what has changed. */
+  /** Fetches a shard's changes. */
   async #count(id: number, shard: ShardPartitions, options: WaitOptions): Promise<void> {
     const { listed, known, unknown } = shard;
     const answers = await Promise.all([
       ...this.#ask(id, known, this.#indexes.get(id) ?? 0, options),
       ...this.#ask(id, unknown, 0, options),
     ]);
-    // A node of an older version tells no index, and everything each time.
+    // An older node returns no index, and full counts every time.
     this.#indexes.set(id, Math.min(...answers.map(({ index = 0 }) => index)));
     const changed = answers.flatMap(({ partitions }) => partitions);
     for (const counts of changed) {

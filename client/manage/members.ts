@@ -1,5 +1,5 @@
 /**
- * The cluster as it is written down: who belongs to it, who joins and who leaves, and how many shards there are.
+ * Cluster membership and the number of shards.
  *
  * @module
  */
@@ -11,35 +11,38 @@ import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts"
 
 /** A node of the cluster. */
 export interface ClusterNode {
-  /** Its number. No other node ever gets it. */
+  /** The node id. Ids are never reused. */
   readonly nodeId: number;
-  /** Where the other nodes reach it, as `host:port`. */
+  /** The address that other nodes connect to, as `host:port`. */
   readonly peerAddress: string;
-  /** `joining` until all shards have it, `leaving` until all shards have let it go. Then it is not listed any more. */
+  /**
+   * `joining` until every shard has added the node. `leaving` until every shard has removed it,
+   * after which it is no longer listed.
+   */
   readonly state: "member" | "joining" | "leaving";
-  /** While it joins or leaves: the shards that are not done with it. */
+  /** While the node is joining or leaving: the shards that have not completed the change. */
   readonly shardsLeft: readonly number[];
-  /** Whether it is to lead no shard. */
+  /** Whether the node is drained, which keeps it from leading shards. */
   readonly isDrained: boolean;
 }
 
-/** Settings of `Client.drainNode()`. */
+/** Options for `Client.drainNode()`. */
 export interface DrainOptions extends WaitOptions {
-  /** Lets the node lead again. @default {false} */
+  /** Ends the drain, so that the node can lead again. @default {false} */
   readonly end?: boolean | undefined;
 }
 
 const drainOptionNames: OptionNames<DrainOptions> = ["end", ...waitOptionNames];
 
-/** What `Client.editCluster()` changes, and how long to wait. */
+/** Options for `Client.editCluster()`. */
 export interface EditClusterOptions extends WaitOptions {
-  /** How many shards there are to be. There cannot be fewer than before. */
+  /** The target number of shards. It cannot decrease. */
   readonly shards: number;
 }
 
 const editClusterOptionNames: OptionNames<EditClusterOptions> = ["shards", ...waitOptionNames];
 
-/** Has more shards. */
+/** Adds shards. */
 export async function editCluster(core: ClientCore, options: EditClusterOptions): Promise<void> {
   checkOptionNames("change the cluster", options, editClusterOptionNames);
   const { shards } = options;
@@ -47,7 +50,7 @@ export async function editCluster(core: ClientCore, options: EditClusterOptions)
   await core.shards.ask(`have ${shards} shards`, request, waitOf(options));
 }
 
-/** Lists the nodes; none while the cluster has no list. */
+/** Lists the nodes. Empty while the cluster has no member list. */
 export async function clusterNodes(core: ClientCore, options: WaitOptions): Promise<ClusterNode[]> {
   checkOptionNames("list the nodes", options, waitOptionNames);
   const members = await memberList(core, options);
@@ -73,7 +76,6 @@ export function clusterNode(
   return { nodeId, peerAddress, state: change ?? "member", shardsLeft, isDrained };
 }
 
-/** Lets a node go. */
 export async function removeNode(
   core: ClientCore,
   node: number,
@@ -83,7 +85,7 @@ export async function removeNode(
   await core.shards.ask(`remove node ${node}`, { kind: "removeNode", node }, options);
 }
 
-/** Has a node lead no shard, or ends that. */
+/** Starts or ends the drain of a node. */
 export async function drainNode(
   core: ClientCore,
   node: number,

@@ -19,51 +19,52 @@ import type { WaitOptions } from "../common/options.ts";
 import { partitionOf } from "../cluster/partitions.ts";
 import { PeekedMessage } from "./peek.ts";
 
-/** What the cluster knows of a message. */
+/** The state of one message. */
 export interface MessageReport extends MessagePlace {
-  /** As in `orders/0/17`. */
+  /** The message id, such as `orders/0/17`. */
   readonly id: string;
   /**
-   * `acked`: it was acked, and the history of its queue keeps it. `gone`: it was acked or ended otherwise,
-   * and is not kept. `unpublished`: there is no such message yet. Otherwise it is in the queue.
+   * `acked`: acked, and still in the queue's history. `gone`: acked or otherwise removed, and not
+   * retained. `unpublished`: the message does not exist yet. Any other state means that it is in
+   * the queue.
    */
   readonly state: FoundMessage["state"];
-  /** The offset that the next message of the partition gets. */
+  /** The offset of the next message published to the partition. */
   readonly nextOffset: number;
-  /** The time of the node that leads the shard. */
+  /** The current time on the shard's leader. */
   readonly nowMs: number;
   /** The message; `undefined` if it is gone or unpublished. */
   readonly message: PeekedMessage | undefined;
-  /** Where a dead letter goes that has not arrived in the dead-letter queue yet, and why it waits. */
+  /** For a dead letter still in transit: its destination, and why it is blocked. */
   readonly departure?: Departure;
 }
 
-/** What the history of a queue tells of a message. */
+/** The history of one message. */
 export interface MessageHistoryReport extends MessagePlace {
-  /** As in `orders/0/17`. */
+  /** The message id, such as `orders/0/17`. */
   readonly id: string;
   /**
-   * `acked`: it was acked, and a replay can bring it back. `gone`: it was acked or ended otherwise, and
-   * cannot come back. `unpublished`: there is no such message yet. Otherwise it is in the queue.
+   * `acked`: acked, and available for replay. `gone`: acked or otherwise removed, and not available
+   * for replay. `unpublished`: the message does not exist yet. Any other state means that it is in
+   * the queue.
    */
   readonly state: FoundMessage["state"];
-  /** How long the queue keeps its history; 0 for not at all. */
+  /** The queue's history retention; 0 if history is disabled. */
   readonly historyMs: number;
-  /** The history begins at this time, in milliseconds since 1970. */
+  /** The start of the retained history, in milliseconds since the epoch. */
   readonly sinceMs: number;
-  /** The time of the node that leads the shard. */
+  /** The current time on the shard's leader. */
   readonly nowMs: number;
-  /** What happened to the message since `sinceMs`, oldest first. */
+  /** The message's history events since `sinceMs`, oldest first. */
   readonly happenings: readonly MessageHappening[];
 }
 
 /**
- * What became of a message that was to be removed. In each case it is not delivered any more.
+ * The result of removing a message. In each case it is no longer delivered.
  *
- * - `removed`: it waited in the queue, and was removed.
- * - `gone`: it was acked before, or had ended otherwise.
- * - `unknown`: one of the two. The message is gone, but an answer was lost, so this very call may have
- *   removed it.
+ * - `removed`: this call removed it.
+ * - `gone`: it had already been acked or otherwise removed.
+ * - `unknown`: it is gone, but a response was lost, so this call may or may not have removed it.
  */
 export type Removal = "removed" | "gone" | "unknown";
 
@@ -81,7 +82,7 @@ export interface MessagePrecondition {
   readonly queueId?: number | undefined;
 }
 
-/** Reads the id of a message; throws a `TypeError` if it is none. */
+/** Parses a message id, or throws a `TypeError`. */
 export function messagePlace(id: string): MessagePlace {
   const place = parseMessageId(id);
   if (place !== undefined) return place;
@@ -90,7 +91,7 @@ export function messagePlace(id: string): MessagePlace {
   );
 }
 
-/** Looks at one message. */
+/** Inspects one message. */
 export async function findMessage(
   core: ClientCore,
   place: MessagePlace,
@@ -106,7 +107,6 @@ export async function findMessage(
   };
 }
 
-/** Tells what happened to a message. */
 export async function messageHistory(
   core: ClientCore,
   place: MessagePlace,
@@ -122,7 +122,7 @@ export async function messageHistory(
   return { id: formatMessageId(place), ...place, ...history };
 }
 
-/** Removes a message from its queue, unless a consumer holds it. */
+/** Removes a message from its queue, unless it is leased. */
 export async function removeMessage(
   core: ClientCore,
   place: MessagePlace,
@@ -162,7 +162,7 @@ export async function promoteMessage(
   }
 }
 
-/** Asks the shard of a message. */
+/** Sends a request about a message to its shard. */
 async function ask<K extends "findMessage" | "messageHistory" | "removeMessage" | "promoteMessage">(
   core: ClientCore,
   place: MessagePlace,

@@ -11,10 +11,10 @@ import { clusterMetadata } from "./nodes.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 
-/** Settings of `Queue.move()`. */
+/** Options for `Queue.move()`. */
 export interface MoveOptions extends WaitOptions {
   /**
-   * Where to: the first partition goes to the first shard, the second one to the second, and so on in turns.
+   * The target shards. Partitions are assigned to them round-robin, in order.
    *
    * @default {the shards with the fewest partitions}
    */
@@ -27,18 +27,18 @@ const moveOptionNames: OptionNames<MoveOptions> = ["shards", ...waitOptionNames]
 export interface MovedPartition {
   /** The queue name. */
   readonly queue: string;
-  /** Its number in the queue, from 0. */
+  /** The partition number, from 0. */
   readonly partition: number;
-  /** The shard it lived in. */
+  /** The previous shard. */
   readonly from: number;
-  /** The shard it lives in now. */
+  /** The new shard. */
   readonly to: number;
 }
 
-/** How often the catalog is asked whether all partitions have moved, in milliseconds. */
+/** The interval for polling the catalog during a move. */
 const LOOK_MS = 100;
 
-/** Has a queue move, and waits until it has. */
+/** Moves a queue, and waits for the move to finish. */
 export async function moveQueue(
   core: ClientCore,
   name: string,
@@ -51,7 +51,7 @@ export async function moveQueue(
   return await arrived(core, before, options);
 }
 
-/** Has a queue stay that is moving, and waits until it is clear which partitions had left before. */
+/** Cancels a move, and waits until it is known which partitions moved anyway. */
 export async function cancelMove(
   core: ClientCore,
   name: string,
@@ -64,8 +64,8 @@ export async function cancelMove(
 }
 
 /**
- * Moves partitions from the shards that have the most to those that have the fewest, and waits until they are there, and
- * all others that were moving.
+ * Moves partitions from the shards with the most to those with the fewest. Waits for these moves
+ * and any already in progress.
  */
 export async function spreadQueues(
   core: ClientCore,
@@ -77,7 +77,7 @@ export async function spreadQueues(
   const loads = new Array<number>(shards.length).fill(0);
   const count = ({ partitions }: QueueInfo, change: number) => {
     for (const { shard, movingTo = shard } of partitions) {
-      // The node that has sent the map may not know of the newest shards yet.
+      // The node that sent the map may not know the newest shards yet.
       if (movingTo < loads.length) loads[movingTo]! += change;
     }
   };
@@ -98,7 +98,7 @@ export async function spreadQueues(
   return moved;
 }
 
-/** Waits until all partitions of a queue are where they are to be. */
+/** Waits until none of a queue's partitions is moving. */
 async function arrived(
   core: ClientCore,
   { name, partitions }: QueueInfo,
@@ -120,7 +120,7 @@ export function isMoving({ partitions }: QueueInfo): boolean {
   return partitions.some(({ movingTo }) => movingTo !== undefined);
 }
 
-/** Leaves queues out that cannot move now: they are getting more partitions, or were deleted meanwhile. */
+/** Skips a queue that cannot move now, because it is adding partitions or was deleted. */
 async function ifItCan<T>(moving: Promise<T>): Promise<T | undefined> {
   try {
     return await moving;

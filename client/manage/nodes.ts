@@ -1,5 +1,5 @@
 /**
- * Questions that a node answers by itself, even while shards have no leader.
+ * Requests that a node handles locally, even while shards have no leader.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { checkOptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { parseServer } from "../cluster/servers.ts";
 
-/** Asks any node for the map of the cluster. */
+/** Fetches the cluster map from any node. */
 export function clusterMetadata(core: ClientCore, options: WaitOptions): Promise<ClusterMetadata> {
   return ask(core, "get the map of the cluster", options, async (signal) => {
     await core.cluster.acquireAny(signal);
@@ -21,17 +21,16 @@ export function clusterMetadata(core: ClientCore, options: WaitOptions): Promise
   });
 }
 
-/** Who a client is to the cluster, and what it may do. */
+/** The identity and permissions of a client. */
 export interface WhoAmI {
-  /** Who has logged in; `undefined` where nobody has. */
+  /** The authenticated user, or `undefined` for an anonymous client. */
   readonly user: string | undefined;
-  /** All that it may do, as permissions such as `publish=orders.*`. */
+  /** The client's permissions, such as `publish=orders.*`. */
   readonly allow: readonly string[];
-  /** Whether everybody can do everything without a login. */
+  /** Whether the cluster allows every operation without authentication. */
   readonly isOpen: boolean;
 }
 
-/** Asks any node who this client is. */
 export function whoAmI(core: ClientCore, options: WaitOptions): Promise<WhoAmI> {
   return ask(core, "get the permissions of this client", options, async (signal) => {
     const connection = await core.cluster.acquireAny(signal);
@@ -40,7 +39,10 @@ export function whoAmI(core: ClientCore, options: WaitOptions): Promise<WhoAmI> 
   });
 }
 
-/** Asks the node at an address for its status, or any node. With `nodeId`, that one passes the question on. */
+/**
+ * Fetches the status of the node at `address`, or of any node. With `nodeId`, that node forwards
+ * the request.
+ */
 export function nodeStatus(
   core: ClientCore,
   address: string | undefined,

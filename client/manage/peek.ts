@@ -1,5 +1,5 @@
 /**
- * Looks at the messages of a queue without taking them.
+ * Reads the messages of a queue without consuming them.
  *
  * @module
  */
@@ -22,21 +22,21 @@ import { ReceivedMessage } from "../consume/received_message.ts";
 
 const FIRST_PAGE_BYTES = 1 << 20;
 
-/** Which messages to look at. Without options: all that are in the queue. */
+/** Filters for `Queue.peek()`. By default, all messages in the queue are returned. */
 export interface PeekOptions extends WaitOptions {
-  /** Only those in this state. */
+  /** Only messages in this state. */
   readonly state?: LiveState | undefined;
-  /** Only those with this key. */
+  /** Only messages with this key. */
   readonly key?: string | undefined;
-  /** Only those of this partition. */
+  /** Only messages in this partition. */
   readonly partition?: number | undefined;
-  /** Only those from this offset on, in each partition. @default {0} */
+  /** The offset to start at in each partition. @default {0} */
   readonly offset?: number | undefined;
-  /** Only those published at this time or later; a number is milliseconds since 1970. */
+  /** Only messages published at or after this time. A number is milliseconds since the epoch. */
   readonly from?: Date | number | undefined;
-  /** Only those published before this time; a number is milliseconds since 1970. */
+  /** Only messages published before this time. A number is milliseconds since the epoch. */
   readonly to?: Date | number | undefined;
-  /** How many messages to ask a node for at once, up to 1,000. @default {100} */
+  /** The number of messages to fetch per request, up to 1,000. @default {100} */
   readonly pageSize?: number | undefined;
 }
 
@@ -52,37 +52,40 @@ export const peekOptionNames: OptionNames<PeekOptions> = [
   ...waitOptionNames,
 ];
 
-/** A message as it was when a node looked at it. */
+/** A message and its state at the time of the peek. */
 export class PeekedMessage extends ReceivedMessage {
   /** The queue name. */
   readonly queue: string;
   /** The partition, from 0. */
   readonly partition: number;
-  /** Its place in the partition. */
+  /** The offset in the partition. */
   readonly offset: number;
-  /** The state it was in. Only a message that you asked for by its id may be `acked`. */
+  /** The message state. It can be `acked` only for a message that was looked up by id. */
   readonly state: SeenState;
-  /** How often it was delivered, the present delivery included. */
+  /** The number of deliveries so far, including the current one. */
   readonly deliveryCount: number;
   /** Term of the log entry that holds the message. */
   readonly term: number;
   /** Index of the log entry that holds the message. */
   readonly index: number;
-  /** When the message was published, by the clock of the leader, in milliseconds since the epoch. */
+  /** The publish time on the leader's clock, in milliseconds since the epoch. */
   readonly publishedAtMs: number;
-  /** Who holds it and until when, if it is leased. */
+  /** The lease holder and expiry, if the message is leased. */
   readonly lease: LeaseReport | undefined;
-  /** When it becomes ready, in milliseconds since 1970, if it is delayed. */
+  /** When a delayed message becomes ready, in milliseconds since the epoch. */
   readonly dueAtMs: number | undefined;
   /** When its TTL expires, in milliseconds since the epoch. Nodes before 0.4.0 do not report it. */
   readonly expiresAtMs: number | undefined;
-  /** Of a message with a `unique` text: whether that still counts, and for how long. A node before 0.3.0 does not say. */
+  /**
+   * For a message with a deduplication key (`unique`): whether the key is still in effect, and for
+   * how long. Nodes before 0.3.0 do not report it.
+   */
   readonly uniqueTime: PeekedRecord["uniqueTime"];
-  /** What it waits for, if it is ready but other messages of its key, or the rate of its key or queue, hold it back. */
+  /** Why a ready message is held back by key order or a rate limit, if it is. */
   readonly block: KeyBlockReport | undefined;
 
   /**
-   * Peeked messages are made by `Queue.peek()`.
+   * `Queue.peek()` creates peeked messages.
    *
    * @ignore
    */
@@ -105,7 +108,7 @@ export class PeekedMessage extends ReceivedMessage {
 }
 
 /**
- * Looks at the messages of a queue without taking them: the oldest of all partitions first.
+ * Reads the messages of a queue without consuming them, oldest first across all partitions.
  *
  * @param hold Counts the bytes of the pages that are kept, and may throw. With it, the partitions share `pageSize`.
  */
@@ -120,7 +123,7 @@ export async function* peekQueue(
   const chosen = wanted === undefined ? partitions : [partitionOf({ name, partitions }, wanted)];
   const { pageSize = 100 } = options;
   const count = hold === undefined ? pageSize : Math.ceil(pageSize / chosen.length);
-  // Counted in advance, so that a refused caller costs no read.
+  // Reserve in advance, so that a rejected caller causes no read.
   hold?.(FIRST_PAGE_BYTES);
   const heads = await Promise.all(chosen.map(async (partition) => {
     const messages = peekPartition(core, name, partition, { ...options, pageSize: count }, hold);
@@ -175,8 +178,8 @@ async function* peekPartition(
 const WINDOW_BYTES_SOFT = 256 * 1024;
 
 /**
- * Looks at the messages of a partition below the offset `end`, the newest first. Nodes only read forward, so this reads
- * windows of offsets, which widen over gaps and narrow until they fit into one page.
+ * Reads the messages of a partition below the offset `end`, newest first. Nodes only read forward,
+ * so this reads windows of offsets, which widen over gaps and narrow until they fit into one page.
  *
  * @param hold As for `peekQueue()`.
  */

@@ -8,9 +8,9 @@ import type { ClientCore } from "../cluster/core.ts";
 import { askShards } from "../cluster/partitions.ts";
 import type { WaitOptions } from "../common/options.ts";
 
-/** Settings of `Queue.purge()`. */
+/** Options for `Queue.purge()`. */
 export interface PurgeOptions extends WaitOptions {
-  /** Whether messages are removed, too, that somebody holds. @default {false} */
+  /** Also removes leased messages. @default {false} */
   readonly leased?: boolean | undefined;
 }
 

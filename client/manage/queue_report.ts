@@ -1,5 +1,5 @@
 /**
- * What the shards of a queue tell of its partitions: counts, what goes on, what lies on disk.
+ * Reports on a queue's partitions: counts, activity and disk usage.
  *
  * @module
  */
@@ -19,89 +19,97 @@ import { waitOf, type WaitOptions } from "../common/options.ts";
 import type { ListQueuesOptions } from "../cluster/known_queues.ts";
 import { reportPartitions } from "../cluster/partitions.ts";
 
-/** The most partitions that a broker counts in one answer. */
+/** The maximum number of partitions in one stats request. */
 export const STATS_COUNT_MAX = 10_000;
 
-/** How long to wait before a partition is asked for again that was not there, in milliseconds. */
+/** The delay before requesting a missing partition again. */
 const MOVE_PAUSE_MS = 50;
 
-/** A partition of a queue: where it lives, and its counts. */
+/** The location and message counts of a partition. */
 export interface PartitionReport extends PartitionCounts {
-  /** Its number in the queue, from 0. */
+  /** The partition number, from 0. */
   readonly partition: number;
-  /** The shard it lives in. */
+  /** The shard that stores the partition. */
   readonly shard: number;
 }
 
-/** What a partition holds on the disk of the node that leads its shard. */
+/** A partition's disk usage on its shard's leader. */
 export interface PartitionStorageReport extends PartitionStorage {
-  /** Its number in the queue, from 0. */
+  /** The partition number, from 0. */
   readonly partition: number;
-  /** The shard it lives in. */
+  /** The shard that stores the partition. */
   readonly shard: number;
-  /** The node that leads the shard. It has looked at its own disk. */
+  /** The shard's leader, whose disk was measured. */
   readonly node: number;
 }
 
-/** What `Queue.info()` tells. The counts of the queue are the sums over its partitions. */
+/** The result of `Queue.info()`. The counts are sums over all partitions. */
 export interface QueueReport {
   /** The queue name. */
   readonly name: string;
-  /** Its number in the cluster. */
+  /** The queue id. */
   readonly id: number;
-  /** Its settings. */
+  /** The queue settings. */
   readonly settings: QueueSettings;
-  /** Whether the queue is paused: nothing is delivered then. */
+  /** Whether deliveries are paused. */
   readonly paused: boolean;
-  /** While the queue is getting more partitions: how many it had. Messages with a key may have to wait. */
+  /**
+   * The previous partition count, while the queue is adding partitions. Messages with a key may be
+   * held back during that time.
+   */
   readonly growingFrom?: number;
   /** Set while the queue is being restored from a backup. It cannot be used until then. */
   readonly restoring?: true;
-  /** Messages ever published. */
+  /** Total messages published. */
   readonly published: number;
   /** Messages that were acked. */
   readonly acked: number;
   /** Messages that were purged. */
   readonly purged: number;
-  /** Messages that wait for a consumer. */
+  /** Messages that are available for delivery. */
   readonly ready: number;
-  /** Messages that consumers hold. */
+  /** Messages that are leased (in flight). */
   readonly leased: number;
-  /** Messages that wait for a time: published with a delay, or nacked and backing off. */
+  /** Messages that are not due yet: published with a delay, or in a retry backoff. */
   readonly delayed: number;
   /** Messages that were moved to the dead-letter queue. */
   readonly dead: number;
   /** Messages that expired and were not moved to the dead-letter queue. */
   readonly expired: number;
-  /** Messages that were thrown away because the queue was full, or that were rejected in a dead-letter queue. */
+  /**
+   * Messages that were discarded because the queue was full, or rejected in a dead-letter queue.
+   */
   readonly dropped: number;
-  /** Messages that were not stored because one with the same `unique` was there. */
+  /** Messages that were deduplicated by their `unique` key and not stored. */
   readonly repeated: number;
   /** Deliveries after the first one of each message. */
   readonly redelivered: number;
-  /** Bytes ever published. */
+  /** Total bytes published. */
   readonly bytesPublished: number;
   /** Bytes of the messages that are ready, leased or delayed; only for queues that have `maxBytes`. */
   readonly bytesHeld?: number;
-  /** Attached consumers. One that takes from several partitions counts once for each. */
+  /** Attached consumers. A consumer counts once for each partition that it consumes. */
   readonly consumers: number;
-  /** When the oldest message was published that is ready, leased or delayed; only in reports for those who watch. */
+  /**
+   * The publish time of the oldest ready, leased or delayed message. Only present in live reports,
+   * such as the dashboard's.
+   */
   readonly oldestAtMs?: number;
-  /** The partitions, in the order of their numbers. */
+  /** The partitions, sorted by number. */
   readonly partitions: readonly PartitionReport[];
 }
 
-/** What goes on in a partition of a queue. */
+/** The current activity of a partition. */
 export interface PartitionActivity extends PartitionInspection {
-  /** Its number in the queue, from 0. */
+  /** The partition number, from 0. */
   readonly partition: number;
-  /** The shard it lives in. */
+  /** The shard that stores the partition. */
   readonly shard: number;
-  /** The time of the node that leads the shard. */
+  /** The current time on the shard's leader. */
   readonly nowMs: number;
 }
 
-/** Tells the settings of a queue and the counts of its partitions. */
+/** Fetches a queue's settings and the counts of its partitions. */
 export async function queueReport(
   core: ClientCore,
   queueName: string,
@@ -116,10 +124,10 @@ export async function queueReport(
       const request = { kind: "queueStats", partitionIds } as const;
       return (await core.shards.ask(what, request, options, shard)).partitions;
     });
-    // While a queue is being made, only some of its partitions may be there.
+    // While a queue is being created, some of its partitions may not exist yet.
     const hasAll = partitions.length === queue.partitions.length || queue.state !== "ready";
     if (hasAll) return reportOf(queue, partitions);
-    // A partition that moves to another shard is in neither for a moment.
+    // A moving partition is briefly in neither shard.
     if (core.nowMs >= untilMs) {
       throw new RequestTimeoutError(what, timeoutMs, { maybeApplied: false });
     }
@@ -127,13 +135,13 @@ export async function queueReport(
   }
 }
 
-/** Tells the same of all queues. */
+/** Like `queueReport`, for all queues. */
 export async function queueReports(
   core: ClientCore,
   options: ListQueuesOptions,
 ): Promise<QueueReport[]> {
   const reports: Promise<QueueReport[]>[] = [];
-  // The counts of a page come while the next one is being listed.
+  // Fetch the counts of one page while the next page is being listed.
   for await (const queues of core.queues.pages(options)) {
     const page = reportPage(core, queues, waitOf(options));
     page.catch(() => {});
@@ -165,7 +173,8 @@ async function reportPage(
       queue.partitions.flatMap(({ id, number, shard }) => {
         const stats = statsOf.get(id);
         if (stats === undefined) return [];
-        // Brief answers leave out what is 0, and here that is more than nothing: the bytes are counted.
+        // Brief responses omit zeros, but here 0 differs from absent: it means that bytes are
+        // tracked.
         const held = queue.settings.maxBytes === 0 ? {} : { bytesHeld: 0 };
         return [{ ...held, ...stats, partition: number, shard }];
       }),
@@ -173,7 +182,7 @@ async function reportPage(
   );
 }
 
-/** Joins what is known of a queue with the counts of its partitions. */
+/** Combines a queue's info with the counts of its partitions. */
 export function reportOf(
   { name, id, settings, paused, growingFrom, restoration }: QueueInfo,
   partitions: readonly PartitionReport[],
@@ -183,7 +192,6 @@ export function reportOf(
   return { name, id, settings, paused, ...growth, ...restore, ...sum(partitions) };
 }
 
-/** Tells what goes on in each partition of a queue. */
 export async function queueActivity(
   core: ClientCore,
   name: string,
@@ -198,7 +206,6 @@ export async function queueActivity(
   });
 }
 
-/** Tells what each partition of a queue holds on disk. */
 export async function queueStorage(
   core: ClientCore,
   name: string,

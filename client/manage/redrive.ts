@@ -27,7 +27,10 @@ import { queueReport } from "./queue_report.ts";
 import { redriveByConsuming } from "./redrive_fallback.ts";
 import { type RedriveReport, RedriveTally } from "./redrive_tally.ts";
 
-/** Settings of `Queue.redriveDeadLetters()` and `Queue.redrive()`. `timeoutMs` limits the time without progress. */
+/**
+ * Options for `Queue.redriveDeadLetters()` and `Queue.redrive()`. `timeoutMs` limits the time
+ * without progress.
+ */
 export interface RedriveOptions extends WaitOptions {
   /** The maximum number to move: the highest priority first, then the oldest. @default {all that exist at the start} */
   readonly limit?: number | undefined;
@@ -39,7 +42,7 @@ export interface RedriveOptions extends WaitOptions {
   readonly reason?: DeathReason | undefined;
 }
 
-/** Settings of `Queue.startRedrive()`. It takes up to 1,000 `ids`. */
+/** Options for `Queue.startRedrive()`, which accepts up to 1,000 `ids`. */
 export interface StartRedriveOptions extends RedriveOptions {
   /** A rate limit in messages per second: a whole number. @default {none} */
   readonly ratePerSecond?: number | undefined;
@@ -64,7 +67,7 @@ const startOptionNames: OptionNames<StartRedriveOptions> = [
 const POLL_MS_MAX = 200;
 const CANCEL_MS = 1_000;
 
-/** A dead-letter queue. With `only`, just the letters of that queue are meant. */
+/** A dead-letter queue. `only` restricts it to the dead letters of one source queue. */
 type Place = Pick<DeadLetterPlace, "queue" | "only">;
 
 /** Redrives the dead letters of a queue, and waits for the result. */
@@ -162,8 +165,8 @@ async function redrivePartition(
 }
 
 /**
- * Starts a background redrive of a queue's dead letters. It covers one dead-letter queue: the former one, if only that
- * has letters of this queue.
+ * Starts a background redrive of a queue's dead letters. It covers one dead-letter queue: the
+ * former one, if only that has dead letters of this queue.
  */
 export async function startQueueRedrive(
   core: ClientCore,
@@ -209,8 +212,8 @@ export async function cancelQueueRedrive(
 }
 
 /**
- * Starts a background redrive in one dead-letter queue. It has a part in each partition that has letters, all with the same
- * id. Usually that is only the first partition.
+ * Starts a background redrive in one dead-letter queue. It has a part in each non-empty partition,
+ * all with the same id. Usually that is only the first partition.
  */
 export async function startRedrive(
   core: ClientCore,
@@ -222,7 +225,7 @@ export async function startRedrive(
   const { to, ratePerSecond, ids, reason, limit = Infinity } = options;
   if (ratePerSecond !== undefined) positive("ratePerSecond", ratePerSecond);
   const wait = waitOf(options);
-  // Otherwise it would fail at once.
+  // Check that the target exists, or the redrive would start and fail immediately.
   if (to !== undefined) await core.queues.refresh(to, wait);
   // Older nodes would ignore a selection in `startRedrive`, and move everything.
   const isSelective = ids !== undefined || reason !== undefined || limit !== Infinity;
@@ -266,7 +269,10 @@ interface Share {
   limit?: number;
 }
 
-/** Divides a background redrive among the partitions that have letters. To divide `ids` or `limit`, it reads the letters. */
+/**
+ * Divides a background redrive among the non-empty partitions. To divide `ids` or `limit`, it reads
+ * the dead letters.
+ */
 async function sharesOf(
   core: ClientCore,
   { queue, only }: Place,
@@ -397,7 +403,7 @@ function checkSelection(options: RedriveOptions): void {
   }
 }
 
-/** The fields of a request that select the letters and their target. */
+/** The request fields that select the dead letters and their target. */
 function selectionOf(
   { only: diedIn }: Place,
   { to, ids, reason: deathReason, limit = Infinity }: RedriveOptions,

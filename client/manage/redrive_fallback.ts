@@ -1,6 +1,7 @@
 /**
- * Redrives on a cluster without the feature `selectiveRedrives`: consumes the dead letters, and moves each with an ack
- * that publishes. Letters that stay are leased until the end, because they would otherwise be redelivered.
+ * Redrives on a cluster without the feature `selectiveRedrives`: consumes the dead letters, and
+ * moves each with an ack that publishes. Skipped dead letters stay leased until the end, because
+ * they would otherwise be redelivered.
  *
  * @module
  */
@@ -28,7 +29,7 @@ import { peekQueue } from "./peek.ts";
 import { type QueueReport, queueReport } from "./queue_report.ts";
 import type { RedriveTally } from "./redrive_tally.ts";
 
-/** The most letters that are moved concurrently. */
+/** The maximum number of concurrent moves. */
 const BATCH_MAX = 1_000;
 
 interface FallbackOptions extends WaitOptions {
@@ -36,7 +37,7 @@ interface FallbackOptions extends WaitOptions {
   readonly reason?: DeathReason | undefined;
 }
 
-/** Moves the letters that `dead` has counted, and adds the result to the tally. */
+/** Moves the dead letters that `dead` has counted, and adds the result to the tally. */
 export async function redriveByConsuming(
   core: ClientCore,
   place: DeadLetterPlace,
@@ -48,7 +49,7 @@ export async function redriveByConsuming(
   const isSelected = (message: ReceivedMessage, id: string): boolean => {
     const death = deathNoteOf(message.headers);
     if (!place.has(message) || reason !== undefined && death?.reason !== reason) return false;
-    // Both ids of a letter may be requested.
+    // Both ids of a dead letter may be requested.
     return [id, ...death ? [formatMessageId(death)] : []].filter((id) => tally.find(id)).length > 0;
   };
   const capacities = new Map<string, Awaited<ReturnType<typeof capacityOf>>>();
@@ -97,7 +98,7 @@ export async function redriveByConsuming(
   }
   if (tally.isDone || seen >= dead.ready + dead.leased) return;
 
-  // The queue is paused, or another consumer has leased letters.
+  // The queue is paused, or another consumer has leased dead letters.
   const reported = new Set(tally.left.map(({ id }) => id));
   for await (const message of peekQueue(core, place.queue, wait)) {
     const { id, partition, offset } = message;
@@ -118,7 +119,7 @@ async function capacityOf(core: ClientCore, queue: string, wait: WaitOptions) {
   return { messages: messages - (incoming?.count ?? 0), bytes, limits: { maxMessages, maxBytes } };
 }
 
-/** Whether no other letter could be moved either. */
+/** Whether the error would affect every other dead letter too. */
 function isClusterFailure(error: unknown): boolean {
   return error instanceof FlowMQError && error.code !== ErrorCode.queueFull &&
       isRetryable(error.code) || hasCode(error, ErrorCode.requestTimeout, ErrorCode.clientClosed);

@@ -16,19 +16,22 @@ import {
 
 /** A dead letter that could not be moved. */
 export interface LeftDeadLetter {
-  /** Its id in the dead-letter queue, as in `mail.dead/0/17`; if it was not found, the id that you gave. */
+  /**
+   * The id in the dead-letter queue, such as `mail.dead/0/17`. If it was not found, the id that you
+   * passed.
+   */
   readonly id: string;
-  /** Why it stays. */
+  /** Why it was not moved. */
   readonly error: Error;
 }
 
-/** What `Queue.redriveDeadLetters()` did. */
+/** The result of `Queue.redriveDeadLetters()`. */
 export interface RedriveReport {
-  /** How many messages are on their way back. */
+  /** The number of messages moved. They may still be in transit. */
   readonly moved: number;
-  /** The dead letters that stay: up to 10,000, with up to 256 different errors. */
+  /** The dead letters that were not moved: up to 10,000, with up to 256 distinct errors. */
   readonly left: readonly LeftDeadLetter[];
-  /** How many more stay than `left` lists. Absent if the list is complete. */
+  /** The number of unmoved dead letters that `left` omits. Absent if the list is complete. */
   readonly unlisted?: number;
 }
 
@@ -36,7 +39,7 @@ export class RedriveTally {
   moved = 0;
   unlisted = 0;
   readonly left: LeftDeadLetter[] = [];
-  /** The requested ids that were not found yet; `undefined` if all letters are selected. */
+  /** The requested ids that were not found yet; `undefined` if all dead letters are selected. */
   readonly #wanted: Set<string> | undefined;
   readonly #limit: number;
 
@@ -48,7 +51,7 @@ export class RedriveTally {
     this.#limit = limit;
   }
 
-  /** How many more letters the limit allows. */
+  /** How many more dead letters the limit allows. */
   get remaining(): number {
     return this.#limit - this.moved;
   }
@@ -57,7 +60,7 @@ export class RedriveTally {
     return this.remaining === 0 || this.#wanted?.size === 0;
   }
 
-  /** The ids for each request: a single `undefined` if all letters are selected. */
+  /** The ids for each request: a single `undefined` if all dead letters are selected. */
   idBatches(): (readonly string[] | undefined)[] {
     if (this.#wanted === undefined) return [undefined];
     const { redriveIdsMax: size, redriveIdLengthMax } = COMMAND_BOUNDS;
@@ -88,8 +91,8 @@ export class RedriveTally {
 }
 
 /**
- * The error that makes a redrive fail. A leased letter does so only if it was selected by id: other consumers may read a
- * dead-letter queue, and redrives have always left their letters to them.
+ * The error that makes a redrive fail. A leased dead letter does so only if it was selected by id,
+ * because other consumers may legitimately read a dead-letter queue.
  */
 export function redriveFailure({ left }: RedriveReport, isById: boolean): Error | undefined {
   return left.find(({ error }) => isById || !hasCode(error, ErrorCode.messageLeased))?.error;

@@ -1,5 +1,5 @@
 /**
- * Brings acked messages back, as far as the history of a queue goes.
+ * Republishes acked messages from a queue's history.
  *
  * @module
  */
@@ -10,28 +10,31 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { askShards } from "../cluster/partitions.ts";
 
-/** Settings of `Queue.replay()`. */
+/** Options for `Queue.replay()`. */
 export interface ReplayOptions extends WaitOptions {
-  /** Brings back messages that were acked at this time or later; a number is milliseconds since 1970. */
+  /**
+   * Replays messages that were acked at or after this time. A number is milliseconds since the
+   * epoch.
+   */
   readonly since: Date | number;
 }
 
 const replayOptionNames: OptionNames<ReplayOptions> = ["since", ...waitOptionNames];
 
-/** What `Queue.replay()` did. */
+/** The result of `Queue.replay()`. */
 export interface ReplayReport {
-  /** How many messages come back. */
+  /** The number of messages replayed. */
   readonly count: number;
   /**
-   * The history begins at this time, in milliseconds since 1970. If that is later than what you asked for,
-   * messages that were acked before are missing.
+   * The start of the retained history, in milliseconds since the epoch. If it is later than
+   * `since`, messages acked before it were not replayed.
    */
   readonly sinceMs: number;
 }
 
 /**
- * Brings acked messages back. It first asks how far the log is, and replays the acks up to there. So a
- * request that is repeated after a lost answer brings nothing back twice.
+ * Replays acked messages. It first fetches the current log index and replays only acks up to that
+ * index, so a retried request replays nothing twice.
  */
 export async function replayQueue(
   core: ClientCore,

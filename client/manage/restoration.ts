@@ -1,5 +1,6 @@
 /**
- * Asks a cluster to take in what is in a backup: for `flowmq restore`, which reads the file.
+ * The requests that restore a backup into a cluster. `flowmq restore` reads the file and calls
+ * these.
  *
  * @module
  */
@@ -7,11 +8,13 @@
 import type { QueueInfo, ReplyTo, RequestOf } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 
-/** See the requests of these names in `wire/messages/restore_messages.ts`. All of it takes the permission `admin`. */
+/**
+ * Each method sends a request from `wire/messages/restore_messages.ts`, and requires the `admin`
+ * permission.
+ */
 export class Restoration {
   readonly #core: ClientCore;
 
-  /** Asks nothing yet. */
   constructor(core: ClientCore) {
     this.#core = core;
   }

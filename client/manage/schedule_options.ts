@@ -1,8 +1,9 @@
 /**
- * The options of a schedule, and their checks.
+ * Schedule options and their validation.
  *
- * Version 0.2.0 ignored some options that people gave, such as `tz`. They count now, or are refused. But what a
- * program has set up by then goes on, since it has to start again with a later version.
+ * Version 0.2.0 ignored some options, such as `tz`. They now take effect or are rejected. A
+ * schedule that 0.2.0 created without them is still accepted, so that the same program keeps
+ * starting after an upgrade.
  *
  * @module
  */
@@ -25,44 +26,54 @@ import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { waitOptionNames, type WaitOptions, wholeMs } from "../common/options.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 
-/** When a schedule publishes, and what. It takes either `cron` or `everyMs`. */
+/** When a schedule publishes, and what. Requires exactly one of `cron` and `everyMs`. */
 export interface ScheduleOptions<Body = string | Uint8Array> extends WaitOptions {
   /**
-   * The name of the schedule in its queue. With an id, you can add the schedule again without getting a
-   * second one.
+   * The schedule's id within its queue. With an id, adding the same schedule again does not create
+   * a duplicate.
    * @default {eight random letters and digits}
    */
   readonly id?: string | undefined;
   /**
-   * When the schedule is due: minute, hour, day of the month, month, day of the week. With six fields, the
-   * first one is the second. It can also be `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, or an
-   * expression of Quartz, AWS or systemd.
+   * A cron expression: minute, hour, day of month, month, day of week. With six fields, the first
+   * is seconds. Also accepts `@hourly`, `@daily`, `@weekly`, `@monthly`, `@yearly`, and Quartz, AWS
+   * and systemd expressions.
    */
   readonly cron?: string | undefined;
   /** The time zone of `cron`, such as `Europe/Berlin`. @default {"UTC"} */
   readonly timeZone?: string | undefined;
-  /** The same as `timeZone`, by the name of the flag of `flowmq queue schedule add`. */
+  /** An alias for `timeZone`, matching the flag of `flowmq queue schedule add`. */
   readonly tz?: string | undefined;
-  /** The time from one message to the next, in milliseconds: 1,000 or more. The first one comes after this time. */
+  /**
+   * The interval in milliseconds, at least 1,000. The first message is published after one
+   * interval.
+   */
   readonly everyMs?: number | undefined;
-  /** The body of each message. Body, key and headers together: up to 65,535 bytes. @default {""} */
+  /**
+   * The body of each message. Body, key and headers together are limited to 65,535 bytes. @default
+   * {""}
+   */
   readonly body?: Body | undefined;
-  /** The key of each message. With a key, the queue must have only one partition. */
+  /**
+   * The key of each message. On a queue with several partitions, this requires FlowMQ 0.4.0 on all
+   * nodes.
+   */
   readonly key?: string | undefined;
-  /** The headers of each message. The schedule adds two: its id, and the time that was due. */
+  /** The headers of each message. The schedule adds two: its id and the due time. */
   readonly headers?: MessageHeaders | undefined;
-  /** Each message expires so long after it was published: up to ten years. */
+  /** The TTL of each message, up to ten years. */
   readonly ttlMs?: number | undefined;
-  /** From 0 to 9; a message with a higher priority is delivered first. @default {0} */
+  /** The priority, from 0 to 9. Higher priorities are delivered first. @default {0} */
   readonly priority?: number | undefined;
-  /** Each message is delivered so long after it was due, at the earliest: up to ten years. */
+  /** Delays each message by this long after its due time, up to ten years. */
   readonly delayMs?: number | undefined;
   /**
-   * A message is left out while another one with the same text is in the first partition of the queue, waiting or held
-   * by a consumer. So messages that nobody takes do not gather. Up to 1,024 bytes of UTF-8.
+   * A deduplication key of up to 1,024 bytes of UTF-8. A run is skipped while a message with the
+   * same key is waiting or leased in the queue's first partition, so unconsumed messages do not
+   * pile up.
    */
   readonly unique?: string | undefined;
-  /** With `unique`: `"delivery"` leaves a message out only while the other one has not been delivered. */
+  /** With `unique`: `"delivery"` skips a run only until the earlier message is delivered. */
   readonly uniqueUntil?: "delivery" | undefined;
 }
 
@@ -87,28 +98,29 @@ const knownNames: OptionNames<ScheduleOptions & MessageProperties> = [
   ...propertyNames,
 ];
 
-/** What single messages can be published with, and those of a schedule cannot. */
+/** Message options that schedules do not support, with the reason. */
 const notOfSchedules = {
   at: "cron or everyMs says when each message is due",
   uniqueForMs: "each due time is fired once",
 } as const;
 
-/** A schedule as its options describe it. */
+/** A validated schedule. */
 export interface CheckedSchedule {
   readonly timing: ScheduleTiming;
   readonly message: ScheduledMessage;
-  /** What version 0.2.0 understood, if it ignored some of the options. */
+  /** The schedule as version 0.2.0 would have created it, if it ignored some of the options. */
   readonly before: Pick<CheckedSchedule, "timing" | "message"> | undefined;
-  /** Why there can be no such schedule, unless it is there already. */
+  /** The error to throw, unless the schedule already exists. */
   readonly refusal: TypeError | undefined;
 }
 
 const encoder = new TextEncoder();
 
 /**
- * Checks the options of a schedule.
+ * Validates schedule options.
  *
- * @throws {TypeError} when a value has the wrong type, or there is neither `cron` nor `everyMs`, or both.
+ * @throws {TypeError} when a value has the wrong type, or not exactly one of `cron` and `everyMs`
+ *   is given.
  * @throws {RangeError} when a value is out of range.
  */
 export function checkSchedule(
@@ -151,7 +163,7 @@ export function checkSchedule(
   return { timing: timingIn(timeZone), message, before, refusal };
 }
 
-/** Whether a message asks for something that nodes before 0.3.0 would leave out. */
+/** Whether a message uses options that nodes before 0.3.0 would ignore. */
 export function takesLevel2(
   { delayMs, unique }: Pick<ScheduledMessage, "delayMs" | "unique">,
 ): boolean {

@@ -27,20 +27,20 @@ import { warnOnce } from "../common/warnings.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
-/** What `Schedules.add()` or `Schedules.ensure()` did. */
+/** The result of `Schedules.add()` or `Schedules.ensure()`. */
 export interface AddedSchedule {
   /** The schedule. */
   readonly schedule: ScheduleInfo;
-  /** Whether it is new. */
+  /** Whether this call created the schedule. */
   readonly created: boolean;
-  /** The id of another schedule that does exactly the same: from now on each message comes twice. */
+  /** The id of an identical schedule, if one exists. Each message is then published twice. */
   readonly sameAs?: string;
 }
 
-/** Settings of `Schedules.ensure()`. */
+/** Options for `Schedules.ensure()`. */
 export interface EnsureScheduleOptions<Body = string | Uint8Array>
   extends Omit<ScheduleOptions<Body>, "id"> {
-  /** Whether a queue that does not exist is created, with the default settings. @default {true} */
+  /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
 }
 
@@ -55,7 +55,7 @@ export class Schedules<Body = string | Uint8Array> {
   readonly #schema: MessageSchema<unknown> | undefined;
 
   /**
-   * Made by `Queue.schedules`.
+   * Use `Queue.schedules` to get an instance.
    *
    * @ignore
    */
@@ -66,22 +66,22 @@ export class Schedules<Body = string | Uint8Array> {
   }
 
   /**
-   * Adds a schedule. From now on it publishes its message to the queue, once for each time that is due.
-   * Adding the same schedule again does nothing. The queue must exist. For a program that declares its schedules at
-   * each start, {@linkcode ensure} is better.
+   * Adds a schedule, which publishes its message once at each due time. Adding the same schedule
+   * again does nothing. The queue must exist. To declare schedules at startup, prefer
+   * {@linkcode ensure}.
    *
-   * Each message has two headers: `flowmq-schedule` is the id of the schedule, `flowmq-schedule-due-at` the
-   * time that was due.
+   * Each message has two headers: `flowmq-schedule` is the schedule id, and
+   * `flowmq-schedule-due-at` is the due time.
    *
    * @param options When to publish, and what.
    * @returns The schedule.
-   * @throws {TypeError} when there is neither `cron` nor `everyMs`, or both, or an option that only single
-   *   messages have: `at` or `uniqueForMs`.
+   * @throws {TypeError} when not exactly one of `cron` and `everyMs` is given, or when `at` or
+   *   `uniqueForMs` is given, which schedules do not support.
    * @throws {RangeError} when a value is out of range, or when there is a key, the queue has several partitions
    *   and a node is older than 0.4.0.
    * @throws {QueueNotFoundError} when the queue does not exist.
-   * @throws {FlowMQError} with code `scheduleExists` when another schedule has this id, with
-   *   `invalidArgument` when the cluster cannot use an option.
+   * @throws {FlowMQError} with code `scheduleExists` when a different schedule has this id,
+   *   `invalidArgument` when an option is invalid.
    *
    * @example Usage
    * ```ts ignore
@@ -101,19 +101,19 @@ export class Schedules<Body = string | Uint8Array> {
   }
 
   /**
-   * Makes a schedule, or gives the one with this id these values. So a program can declare its schedules at each start,
-   * and a new version of it changes them. What stays the same goes on: with another message alone, the schedule keeps its
-   * next due time. One that somebody has paused stays paused. Several programs may declare the same schedule.
-   * The queue is created if it does not exist, as by a publish.
+   * Creates a schedule, or updates the one with this id (an upsert). Use it to declare schedules at
+   * startup; several processes can declare the same one. If only the message changes, the schedule
+   * keeps its next due time, and a paused schedule stays paused. The queue is created if it does
+   * not exist.
    *
-   * @param id The name of the schedule in its queue.
+   * @param id The schedule's id within its queue.
    * @param options When to publish, and what, as with {@linkcode add}.
    * @returns The schedule.
    * @throws {TypeError} as {@linkcode add} does.
    * @throws {RangeError} as {@linkcode add} does.
    * @throws {QueueNotFoundError} when the queue does not exist and `create` is false.
-   * @throws {FlowMQError} with code `unknownRequest` when a node has not FlowMQ 0.3.0 yet, with `invalidArgument` when
-   *   the cluster cannot use an option.
+   * @throws {FlowMQError} with code `unknownRequest` while a node is older than 0.3.0,
+   *   `invalidArgument` when an option is invalid.
    *
    * @example Usage
    * ```ts ignore
@@ -137,7 +137,7 @@ export class Schedules<Body = string | Uint8Array> {
     return await this.#add(id, checked, true, options);
   }
 
-  /** Checks the body, if the queue has a schema. */
+  /** Validates the body, if the queue has a schema. */
   async #encode(options: ScheduleOptions<Body>): Promise<ScheduleOptions<MessageBody>> {
     if (this.#schema === undefined) return options as ScheduleOptions<MessageBody>;
     return {
@@ -172,7 +172,7 @@ export class Schedules<Body = string | Uint8Array> {
     return { schedule, created, ...(sameAs === undefined ? {} : { sameAs }) };
   }
 
-  /** Whether there is a schedule with this id and this timing, that asks for nothing that is new. */
+  /** Whether a schedule with this id and timing exists that uses no options added after 0.2.0. */
   async #hasAsBefore(
     id: string | undefined,
     timing: ScheduleTiming,
@@ -205,11 +205,11 @@ export class Schedules<Body = string | Uint8Array> {
   }
 
   /**
-   * Removes a schedule. The messages that it has published stay.
+   * Removes a schedule. Messages that it has already published remain.
    *
    * @param id The schedule's id.
    * @param options Timeout and abort signal.
-   * @throws {FlowMQError} with code `scheduleNotFound` when there is none.
+   * @throws {FlowMQError} with code `scheduleNotFound` when the schedule does not exist.
    */
   async remove(id: string, options: WaitOptions = {}): Promise<void> {
     const removal = this.#ask(
@@ -221,24 +221,24 @@ export class Schedules<Body = string | Uint8Array> {
   }
 
   /**
-   * Pauses a schedule. The messages that are due meanwhile are never published.
+   * Pauses a schedule. Runs that fall due while it is paused are skipped.
    *
    * @param id The schedule's id.
    * @param options Timeout and abort signal.
    * @returns The schedule.
-   * @throws {FlowMQError} with code `scheduleNotFound` when there is none.
+   * @throws {FlowMQError} with code `scheduleNotFound` when the schedule does not exist.
    */
   async pause(id: string, options: WaitOptions = {}): Promise<ScheduleInfo> {
     return await this.#change("pause", id, options);
   }
 
   /**
-   * Lets a paused schedule go on, with the next time that is due. One with `everyMs` starts from now.
+   * Resumes a paused schedule at its next due time. An `everyMs` interval restarts from now.
    *
    * @param id The schedule's id.
    * @param options Timeout and abort signal.
    * @returns The schedule.
-   * @throws {FlowMQError} with code `scheduleNotFound` when there is none.
+   * @throws {FlowMQError} with code `scheduleNotFound` when the schedule does not exist.
    */
   async resume(id: string, options: WaitOptions = {}): Promise<ScheduleInfo> {
     return await this.#change("resume", id, options);
@@ -258,7 +258,7 @@ export class Schedules<Body = string | Uint8Array> {
     return schedule;
   }
 
-  /** Asks the shard of the first partition, which keeps the schedules of the queue. */
+  /** Sends a request to the first partition, which stores the queue's schedules. */
   async #ask<K extends RequestKind>(
     what: string,
     request: (partitionId: number, partitions: number) => RequestToAsk<K>,

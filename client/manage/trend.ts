@@ -1,5 +1,5 @@
 /**
- * Tells how queues fared in the last hour, minute by minute.
+ * Per-minute queue statistics for the last hour.
  *
  * @module
  */
@@ -11,7 +11,10 @@ import { hasCode } from "../common/errors.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { clusterMetadata } from "./nodes.ts";
 
-/** Tells how a queue fared, or the whole cluster, as far as the leaders of all its shards remember. */
+/**
+ * Returns the statistics of a queue or the whole cluster, for the minutes that all its shard
+ * leaders recorded.
+ */
 export async function trend(
   core: ClientCore,
   name: string | undefined,
@@ -39,13 +42,13 @@ async function trendOf(
   try {
     return (await core.shards.ask("get the last hour", request, options, shard)).minutes;
   } catch (error) {
-    // The leader is of an older version, and remembers nothing.
+    // An older leader records no statistics.
     if (hasCode(error, ErrorCode.unknownRequest)) return [];
     throw error;
   }
 }
 
-/** Adds up the minutes that all shards remember. */
+/** Sums the minutes that every shard has recorded. */
 function sum([first = [], ...others]: readonly (readonly TrendMinute[])[]): TrendMinute[] {
   let minutes = [...first];
   for (const other of others) {

@@ -14,26 +14,29 @@ import { waitOptionNames, type WaitOptions } from "../common/options.ts";
 import { warnOnce } from "../common/warnings.ts";
 import { processRandom } from "../common/secure_random.ts";
 
-/** What a new token is for, and how long it counts. */
+/** Options for a new token. */
 export interface TokenOptions extends WaitOptions {
-  /** For people: where the token is used. */
+  /** A human-readable label, such as where the token is used. */
   readonly label?: string | undefined;
-  /** From this date on the token is refused; a number is in milliseconds since 1970. @default {never} */
+  /** When the token expires. A number is milliseconds since the epoch. @default {never} */
   readonly endsAt?: Date | number | undefined;
   /**
-   * Whether it is a key for the SQS API as well. Then the cluster keeps the token itself and not only its hash, as
-   * signatures are checked by it. All nodes need FlowMQ 0.3.0 or later. @default {false}
+   * Also makes the token a key for the SQS API. The cluster then stores the token itself, not only
+   * its hash, because it needs it to verify signatures. Requires FlowMQ 0.3.0 or later on all
+   * nodes. @default {false}
    */
   readonly sqs?: boolean | undefined;
 }
 
 /** A new user or token. */
 export interface UserWithToken {
-  /** The user as the cluster has it. */
+  /** The stored user. */
   readonly user: UserRecord;
-  /** The new token. Keep it: nobody can show it again. */
+  /** The new token. Store it now: it cannot be retrieved later. */
   readonly token: string;
-  /** With the option `sqs`: the access key id of programs that use the SQS API. The token is its secret access key. */
+  /**
+   * With the `sqs` option: the access key id for SQS clients. The token is the secret access key.
+   */
   readonly accessKeyId?: string;
 }
 
@@ -44,12 +47,14 @@ const tokenOptionNames: OptionNames<TokenOptions> = [
   ...waitOptionNames,
 ];
 
-/** The users of a cluster; see `Client.users`. All of this takes the permission `admin`. */
+/**
+ * Manages the users of a cluster; see `Client.users`. Every method requires the `admin` permission.
+ */
 export class Users {
   readonly #core: ClientCore;
 
   /**
-   * Made by `Client.users`.
+   * Use `Client.users` to get an instance.
    *
    * @ignore
    */
@@ -58,15 +63,15 @@ export class Users {
   }
 
   /**
-   * Makes a user with a token. With the first user of a cluster, everybody has to log in: this client goes on as
-   * that user, who has to be an admin.
+   * Creates a user with a token. The first user must be an admin. Creating it enables
+   * authentication for the cluster, and this client continues as that user.
    *
    * @param name 1 to 100 letters, digits, dots, dashes, underscores and @.
-   * @param allow What the user may do, such as `["publish=orders.*", "monitor"]`. The verbs are `publish`,
-   *   `consume`, `manage`, `monitor` and `admin`.
-   * @param options What the token is for, how long it counts, timeout and abort signal.
+   * @param allow The permissions, such as `["publish=orders.*", "monitor"]`. The verbs are
+   *   `publish`, `consume`, `manage`, `monitor` and `admin`.
+   * @param options The token's label and expiry, timeout and abort signal.
    * @returns The user and the token.
-   * @throws {FlowMQError} with code `userExists` when there is a user of this name.
+   * @throws {FlowMQError} with code `userExists` when the name is taken.
    *
    * @example Usage
    * ```ts ignore
@@ -82,20 +87,20 @@ export class Users {
   }
 
   /**
-   * Changes what a user may do. This counts at once, also for clients that are connected.
+   * Replaces a user's permissions. Takes effect immediately, including for connected clients.
    *
    * @param name The user.
-   * @param allow All that the user may do from now on.
+   * @param allow The complete new list of permissions.
    * @param options Timeout and abort signal.
    * @returns The user.
-   * @throws {FlowMQError} with code `userNotFound` when there is none.
+   * @throws {FlowMQError} with code `userNotFound` when the user does not exist.
    */
   async edit(
     name: string,
     allow: readonly string[],
     options: WaitOptions = {},
   ): Promise<UserRecord> {
-    // The cluster takes what is missing for what is to stay.
+    // The cluster leaves omitted fields unchanged.
     if (allow === undefined) {
       warnOnce(
         "edit without permissions",
@@ -110,7 +115,7 @@ export class Users {
    *
    * @param name The user.
    * @param options Timeout and abort signal.
-   * @throws {FlowMQError} with code `userNotFound` when there was none.
+   * @throws {FlowMQError} with code `userNotFound` when the user does not exist.
    */
   async remove(name: string, options: WaitOptions = {}): Promise<void> {
     const request = { kind: "removeUser", name } as const;
@@ -122,32 +127,31 @@ export class Users {
    * Lists the users.
    *
    * @param options Timeout and abort signal.
-   * @returns All users, sorted by name; none in an open cluster.
+   * @returns All users, sorted by name. Empty if the cluster has no authentication.
    */
   async list(options: WaitOptions = {}): Promise<readonly UserRecord[]> {
     return (await this.#core.shards.ask("list users", { kind: "listUsers" }, options)).users;
   }
 
   /**
-   * Gives a user one more token. To replace a token, add the new one, use it, and remove the old one.
+   * Adds a token to a user. To rotate a token, add the new one, deploy it, and remove the old one.
    *
    * @param name The user.
-   * @param options What the token is for, how long it counts, timeout and abort signal.
+   * @param options The token's label and expiry, timeout and abort signal.
    * @returns The user and the token.
-   * @throws {FlowMQError} with code `userNotFound` when there is no such user.
+   * @throws {FlowMQError} with code `userNotFound` when the user does not exist.
    */
   async addToken(name: string, options: TokenOptions = {}): Promise<UserWithToken> {
     return await this.#withToken(name, {}, options);
   }
 
   /**
-   * Takes a token away. The cluster closes the connections that have logged in with it.
+   * Revokes a token. The cluster closes the connections that authenticated with it.
    *
    * @param name The user.
-   * @param id The `hash` of the token, or as many of its first digits as tell it from the user's others. The token
-   *   itself will do, too.
+   * @param id The token's `hash`, a prefix of it that is unique for this user, or the token itself.
    * @param options Timeout and abort signal.
-   * @throws {FlowMQError} with code `tokenNotFound` when the user has no such token, or several.
+   * @throws {FlowMQError} with code `tokenNotFound` when no token matches, or several do.
    * @throws {TypeError} when `id` is given and is not a string.
    */
   async removeToken(name: string, id: string, options: WaitOptions = {}): Promise<void> {
@@ -185,7 +189,8 @@ export class Users {
     const { settings } = this.#core;
     const ownToken = settings.token;
     const isFirst = change.create === true && (await this.list(wait)).length === 0;
-    // As soon as the user is there everybody has to log in, this client too, which may not have the answer yet.
+    // Authentication is required as soon as the user exists, which may be before this client gets
+    // the response.
     if (isFirst) settings.token = token;
     try {
       if (!sqs) return { user: await this.#set(name, { ...change, addToken }, wait), token };
@@ -235,14 +240,17 @@ export class Users {
   }
 }
 
-/** What a token is known by. Anything but digits is the token itself, which must not get into the log of the cluster. */
+/**
+ * Returns a token's hash or hash prefix. Anything but hex digits is the token itself, which must
+ * never reach the cluster's log.
+ */
 export function hashOrDigits(id: string): string {
   return /^[0-9a-f]*$/.test(id) ? id : hashToken(id);
 }
 
 type UserChange = Partial<Omit<RequestOf<"setUser">, "kind" | "name">>;
 
-/** Numbers below are times in seconds, or none at all: as milliseconds they are before 1974. */
+/** Smaller numbers are probably seconds: as milliseconds, they are before 1974. */
 const END_MS_MIN = 100_000_000_000;
 
 function endOf(endsAt: Date | number): number {
@@ -254,7 +262,7 @@ function endOf(endsAt: Date | number): number {
   );
 }
 
-/** Makes a token that nobody can guess. The beginning tells people, and tools that look for secrets, what it is. */
+/** Generates a random token. The prefix lets users and secret scanners recognize it. */
 export function makeToken(secureRandom: ClientRuntime["secureRandom"] = processRandom): string {
   const bytes = secureRandom(32);
   const text = btoa(String.fromCharCode(...bytes));

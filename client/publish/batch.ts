@@ -1,5 +1,5 @@
 /**
- * Messages for one partition that are sent together, and are confirmed or fail together.
+ * A batch of messages for one partition, which are sent together and confirmed or failed together.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import type { ErrorOfMessage } from "./refused_messages.ts";
 
 const noRepeats: readonly Repeat[] = [];
 
-/** Why a single message of a batch was refused, by its unique text. */
+/** Error messages for a single rejected message, given its deduplication key. */
 const refusals: { readonly [R in NonNullable<Repeat["refusal"]>]: (unique: string) => string } = {
   uniqueConflict: (unique) =>
     `Cannot publish another message with the unique text ${unique}: use another text, or publish ` +
@@ -29,59 +29,60 @@ const refusals: { readonly [R in NonNullable<Repeat["refusal"]>]: (unique: strin
     "try again when the time of others is over",
 };
 
-/** A batch; see the module comment. */
 export class Batch {
-  /** The messages. */
   readonly messages: PublishBatch;
-  /** When the time of its first message is up, by the monotonic clock. */
+  /** The deadline of the first message, on the monotonic clock. */
   readonly deadlineMs: number;
-  /** The number of its first message. It is given when the batch is first sent, and -1 before. */
+  /** The sequence number of the first message. Assigned on the first send, and -1 until then. */
   baseSequence = -1;
-  /** How many attempts to send it may have been stored: those that were not surely refused. */
+  /** The number of send attempts that may have been stored. */
   attemptsInDoubt = 0;
-  /** How often it was taken back. An attempt from before says nothing about those after. */
+  /** Incremented by `takeBack`, which makes earlier attempts irrelevant. */
   timesTakenBack = 0;
-  /** Whether the newest attempt to send it waits for its answer. */
+  /** Whether the latest attempt awaits its response. */
   isInFlight = false;
-  /** Its messages have failed already. It is sent again only because batches behind it need its numbers. */
+  /**
+   * Set when the messages have already failed. The batch is resent only to avoid a sequence gap
+   * before later batches.
+   */
   isGivenUp = false;
-  /** By message: the call that published it. */
+  /** For each message, the call that published it. */
   readonly #calls: Completion[] = [];
-  /** By message: its place in the order in which its publisher was called. */
+  /** For each message, its position in the publisher's call order. */
   readonly #orders: number[] = [];
 
-  /** Makes an empty batch, whose time began at `nowMs` by the monotonic clock. */
+  /** Creates an empty batch. `nowMs` is on the monotonic clock. */
   constructor(
     arena: PublishArena,
-    /** The time-out of its messages: only messages that agree on it share a batch. */
+    /** Only messages with the same timeout share a batch. */
     readonly timeoutMs: number,
-    /** How much of the time-out was left when the batch was begun; messages agree on that, too. */
+    /** The time that was left when the batch was opened. Also the same for all messages. */
     readonly leftMs: number,
     nowMs: number,
-    /** Whether a queue that does not exist is created; messages agree on that, too. */
+    /** Whether to create a missing queue. Also the same for all messages. */
     readonly create: boolean,
   ) {
     this.messages = new PublishBatch(arena);
     this.deadlineMs = nowMs + leftMs;
   }
 
-  /** Whether it has a number: it was sent, and may be stored under that number. */
+  /** Whether the batch has a sequence number, under which it may be stored. */
   get wasSent(): boolean {
     return this.baseSequence >= 0;
   }
 
-  /** Whether it may have been stored. */
+  /** Whether the batch may have been stored. */
   get isInDoubt(): boolean {
     return this.attemptsInDoubt > 0;
   }
 
-  /** Makes an empty batch with the same time-out and the same deadline. */
+  /** Creates an empty batch with the same timeout and deadline. */
   emptyLike(arena: PublishArena): Batch {
     const { timeoutMs, leftMs, deadlineMs, create } = this;
     return new Batch(arena, timeoutMs, leftMs, deadlineMs - leftMs, create);
   }
 
-  /** Copies a message into the batch, and returns how many bytes it takes there. */
+  /** Copies a message into the batch, and returns its encoded size. */
   add(
     { body, key, headers, options, time }: CheckedMessage,
     call: Completion,
@@ -92,24 +93,26 @@ export class Batch {
     return this.messages.add(body, key, headers, options, time);
   }
 
-  /** Copies a message of another batch into this one, and whoever waits for it. */
+  /** Copies a message and its completion from another batch. */
   addOf(batch: Batch, at: number): void {
     this.#calls.push(batch.#calls[at]!);
     this.#orders.push(batch.#orders[at]!);
     this.messages.addRecord(batch.messages.recordAt(at), batch.messages.timeAt(at));
   }
 
-  /** The call that published a message. */
   callOf(at: number): Completion {
     return this.#calls[at]!;
   }
 
-  /** The place of a message in the order in which its publisher was called. */
+  /** A message's position in the publisher's call order. */
   orderOf(at: number): number {
     return this.#orders[at]!;
   }
 
-  /** The batch is surely not stored: it may get another number, or another partition. */
+  /**
+   * Resets a batch that is definitely not stored, so that it can get another sequence number or
+   * partition.
+   */
   takeBack(): void {
     this.baseSequence = -1;
     this.attemptsInDoubt = 0;
@@ -117,7 +120,7 @@ export class Batch {
     this.isInFlight = false;
   }
 
-  /** Tells those who wait that their messages are stored. */
+  /** Confirms every message to its caller. */
   confirm(partition: PartitionName, published: Published): void {
     const repeats = published.repeats ?? noRepeats;
     let nextRepeat = 0;
@@ -146,12 +149,12 @@ export class Batch {
     call.failed(new FlowMQError(refusals[refusal](JSON.stringify(unique)), { code }), order);
   }
 
-  /** Tells those who wait that their messages are not stored, or perhaps not. */
+  /** Fails every message. */
   fail(error: FlowMQError): void {
     for (const [i, call] of this.#calls.entries()) call.failed(error, this.#orders[i]!);
   }
 
-  /** The messages that nothing is wrong with, as a batch of their own; this one if that is true of all. */
+  /** Returns a batch of the messages without an error, or this batch if none has one. */
   without(errorOf: ErrorOfMessage): Batch {
     const places = [...this.#calls.keys()];
     const fine = places.filter((at) => errorOf(this.messages, at) === undefined);
@@ -161,7 +164,7 @@ export class Batch {
     return others;
   }
 
-  /** Fails the other messages. */
+  /** Fails the messages that have an error. */
   failSome(errorOf: ErrorOfMessage): void {
     for (const [at, call] of this.#calls.entries()) {
       const error = errorOf(this.messages, at);

@@ -1,5 +1,5 @@
 /**
- * Checks messages before they are published, as far as a client can.
+ * Client-side validation of messages before they are published.
  *
  * @module
  */
@@ -20,27 +20,30 @@ import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { encodeProperties, type MessageProperties, uniqueTimeOf } from "./message_properties.ts";
 
-/** A message that was checked, with headers and options encoded. */
+/** A validated message, with encoded headers and options. */
 export interface CheckedMessage {
   readonly body: string | Uint8Array;
   readonly key: string | undefined;
   readonly headers: Uint8Array | undefined;
   readonly options: Uint8Array | undefined;
-  /** The text that decides the partition, if any does: the key, or else `unique`. */
+  /** The partitioning key, if any: the key, or else `unique`. */
   readonly place: string | undefined;
-  /** Whether it is not to be stored beside another one with the same text, for as long as that is alive. */
+  /**
+   * Whether it is deduplicated against messages that are still in the queue, rather than for a time
+   * window.
+   */
   readonly isUnique: boolean;
-  /** For how long it is unique, if it asks for that, or for the end with its delivery. */
+  /** Set if it has `uniqueForMs` or `uniqueUntil`. */
   readonly time: UniqueTime | undefined;
 }
 
 /**
- * Checks a message.
+ * Validates and encodes a message.
  *
  * @param request Makes the message a request.
  * @throws {TypeError} when a value has the wrong type.
  * @throws {RangeError} when a value is out of range.
- * @throws {MessageTooLargeError} when the message is over the broker's limit.
+ * @throws {MessageTooLargeError} when the message exceeds the broker's size limit.
  */
 export function checkMessage(
   core: ClientCore,
@@ -75,7 +78,10 @@ function withRequestNote(headers: MessageHeaders, note: RequestNote): MessageHea
   return { ...headers, [replyTo]: note.replyTo, [id]: note.id };
 }
 
-/** Throws a `TypeError` for a message that is unique for a time, where there is no such thing. */
+/**
+ * Throws a `TypeError` if the message has `uniqueForMs` or `uniqueUntil`, for callers that do not
+ * support them.
+ */
 export function withoutTime(message: CheckedMessage, way: string): CheckedMessage {
   if (message.time === undefined) return message;
   const option = message.time.uniqueForMs === undefined ? "uniqueUntil" : "uniqueForMs";

@@ -1,5 +1,5 @@
 /**
- * Those who wait for messages to be confirmed.
+ * Receipts, and the completions that resolve pending publish calls.
  *
  * @module
  */
@@ -10,40 +10,45 @@ import type { PartitionPlace } from "../cluster/partitions.ts";
 import { asFlowMQError, type FlowMQError, withDoubt } from "../common/errors.ts";
 import { formatMessageId } from "../common/message_id.ts";
 
-/** A partition as message ids name it. */
+/** A partition as it appears in message ids. */
 export type PartitionName = Pick<PartitionPlace, "queue" | "number">;
 
-/** Where a published message is stored. */
+/** Confirms that a message is stored, and identifies it. */
 export interface Receipt {
-  /** The id of the message, as in `orders/0/17`: for `Client.message()` and `Client.removeMessage()`. */
+  /**
+   * The message id, such as `orders/0/17`. Accepted by `Client.message()` and
+   * `Client.removeMessage()`.
+   */
   readonly id: string;
   /** The partition, from 0. */
   readonly partition: number;
-  /** The message's place in the partition, from 0. */
+  /** The offset in the partition, from 0. */
   readonly offset: number;
-  /** Term of the log entry that holds it. */
+  /** Term of the log entry that holds the message. */
   readonly term: number;
-  /** Index of the log entry that holds it. */
+  /** Index of the log entry that holds the message. */
   readonly index: number;
   /**
-   * Whether the message was there before. Either an earlier attempt had stored it and its answer was lost, or
-   * a message with the same `unique` is not acked yet, or was published within `uniqueForMs`: then the receipt is that
-   * of the other message.
+   * Whether the message was deduplicated. Either an earlier attempt stored it and the response was
+   * lost, or a message with the same `unique` key is still unacked or was published within
+   * `uniqueForMs`. In the second case, this is the receipt of that other message.
    */
   readonly duplicate: boolean;
 }
 
-/** One call that publishes: waits for its messages. */
+/** One pending publish call. */
 export interface Completion {
-  /** The place of its first message in all that its publisher publishes. */
+  /** The position of its first message in the publisher's call order. */
   readonly order: number;
-  /** How long it may take until a message is confirmed. */
   readonly timeoutMs: number;
-  /** Whether a queue that does not exist is created. */
+  /** Whether to create a missing queue. */
   readonly create: boolean;
-  /** A message is stored. Called once for each message; `order` is its place in all that its publisher publishes. */
+  /** Called once for each stored message. `order` is its position in the publisher's call order. */
   confirmed(partition: PartitionName, offset: number, published: Published, order: number): void;
-  /** A message is not stored, or perhaps not. Without an `order`, that goes for all that are left. */
+  /**
+   * Called when a message failed or its outcome is unknown. Without `order`, it applies to all
+   * remaining messages.
+   */
   failed(error: unknown, order?: number): void;
 }
 
@@ -83,7 +88,7 @@ export class ReceiptCollector implements Completion {
   /** Whether any message is stored, or may be. */
   #maybeApplied = false;
 
-  /** @param order That of the first message: the others follow without a gap. */
+  /** @param order The position of the first message. The others follow consecutively. */
   constructor(
     readonly order: number,
     readonly timeoutMs: number,
@@ -112,7 +117,7 @@ export class ReceiptCollector implements Completion {
     this.#ended();
   }
 
-  /** Some messages may be stored and others not: the answer has to wait for the last one. */
+  /** Some messages may succeed and others fail, so the result waits for the last one. */
   #ended(): void {
     if (--this.#missing > 0) return;
     if (this.#error === undefined) this.#resolve(this.#receipts);
@@ -120,7 +125,9 @@ export class ReceiptCollector implements Completion {
   }
 }
 
-/** Adds an AbortSignal to another completion, and stops listening to the signal when all messages are answered. */
+/**
+ * Adds an abort signal to a completion, and removes the listener once all messages have completed.
+ */
 export class AbortableCompletion implements Completion {
   readonly order: number;
   readonly timeoutMs: number;

@@ -1,8 +1,8 @@
 /**
- * Deals messages out to partitions anew, when a queue has got more of them, or was made anew.
+ * Redistributes unsent messages after a queue gains partitions or is re-created.
  *
- * In each partition they lie in the order of the calls that published them, wherever they were to go before. Those of
- * one call that go to one partition stay together, as they are stored all or none.
+ * Within each partition, messages keep their call order, whatever their previous partition.
+ * Messages of one call for the same partition stay together, because they are stored atomically.
  *
  * @module
  */
@@ -15,22 +15,25 @@ import { clientLimits } from "../common/options.ts";
 /** A batch that was not sent. */
 export interface Unsent {
   readonly batch: Batch;
-  /** Where its messages go that have neither a key nor `unique`. */
+  /** The partition for messages that have neither a key nor `unique`. */
   readonly partition: number;
 }
 
-/** What decides where a message goes, and whether it has to wait. */
+/** The properties that decide a message's partition, and whether it must wait. */
 export interface Placing {
-  /** The text that decides the partition, if any does: the key, or else `unique`. */
+  /** The partitioning key, if any: the key, or else `unique`. */
   readonly place: string | undefined;
-  /** Whether it is not to be stored beside another one with the same text: then it may have to wait. */
+  /**
+   * Whether it is deduplicated against messages still in the queue, in which case it may have to
+   * wait.
+   */
   readonly isUnique: boolean;
 }
 
 /** A message in a batch that was not sent. */
 interface Message extends Placing {
   readonly batch: Batch;
-  /** Its place in the batch. */
+  /** Its index in the batch. */
   readonly at: number;
   readonly partition: number;
 }
@@ -79,7 +82,7 @@ function messagesOf({ batch, partition }: Unsent, partitionCount: number): Messa
   });
 }
 
-/** Batches for one partition that are being filled with messages of others. */
+/** New batches for one partition, filled with redistributed messages. */
 export class DealtBatches {
   readonly #arena = new PublishArena();
   readonly batches: Batch[] = [];
@@ -101,12 +104,12 @@ export class DealtBatches {
     }
   }
 
-  /** The last batch, if so much more belongs into it. */
+  /** Returns the last batch if this many more messages can join it. */
   #lastFor(like: Batch, count: number, bytes: number): Batch | undefined {
     const last = this.batches.at(-1);
     const belongs = last !== undefined && last.timeoutMs === like.timeoutMs &&
       last.create === like.create &&
-      // Nobody looks more often for what is late.
+      // Timeouts are checked only once per sweep anyway.
       Math.abs(last.deadlineMs - like.deadlineMs) <= clientLimits.sweepIntervalMs &&
       last.messages.count + count <= clientLimits.batchCountSoft &&
       last.messages.bytes + bytes <= clientLimits.batchBytesSoft;

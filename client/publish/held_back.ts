@@ -1,11 +1,12 @@
 /**
- * What a publisher keeps back while its queue is getting more partitions.
+ * Messages that a publisher holds back while its queue is adding partitions.
  *
- * The new partitions take no messages with `unique` before the old ones are drained, as these may have their like. So
- * such messages wait here, and behind them what was published with their keys. All else goes on.
+ * New partitions reject messages with `unique` until the old ones are drained, because those may
+ * contain duplicates. Such messages wait here, along with later messages that have the same keys.
+ * All others are sent.
  *
- * Most queues have grown within a second. For so long everything for a partition waits behind its unique messages, so
- * that the order of the calls is kept in each partition.
+ * Most queues finish growing within a second. During that time, every message for a partition waits
+ * behind its held messages, which preserves the call order in each partition.
  *
  * @module
  */
@@ -14,30 +15,29 @@ import { PublishArena } from "../../wire/mod.ts";
 import type { Completion } from "./completions.ts";
 import type { Group, Placing, Unsent } from "./dealing.ts";
 
-/** How long the whole order is kept, in milliseconds. */
+/** How long the full call order is preserved. */
 const PATIENCE_MS = 1_000;
 
 /** Messages of one call that wait for one partition. */
 interface Held extends Unsent {
-  /** Their keys and unique texts. */
+  /** Their keys and deduplication keys. */
   readonly places: readonly string[];
 }
 
-/** See the module comment. */
 export class HeldBack {
-  /** Whether the publisher asks for the end of the growth. */
+  /** Whether the publisher is polling for the end of the growth. */
   isAwaited = false;
   readonly #arena = new PublishArena();
   readonly #patientUntilMs: number;
   #held: Held[] = [];
-  /** The partitions that something waits for, and the keys and unique texts of that. */
+  /** The partitions and partitioning keys of the held messages. */
   readonly #partitions = new Set<number>();
   readonly #places = new Set<string>();
   #isPatient = true;
 
   /** @param nowMs The monotonic time. */
   constructor(
-    /** How many partitions the queue had before. These take everything. */
+    /** The previous partition count. The old partitions accept every message. */
     readonly from: number,
     nowMs: number,
   ) {
@@ -48,24 +48,26 @@ export class HeldBack {
     return this.#held.length === 0;
   }
 
-  /** Whether everything waits behind unique messages. */
+  /** Whether all messages still wait behind held ones. */
   get isPatient(): boolean {
     return this.#isPatient && !this.isEmpty;
   }
 
-  /** Ends the patience if its time is up. Returns whether that was now. */
+  /**
+   * Stops preserving the full order once `PATIENCE_MS` has passed. Returns whether this call did
+   * so.
+   */
   losePatience(nowMs: number): boolean {
     if (!this.#isPatient || nowMs < this.#patientUntilMs) return false;
     this.#isPatient = false;
     return true;
   }
 
-  /** Whether a message may have to wait, if it goes to this partition. */
+  /** Whether a message for this partition may have to wait. */
   concerns({ place, isUnique }: Placing, partition = Infinity): boolean {
     return partition >= this.from && (isUnique || place !== undefined && !this.isEmpty);
   }
 
-  /** Whether messages have to wait. */
   mustWait({ partition, messages }: Group): boolean {
     if (partition < this.from) return false;
     return this.#isPatient && this.#partitions.has(partition) ||
@@ -74,7 +76,6 @@ export class HeldBack {
       );
   }
 
-  /** Keeps messages back. */
   keep(group: Group): void {
     const batch = group.messages[0]!.batch.emptyLike(this.#arena);
     for (const { batch: before, at } of group.messages) batch.addOf(before, at);
@@ -84,17 +85,17 @@ export class HeldBack {
     this.#note(held);
   }
 
-  /** Hands over all that waits, in order. */
+  /** Removes and returns all held messages, in order. */
   take(): Held[] {
     return this.#remove(() => true);
   }
 
-  /** Hands over what is late. */
+  /** Removes and returns the messages that have timed out. */
   takeLate(nowMs: number): Held[] {
     return this.#remove(({ batch }) => batch.deadlineMs <= nowMs);
   }
 
-  /** Drops the messages of a call that nobody waits for any more. */
+  /** Drops the messages of an aborted call. */
   drop(call: Completion): void {
     this.#remove(({ batch }) => batch.callOf(0) === call);
   }

@@ -8,14 +8,16 @@ import { batchCountMax, partitionOfKey } from "../../wire/mod.ts";
 import type { CheckedMessage } from "./checked_message.ts";
 import { clientLimits } from "../common/options.ts";
 
-/** Messages of one call that share a batch; `positions` are their places in the call. */
+/** Messages of one call that share a batch. `positions` are their indexes in the call. */
 export interface MessageGroup {
   readonly partition: number;
   readonly positions: number[];
   bytes: number;
 }
 
-/** Divides messages into groups, by partition. `unkeyed` is the partition of messages that may go to any. */
+/**
+ * Groups messages by partition. `unkeyed` is the partition for messages without a partitioning key.
+ */
 export function groupMessages(
   messages: readonly CheckedMessage[],
   unkeyed: number,
@@ -42,7 +44,7 @@ export function groupMessages(
   return groups.values();
 }
 
-/** The most bytes that a message can take: three for each code unit, and its framing. */
+/** An upper bound on a message's size: three bytes per UTF-16 code unit, plus framing. */
 function bytesMaxOf({ body, key, headers, options }: CheckedMessage): number {
   const bodyBytes = typeof body === "string" ? body.length * 3 : body.length;
   return bodyBytes + (key === undefined ? 0 : key.length * 3) +

@@ -1,5 +1,5 @@
 /**
- * What a message is published with besides its body.
+ * Message properties: everything that is published with a message besides its body.
  *
  * @module
  */
@@ -18,54 +18,60 @@ import type { Clock } from "../../runtime/runtime.ts";
 import type { OptionNames } from "../common/option_names.ts";
 import { wholeMs } from "../common/options.ts";
 
-/** What a message may be published with besides its body. */
+/** The optional properties of a published message. */
 export interface MessageProperties {
-  /** Decides the partition: messages with the same key stay in order. */
+  /** Selects the partition. Messages with the same key stay in order. */
   readonly key?: string | undefined;
-  /** Names and their values. */
+  /** Custom headers, as names and values. */
   readonly headers?: MessageHeaders | undefined;
-  /** The message is delivered after this time at the earliest: up to ten years. */
+  /** Delays delivery by at least this long, up to ten years. */
   readonly delayMs?: number | undefined;
   /**
-   * The message is delivered at this time at the earliest; a number is milliseconds since 1970. A time in the
-   * past means at once. Not together with `delayMs`.
+   * Delays delivery until this time. A number is milliseconds since the epoch, and a time in the
+   * past means no delay. Cannot be combined with `delayMs`.
    */
   readonly at?: Date | number | undefined;
-  /** The same as the options of a received message have it, so that they can be published again. `at` and `delayMs` go before it. */
+  /**
+   * Like `at`, under the name that a received message's `options` use, so that they can be
+   * republished. `at` and `delayMs` take precedence.
+   */
   readonly atMs?: number | undefined;
-  /** The message expires so long after it was published, unless a consumer holds it then: up to ten years. */
+  /**
+   * The TTL, up to ten years. The message expires this long after it was published, unless it is
+   * leased at that moment.
+   */
   readonly ttlMs?: number | undefined;
-  /** From 0 to 9; a message with a higher priority is delivered first. @default {0} */
+  /** The priority, from 0 to 9. Higher priorities are delivered first. @default {0} */
   readonly priority?: number | undefined;
   /**
-   * Stores the message only if no other one with the same text here is in the queue, waiting or held by a
-   * consumer. Otherwise the receipt is that of the other message, with `duplicate: true`. After that one is
-   * acked, the text is free again. Without a key, the text decides the partition; with a key, only messages
-   * in the partition of the key are compared. Up to 1,024 bytes of UTF-8.
+   * A deduplication key of up to 1,024 bytes of UTF-8. The message is not stored if another message
+   * with the same value is waiting or leased; the receipt is then that of the other message, with
+   * `duplicate: true`. The value can be reused once that message is acked. Without `key`, it
+   * selects the partition. With `key`, only messages in that key's partition are compared.
    */
   readonly unique?: string | undefined;
   /**
-   * With `unique`: stores the message only if none was published with the same text within this time, up to a
-   * week. The time counts from the first one, whatever has become of it, and its receipt is the answer to all others.
-   * Only for `publish()` and `publishBatch()`.
+   * With `unique`: the deduplication window, up to one week. The window starts with the first
+   * message and lasts even after that message is acked. Duplicates within it are not stored, and
+   * get the first message's receipt. Only for `publish()` and `publishBatch()`.
    */
   readonly uniqueForMs?: number | undefined;
   /**
-   * With `unique`: `"delivery"` frees the text when the message is first delivered, and not when it is acked. So a
-   * trigger is not lost that comes while a consumer works on the one before. Only for `publish()`, `publishBatch()` and
-   * schedules.
+   * With `unique`: `"delivery"` frees the deduplication key when the message is first delivered
+   * instead of when it is acked. A trigger that arrives while the previous one is being processed
+   * is then not lost. Only for `publish()`, `publishBatch()` and schedules.
    */
   readonly uniqueUntil?: "delivery" | undefined;
   /**
-   * With `uniqueForMs`: a short text, such as a hash of the body, up to 64 bytes. Another message with the same
-   * `unique` and another digest is refused with the code `uniqueConflict`.
+   * With `uniqueForMs`: a fingerprint of up to 64 bytes, such as a hash of the body. A message with
+   * the same `unique` and a different digest is rejected with the code `uniqueConflict`.
    */
   readonly uniqueDigest?: string | undefined;
 }
 
 /** A message to be published. */
 export interface OutgoingMessage<Body = string | Uint8Array> extends MessageProperties {
-  /** As for `Queue.publish()`. Do not change an array before the message is confirmed. */
+  /** As for `Queue.publish()`. Do not modify an array until the message is confirmed. */
   readonly body: Body;
 }
 
@@ -85,10 +91,10 @@ export const propertyNames: OptionNames<MessageProperties> = [
 ];
 
 /**
- * Checks and encodes the options of a message.
+ * Validates and encodes the options of a message.
  *
  * @returns The bytes for `PublishBatch.add`; `undefined` if the message has no options.
- * @throws {TypeError} when a value has the wrong type, or two exclude each other.
+ * @throws {TypeError} when a value has the wrong type, or two options are mutually exclusive.
  * @throws {RangeError} when a value is out of range.
  */
 export function encodeProperties(
@@ -122,9 +128,9 @@ export function encodeProperties(
 }
 
 /**
- * Checks for how long a message is unique.
+ * Validates the options that set how long a message is deduplicated.
  *
- * @throws {TypeError} when a value has the wrong type, or there is nothing that it could be about.
+ * @throws {TypeError} when a value has the wrong type, or an option that it depends on is missing.
  * @throws {RangeError} when a value is out of range.
  */
 export function uniqueTimeOf(
@@ -179,7 +185,7 @@ export function uniqueTimeOf(
   return { uniqueForMs, uniqueDigest };
 }
 
-/** A time as a whole number of milliseconds; one before 1970 becomes 0. */
+/** Converts a time to whole milliseconds since the epoch, clamped at 0. */
 function timeOf(at: Date | number, nowMs: number): number {
   const ms = isDate(at) ? at.getTime() : at;
   if (typeof ms !== "number") {
@@ -194,7 +200,7 @@ function timeOf(at: Date | number, nowMs: number): number {
         `current value is ${ms}`,
     );
   }
-  // In milliseconds this is in January 1970: the message would go out at once, and not in time.
+  // As milliseconds this is January 1970, so the message would be delivered immediately.
   if (ms * 1_000 > nowMs && ms * 1_000 <= nowMs + messageTimeMsMax) {
     throw new RangeError(
       `Cannot publish at ${ms} as that looks like seconds: in milliseconds since the epoch, ` +

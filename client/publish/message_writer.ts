@@ -1,8 +1,8 @@
 /**
  * A stream that publishes what is written to it.
  *
- * A write does not wait until its message is confirmed, as then there would be one at a time. It waits as long as the
- * publisher has its window full, which is what slows down whoever writes.
+ * A write does not wait for its confirmation, which would allow only one message in flight. It
+ * waits while the publisher's window is full, which applies backpressure to the writer.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import type { Publisher, PublishMessageOptions } from "./publisher.ts";
 
 /** A chunk of a stream could not be published; see `Queue.writable()`. */
 export class ChunkError extends FlowMQError {
-  /** Which chunk it was, from 0. */
+  /** The index of the chunk, from 0. */
   readonly index: number;
   /** The chunk. */
   readonly chunk: unknown;
@@ -23,7 +23,7 @@ export class ChunkError extends FlowMQError {
   /**
    * Creates the error.
    *
-   * @param index Which chunk it was, from 0.
+   * @param index The index of the chunk, from 0.
    * @param chunk The chunk.
    * @param cause Why it could not be published.
    */
@@ -43,11 +43,11 @@ export class ChunkError extends FlowMQError {
 }
 
 /**
- * Makes a stream; see `Queue.writable()`.
+ * Creates the stream; see `Queue.writable()`.
  *
- * @param encode Checks a chunk, and makes a body of it.
- * @param publisher Gives the publisher of the queue.
- * @param options What all messages are published with.
+ * @param encode Validates a chunk and converts it to a body.
+ * @param publisher Returns the queue's publisher.
+ * @param options The options for every message.
  */
 export function messageWriter<Chunk>(
   encode: (chunk: Chunk) => MessageBody | Promise<MessageBody>,

@@ -1,10 +1,10 @@
 /**
- * A producer with a name. Its messages are numbered, and the numbers go on when the process starts again, so
- * that each message is stored exactly once.
+ * A named, idempotent producer. Its sequence numbers continue across process restarts, so each
+ * message is stored exactly once.
  *
- * The numbers must have no gap. So no message is given up on its own: either it is stored, or the producer
- * ends, and all unconfirmed messages fail. A name has one producer at a time: opening it again ends the one
- * before.
+ * The sequence must have no gaps, so a single message never fails on its own: either it is stored,
+ * or the producer ends and all unconfirmed messages fail. Opening a name again fences off the
+ * previous producer.
  *
  * @module
  */
@@ -31,29 +31,35 @@ import type { Session, SessionMember } from "../cluster/session.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 
-/** Settings of `Queue.producer()`. */
+/** Options for `Queue.producer()`. */
 export interface ProducerOptions {
-  /** Which partition it publishes to: all its messages go to one. @default {0} */
+  /** The partition that all its messages go to. @default {0} */
   readonly partition?: number | undefined;
-  /** Whether a queue that does not exist is created, with the default settings. @default {true} */
+  /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
   /** Stops waiting for the producer to open. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * How long opening may take. Later, the producer ends if messages wait and none is confirmed for this long.
+   * The timeout for opening. Once open, the producer ends if messages are pending and none is
+   * confirmed for this long.
    * @default {the client's requestTimeoutMs}
    */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Key, headers and the like of a message of a named producer, and its number. */
+/** Message properties and the sequence number, for a named producer. */
 export interface NumberedProperties extends MessageProperties {
-  /** The number of the message: the next one, or one that is stored already. @default {the next one} */
+  /**
+   * The sequence number: either the next one, or one that was already used. @default {the next one}
+   */
   readonly sequence?: number | undefined;
 }
 
 const numberedNames: OptionNames<NumberedProperties> = ["sequence", ...propertyNames];
-/** Some programs publish by a queue or by a producer, with the same options. A producer has had the others before. */
+/**
+ * Some programs pass the same options to a queue and to a producer, so the producer's own options
+ * are tolerated here.
+ */
 const knownNames: OptionNames<NumberedProperties & ProducerOptions> = [
   ...numberedNames,
   "create",
@@ -61,13 +67,13 @@ const knownNames: OptionNames<NumberedProperties & ProducerOptions> = [
   "timeoutMs",
 ];
 
-/** A message that waits for room. */
+/** A message that waits for space in the window. */
 interface Waiting {
   readonly message: CheckedMessage;
   readonly completion: SingleCompletion;
 }
 
-/** A producer with a name, whose messages are stored exactly once; made by `Queue.producer()`. */
+/** A named producer, whose messages are stored exactly once. Open one with `Queue.producer()`. */
 export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposable {
   /** The producer's name. */
   readonly name: string;
@@ -91,7 +97,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     sealed: () => {},
     retired: (_producer, unsent) => this.#retired(unsent),
     partitionLost: () => this.#end(this.#removed()),
-    // All its messages go to its own partition, however many there are.
+    // All its messages go to one partition, whatever the partition count.
     queueGrown: () => {},
     answered: () => {},
     moved: (_producer, shard) => this.#follow(shard),
@@ -103,7 +109,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     abandon: () => this.#end(new ClientClosedError({ maybeApplied: true })),
   };
   #isOpen = false;
-  /** Whether `close()` was called: from then on publishes fail, so that the wait for the others has an end. */
+  /** Set by `close()`. New publishes then fail, so that the wait for pending ones is bounded. */
   #isClosing = false;
   #nextSequence = 0;
   #waiting: Waiting[] = [];
@@ -111,13 +117,13 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   readonly #repeats = new Map<number, ReturnType<typeof withResolvers<undefined>>>();
   #unconfirmedBytes = 0;
   #unconfirmed = 0;
-  /** When a message was last confirmed, or the first one began to wait. */
+  /** The time of the last confirmation, or when the first pending message was published. */
   #progressMs: number;
   #ended: FlowMQError | undefined;
   #idleWaiters: (() => void)[] = [];
 
   /**
-   * Producers are made by `Queue.producer()`.
+   * Use `Queue.producer()` to open a producer.
    *
    * @ignore
    */
@@ -134,7 +140,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     this.#timeoutMs = timeoutMs;
     this.#schema = schema;
     this.#progressMs = core.nowMs;
-    // The shard does not know which queue a name is for, so the name gets the partition's number.
+    // Producer names are per shard, so prefix the partition id to scope the name.
     this.#session = core.sessions.open(partition.shard, `${partition.partitionId}/${name}`);
     this.#producer = new PartitionProducer(partition, this.#session, core.runtime, this.#events);
     this.#opened.promise.catch(() => {});
@@ -144,13 +150,15 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     this.#session.add(this.#producer);
   }
 
-  /** The number that the next message gets: the count of messages that are stored or on their way. */
+  /**
+   * The sequence number of the next message, which equals the number of messages stored or pending.
+   */
   get nextSequence(): number {
     return this.#nextSequence;
   }
 
   /**
-   * Waits until it is known how many messages are stored.
+   * Resolves once the next sequence number is known.
    *
    * @ignore
    */
@@ -163,10 +171,11 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
    * earlier one of this name, publishes nothing.
    *
    * @param body As for `Queue.publish()`.
-   * @param properties Key, headers, delay and the like, and the number of the message.
-   * @returns Where the message is, or `undefined` for a repeated number, once its first message is stored.
+   * @param properties Message properties and the sequence number.
+   * @returns The receipt. For a repeated number, `undefined` once the original message is stored.
    * @throws {RangeError} when `sequence` would leave a gap.
-   * @throws {FlowMQError} when the producer has ended; `maybeApplied` says whether the message may be stored.
+   * @throws {FlowMQError} when the producer has ended. `maybeApplied` is true if the message may
+   *   have been stored.
    */
   publish(body: Body, properties: NumberedProperties = {}): Promise<Receipt | undefined> {
     const schema = this.#schema;
@@ -185,13 +194,13 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
       this.#core.keepAlive.wake();
       this.#nextSequence++;
       if (this.#unconfirmed++ === 0) this.#progressMs = this.#core.nowMs;
-      // No time-out for a single message: giving up its number would leave a gap.
+      // No per-message timeout, because abandoning a sequence number would leave a gap.
       const completion = new SingleCompletion(0, Infinity, true, (receipt) => {
         this.#confirmed();
         resolve(receipt);
       }, (error) => {
         reject(error);
-        // Its number is free again, and those behind it are wrong.
+        // Its sequence number is unused, which invalidates all later ones.
         this.#end(asFlowMQError(error));
       });
       if (this.#waiting.length > 0 || !this.#hasRoom) this.#waiting.push({ message, completion });
@@ -200,8 +209,8 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   }
 
   /**
-   * Waits until every message published so far is confirmed, then ends the producer. For a week the cluster
-   * remembers how many messages it has stored, for the next producer of the name.
+   * Waits until all published messages are confirmed, then closes the producer. The cluster keeps
+   * the sequence number for one week, for the next producer with this name.
    */
   async close(): Promise<void> {
     this.#isClosing = true;
@@ -259,7 +268,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     this.#opened.resolve();
   }
 
-  /** The partition has moved, and the session with it: there the name stays taken. */
+  /** Follows a moved partition. The session moves with it, so the name stays taken. */
   #follow(shard: number): void {
     this.#session.remove(this.#member);
     this.#session = this.#core.sessions.follow(this.#session, shard);
@@ -298,7 +307,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     this.#end(new RequestTimeoutError(what, this.#timeoutMs, { maybeApplied: true, cause }));
   }
 
-  /** The broker has refused a message for good: the messages behind it have the wrong numbers now. */
+  /** The broker permanently rejected a message, which invalidates all later sequence numbers. */
   #retired(unsent: readonly Batch[]): void {
     const error = new FlowMQError(
       `Cannot go on as producer ${JSON.stringify(this.name)} as a message before was refused`,
@@ -316,7 +325,10 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     );
   }
 
-  /** In the next queue of the name all numbers begin anew, so the producer does not go on there by itself. */
+  /**
+   * A re-created queue restarts all sequences, so the producer does not continue there
+   * automatically.
+   */
   #removed(cause?: FlowMQError): FlowMQError {
     return new FlowMQError(
       `Cannot go on as producer ${JSON.stringify(this.name)} as queue ` +

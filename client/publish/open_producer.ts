@@ -1,5 +1,5 @@
 /**
- * Opens a producer with a name: finds its partition, and waits until it knows how many messages are stored.
+ * Opens a named producer: finds its partition, and waits for its next sequence number.
  *
  * @module
  */
@@ -42,7 +42,7 @@ export async function openProducer<Body>(
     options;
   const signal = signalOf(options.signal);
   const wait = { signal, timeoutMs: positiveMs("timeoutMs", timeoutMs) };
-  // If the queue that we know was deleted, only the first publish would find out: ask again instead.
+  // Bypass the cache. If the cached queue was deleted, only the first publish would notice.
   core.queues.forget(queue);
   const { partitions } = create
     ? await core.queues.findOrCreate(queue, wait)

@@ -1,30 +1,30 @@
 /**
  * Sends batches to one partition, in order, each stored exactly once.
  *
- * **Numbers.** The messages of a session to a partition are numbered from 0 without a gap. The broker takes a
- * batch only if it begins with the number that comes next, and answers a repeated batch with its first
- * result. So after any failure the producer sends all unconfirmed batches again, the oldest first
- * (go-back-N). They go out right behind the request that attaches the session, without waiting for its
- * answer.
+ * **Sequence numbers.** A session's messages to a partition are numbered from 0 without gaps. The
+ * broker accepts a batch only if it starts with the next number, and responds to a duplicate with
+ * the original result. After any failure, the producer resends all unconfirmed batches, oldest
+ * first (go-back-N). They are pipelined behind the request that attaches the session.
  *
- * **A queue that grows.** The broker refuses a batch if the queue has more partitions than the producer knew.
- * Neither that batch nor any behind it is stored, so their numbers are free again. The producer only waits
- * for the answers to the batches before them; the publisher then deals out the rest anew.
+ * **Added partitions.** The broker rejects a batch if the queue has more partitions than the
+ * producer knew. Neither that batch nor any later one is stored, so their numbers can be reused.
+ * The producer waits for the responses to earlier batches, and the publisher then redistributes the
+ * rest.
  *
- * **Time-outs.** A batch whose time is up while it may be stored breaks the numbering. The producer is then
- * retired: it finishes the batches that it has sent, under the old session. A successor with a new session
- * gets the batches that were never sent, and waits until the retired producer has finished, since the broker
- * does not order two sessions. The late batch is still sent again while a batch behind it has time left:
- * without it there would be a gap, and under a new number the batch behind it might be stored twice. So the
- * late batch fails with `maybeApplied`, even if the broker has refused it each time until then. If all
- * batches behind it were refused, too, their numbers are free: the late batch is dropped, and surely not
- * stored.
+ * **Timeouts.** A batch that times out while it may be stored breaks the sequence. The producer is
+ * then retired: it finishes its sent batches under the old session. A successor with a new session
+ * takes the unsent batches, and waits for the retired producer to finish, because the broker does
+ * not order two sessions. The timed-out batch is still resent while a later batch has time left:
+ * omitting it would leave a gap, and renumbering the later batch could store that one twice. It
+ * therefore fails with `maybeApplied`, even if every attempt so far was rejected. If all later
+ * batches were rejected too, their numbers can be reused, and the timed-out batch is dropped and
+ * definitely not stored.
  *
- * **A partition that moves.** The old shard passes on what it gets, and the answers say where the partition is.
- * Then the producer is retired, too, and has a successor in the new shard.
+ * **Moved partitions.** The old shard forwards requests, and the responses name the new shard. The
+ * producer is then retired, with a successor in the new shard.
  *
- * **A queue that is deleted.** Batches that are surely not stored go back to the publisher, for the next
- * queue of the name. Batches that may be stored may have been consumed as well: they fail with
+ * **Deleted queues.** Batches that are definitely not stored return to the publisher, for the next
+ * queue with that name. Batches that may be stored may also have been consumed, so they fail with
  * `maybeApplied`.
  *
  * @module
@@ -60,9 +60,9 @@ import { canTakeLater, SendPause } from "./send_pause.ts";
 import { SendWindow } from "./send_window.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 
-/** What a producer tells its owner: the publisher of the queue, or a named producer. */
+/** Callbacks from a producer to its owner, a publisher or a named producer. */
 export interface ProducerEvents {
-  /** So many bytes are confirmed or have failed: there is room for more. */
+  /** This many bytes were confirmed or failed, which frees space in the window. */
   released(bytes: number): void;
   /** A batch is full or sent: messages without a key may go to the next partition now. */
   sealed(producer: PartitionProducer): void;
@@ -70,13 +70,13 @@ export interface ProducerEvents {
   retired(producer: PartitionProducer, unsent: Batch[]): void;
   /** The partition was deleted, or may be. The producer sends nothing new; `takeUnsent` hands over the rest. */
   partitionLost(producer: PartitionProducer): void;
-  /** The queue has more partitions than were known. The producer sends nothing new before `goOn`. */
+  /** The queue has gained partitions. The producer sends nothing new until `goOn`. */
   queueGrown(producer: PartitionProducer): void;
-  /** While the producer sends nothing new: all that it has sent is confirmed or has failed. */
+  /** While the producer is held: every sent batch is confirmed or has failed. */
   answered(): void;
   /**
-   * The partition lives in another shard by now. The old one passes on what is sent to it, so the producer may go on.
-   * Or it is told to `giveWay`, or to `follow`.
+   * The partition has moved to another shard. The old shard forwards requests, so the producer can
+   * continue, or the owner can call `giveWay` or `follow`.
    */
   moved(producer: PartitionProducer, shard: number): void;
 }
@@ -89,13 +89,13 @@ class Attempt implements ReplyHandler {
     readonly producer: PartitionProducer,
     readonly batch: Batch,
     readonly connection: Connection,
-    /** The producer's epoch at that time: errors of an earlier epoch no longer count. */
+    /** The producer's epoch at the time of sending. Errors from earlier epochs are ignored. */
     readonly epoch: number,
   ) {
     this.#timesTakenBack = batch.timesTakenBack;
   }
 
-  /** Whether the batch was taken back since. */
+  /** Whether the batch has been taken back since this attempt. */
   get isOver(): boolean {
     return this.#timesTakenBack !== this.batch.timesTakenBack;
   }
@@ -113,11 +113,9 @@ class Attempt implements ReplyHandler {
   }
 }
 
-/** See the module comment. */
 export class PartitionProducer implements SessionMember {
-  /** The partition it sends to. */
   partition: PartitionPlace;
-  /** The session that its messages are numbered in. */
+  /** The session that scopes its sequence numbers. */
   session: Session;
   readonly #events: ProducerEvents;
   readonly #runtime: ClientRuntime;
@@ -125,22 +123,25 @@ export class PartitionProducer implements SessionMember {
   readonly #window: SendWindow;
   readonly #pause: SendPause;
   #open: Batch | undefined;
-  /** While the session is being attached: batches from this number on were first sent behind the attach. */
+  /**
+   * While the session is attaching: the first sequence number that was first sent after the attach
+   * request.
+   */
   #firstBehindAttach = Infinity;
   #isRetired = false;
   /** The retired producer that this one waits for. */
   #predecessor: PartitionProducer | undefined;
   #successor: PartitionProducer | undefined;
   #isFlushing = false;
-  /** How many partitions the queue had when its keys were placed; 0 if this producer has no choice of partition. */
+  /** The partition count that keys were hashed with; 0 if this producer has a fixed partition. */
   #partitionCount: number;
-  /** Whether it sends nothing new, only what was sent before. */
+  /** While set, the producer only resends batches and sends no new ones. */
   #isHeld = false;
 
   /**
-   * Makes a producer; `session.add` has to be called with it.
+   * Creates a producer. The caller must pass it to `session.add`.
    *
-   * @param partitionCount How many partitions the queue has, if keys decide which one gets a message.
+   * @param partitionCount The queue's partition count, if keys select the partition.
    */
   constructor(
     partition: PartitionPlace,
@@ -164,12 +165,12 @@ export class PartitionProducer implements SessionMember {
   }
 
   /**
-   * Opens the batch that the next messages go into. The caller adds them at once; the batch is sent at the
-   * end of this turn of the event loop.
+   * Returns the batch for the next messages, which the caller must add synchronously. The batch is
+   * sent at the end of this event loop turn.
    *
-   * @param count How many messages the caller adds: they stay in one batch.
-   * @param bytes How large they are, about.
-   * @param leftMs How much of the time-out is left, if the messages have waited in line.
+   * @param count The number of messages to add. They stay in one batch.
+   * @param bytes Their approximate size.
+   * @param leftMs The remaining timeout, if the messages have been queued.
    */
   begin(count: number, bytes: number, call: Completion, leftMs = call.timeoutMs): Batch {
     const { timeoutMs, create } = call;
@@ -199,10 +200,11 @@ export class PartitionProducer implements SessionMember {
 
   readonly #gathered = (): number => this.#open?.messages.count ?? 0;
 
-  /** The turn in which the open batch was filled is over. */
+  /** Runs at the end of the turn in which the open batch was filled. */
   readonly #flush = (): void => {
     this.#isFlushing = false;
-    // While many batches are in flight, messages gather in the open one: batches grow with the load.
+    // While the window is full, messages accumulate in the open batch, so batches grow with the
+    // load.
     if (this.#canSend()) this.#seal();
     this.#pump();
   };
@@ -235,7 +237,8 @@ export class PartitionProducer implements SessionMember {
     const sent = this.#window.takeSent();
     this.#window.nextSequence = 0;
     const first = sent.findIndex(({ baseSequence }) => baseSequence >= this.#firstBehindAttach);
-    // The broker does not know the session, so it has refused all that was first sent behind the attach.
+    // The broker does not know the session, so it rejected every batch first sent after the attach
+    // request.
     const refused = first === -1 ? [] : sent.splice(first);
     for (const batch of refused) batch.baseSequence = -1;
     this.#window.batches.unshift(...refused.filter((batch) => !batch.isGivenUp));
@@ -248,7 +251,7 @@ export class PartitionProducer implements SessionMember {
         ),
       );
     }
-    // The cluster may be a new one, in which this number belongs to a partition of another queue.
+    // This may be a new cluster, where the partition id belongs to another queue.
     this.#isHeld = true;
     this.#events.partitionLost(this);
     this.#pump();
@@ -267,12 +270,12 @@ export class PartitionProducer implements SessionMember {
     this.#lose(error, Infinity);
   }
 
-  /** Sets the number of the first message; only before anything is sent. */
+  /** Sets the first sequence number. Call it only before anything is sent. */
   goOnAt(sequence: number): void {
     this.#window.nextSequence = sequence;
   }
 
-  /** A batch is stored, in this shard. */
+  /** Handles the confirmation of a batch by `shard`. */
   confirmed(attempt: Attempt, published: Published, shard: number): void {
     const { batch } = attempt;
     if (published.count !== batch.messages.count) {
@@ -287,7 +290,8 @@ export class PartitionProducer implements SessionMember {
     if (shard !== this.session.shard) {
       if (isRecent && !this.#isRetired) this.#events.moved(this, shard);
     } else if (!published.duplicate) {
-      // If the partition has moved here since it was stored, the index of a duplicate is one of another log.
+      // A duplicate's index may belong to another shard's log, if the partition has moved here
+      // since.
       this.session.noteIndex(published.index);
     }
     if (!batch.isGivenUp) {
@@ -297,14 +301,15 @@ export class PartitionProducer implements SessionMember {
     this.#sendMore();
   }
 
-  /** A batch was refused, or its answer was lost. */
+  /** Handles an error response or a lost connection. */
   refused(attempt: Attempt, error: FlowMQError): void {
     this.#window.landed(attempt.batch, attempt.epoch);
     const { batch, connection } = attempt;
     if (!error.maybeApplied && !attempt.isOver) batch.attemptsInDoubt--;
     if (attempt.epoch !== this.#window.epoch || !this.#window.batches.includes(batch)) return;
     if (error.code === ErrorCode.sequenceGap) {
-      // A batch before this one was lost. If this is the first one, its number is wrong for good.
+      // An earlier batch was lost. If this is the first batch, its sequence number is permanently
+      // wrong.
       if (batch === this.#window.batches[0]) this.#giveUp(error);
       else this.#sendAgain();
     } else if (error.code === ErrorCode.queueGrown) {
@@ -325,16 +330,16 @@ export class PartitionProducer implements SessionMember {
     } else if (error.code === ErrorCode.permissionDenied && !batch.isInDoubt) {
       this.#failFrom(batch, error);
     } else {
-      // Refused for good: now there is a gap in the numbers.
+      // A permanent rejection leaves a gap in the sequence.
       this.#window.remove(batch);
       this.#retire();
       this.#fail(batch, withDoubt(error, batch.isInDoubt));
-      // If this producer was retired before, it may have finished now.
+      // A producer that was already retired may be finished now.
       this.#pump();
     }
   }
 
-  /** Whether all that was sent is confirmed or has failed. */
+  /** Whether every sent batch is confirmed or has failed. */
   get isAnswered(): boolean {
     return this.#window.isAnswered;
   }
@@ -344,7 +349,7 @@ export class PartitionProducer implements SessionMember {
     this.#isHeld = true;
   }
 
-  /** Hands over the batches that were not sent, in order. None of them is stored. */
+  /** Removes and returns the unsent batches, in order. None of them is stored. */
   takeUnsent(): Batch[] {
     this.#seal();
     const unsent = this.#window.takeUnsent();
@@ -352,20 +357,20 @@ export class PartitionProducer implements SessionMember {
     return unsent;
   }
 
-  /** Goes on after a growth of the queue: from now on batches are filled for this number of partitions. */
+  /** Resumes after the queue has grown, with the new partition count. */
   goOn(partitionCount: number): void {
     this.#partitionCount = partitionCount;
     this.#isHeld = false;
   }
 
-  /** Takes batches that were filled elsewhere, behind those that it has. */
+  /** Appends batches that were filled elsewhere. */
   take(batches: readonly Batch[]): void {
     this.#seal();
     this.#window.batches.push(...batches);
     this.#sendMore();
   }
 
-  /** Finishes what it has, and takes nothing more. */
+  /** Finishes the current batches, and accepts no more. */
   finish(): void {
     this.#isRetired = true;
     this.#isHeld = false;
@@ -373,13 +378,16 @@ export class PartitionProducer implements SessionMember {
     this.#pump();
   }
 
-  /** The partition has moved: finishes what it has sent, and leaves the rest to a successor in this shard. */
+  /**
+   * After a partition move: finishes the sent batches, and leaves the rest to a successor in
+   * `shard`.
+   */
   giveWay(shard: number): void {
     this.partition = { ...this.partition, shard };
     this.#retire();
   }
 
-  /** The partition has moved: goes on with its numbers in the new shard, which knows its session by another one. */
+  /** After a partition move: continues the same sequence in the new shard's session. */
   follow(session: Session): void {
     this.session.remove(this);
     this.partition = { ...this.partition, shard: session.shard };
@@ -389,24 +397,25 @@ export class PartitionProducer implements SessionMember {
     session.add(this);
   }
 
-  /** Leaves the session while it is idle. The next producer of the partition goes on with its numbers. */
+  /** Leaves the session while idle. The partition's next producer continues the sequence. */
   leave(): void {
     this.session.keepSequence(this.partition.partitionId, this.#window.nextSequence);
     this.session.remove(this);
   }
 
-  /** Fails batches whose time is up; runs ten times a second. */
+  /** Fails batches that have timed out. Runs ten times per second. */
   sweep(nowMs: number): void {
-    // The open batch has the deadline of its first message. Later messages have more time: they need another
-    // batch.
+    // The open batch has the deadline of its first message. Later messages need a new batch with a
+    // later deadline.
     this.#seal();
     const late = this.#window.batches.filter((one) => !one.isGivenUp && one.deadlineMs <= nowMs);
     if (late.length === 0) return;
-    // Batches from here on are surely not stored.
+    // Batches from this index on are definitely not stored.
     const refusedFrom = this.#window.batches.findLastIndex((one) => one.wasSent && one.isInDoubt) +
       1;
     const isInDoubt = this.#window.batches.indexOf(late[0]!) < refusedFrom;
-    // The refused batches are being tried again just now. Wait for that answer: it leaves no doubt.
+    // Rejected batches are being retried right now. Wait briefly for that response, which gives a
+    // definite outcome.
     const isPatient = this.#pause.refusal !== undefined &&
       late.every(({ deadlineMs }) => nowMs - deadlineMs < clientLimits.stallMs);
     if (isInDoubt && isPatient) return;
@@ -415,7 +424,8 @@ export class PartitionProducer implements SessionMember {
     if (isInDoubt) this.#retire();
     this.#sendMore();
     for (const batch of late) {
-      // A batch that is still in line may be sent again, as those behind it need its number.
+      // A batch that is still in the window may be resent, because later batches depend on its
+      // sequence number.
       const maybeApplied = batch.isInDoubt || this.#window.batches.includes(batch);
       const what = `publish to queue ${JSON.stringify(this.partition.queue)}`;
       const cause = this.session.lastError;
@@ -423,7 +433,10 @@ export class PartitionProducer implements SessionMember {
     }
   }
 
-  /** The broker refused a batch because the queue has grown: neither it nor any behind it will be stored. */
+  /**
+   * Handles a rejection because the queue has grown. Neither this batch nor any later one is
+   * stored.
+   */
   #takeBackFrom(first: Batch): void {
     this.#isHeld = true;
     this.#window.takeBackFrom(first);
@@ -435,8 +448,8 @@ export class PartitionProducer implements SessionMember {
   }
 
   /**
-   * Fails the messages that something is wrong with. Neither this batch nor any that was sent behind it is stored, so the
-   * other messages are sent again.
+   * Fails the invalid messages and resends the others. Neither this batch nor any later one was
+   * stored.
    */
   #refuseSome(first: Batch, errorOf: ErrorOfMessage): void {
     const { batches } = this.#window;
@@ -453,7 +466,7 @@ export class PartitionProducer implements SessionMember {
     this.#pump();
   }
 
-  /** The user may not publish here: neither this batch nor any that was sent behind it will be stored. */
+  /** Handles a permission error. Neither this batch nor any later one is stored. */
   #failFrom(first: Batch, error: FlowMQError): void {
     const refused = this.#window.takeBackFrom(first);
     for (const batch of refused) this.#window.remove(batch);
@@ -461,7 +474,7 @@ export class PartitionProducer implements SessionMember {
     this.#pump();
   }
 
-  /** Fails all batches: the client is being closed. */
+  /** Fails all batches, for example when the client closes. */
   fail(error: (maybeApplied: boolean) => FlowMQError): void {
     this.#seal();
     for (const batch of this.#window.batches.splice(0)) this.#fail(batch, error(batch.isInDoubt));
@@ -491,11 +504,10 @@ export class PartitionProducer implements SessionMember {
   }
 
   /**
-   * Sends the batches that are not in flight, as far as the limit allows. If the producer is retired and has
-   * none left, it ends.
+   * Sends pending batches up to the in-flight limit. Ends a retired producer that has none left.
    */
   #pump(): void {
-    // No batch behind these needs their numbers.
+    // No later batch depends on their sequence numbers.
     while (this.#window.batches.at(-1)?.isGivenUp) {
       this.#window.remove(this.#window.batches.at(-1)!);
     }
@@ -530,19 +542,19 @@ export class PartitionProducer implements SessionMember {
     connection.send(head, batch.messages.tail);
   }
 
-  /** Sends all unconfirmed batches again after a pause, on the same connection. */
+  /** Resends all unconfirmed batches after a backoff, on the same connection. */
   #sendAgain(refusal?: FlowMQError): void {
     this.#window.goBack();
     this.#pause.begin(() => this.#sendMore(), refusal);
   }
 
-  /** Sends what had to wait until now, with the open batch if its turn is over. */
+  /** Sends pending batches, including the open batch if its turn has ended. */
   #sendMore(): void {
     if (this.#open !== undefined && !this.#isFlushing && this.#canSend()) this.#seal();
     this.#pump();
   }
 
-  /** The shard expects other numbers than ours: no batch that was sent can be confirmed any more. */
+  /** Handles a sequence mismatch, after which no sent batch can be confirmed. */
   #giveUp(error: FlowMQError): void {
     const sent = this.#window.takeSent();
     this.#retire();
@@ -551,8 +563,8 @@ export class PartitionProducer implements SessionMember {
   }
 
   /**
-   * The partition was deleted. Batches that were sent earlier may have been stored, and even consumed. Those
-   * in flight from index `refusedFrom` on are refused.
+   * Handles a deleted partition. Earlier batches may have been stored and even consumed. The
+   * in-flight attempts from index `refusedFrom` on were rejected.
    */
   #lose(cause: FlowMQError, refusedFrom: number): void {
     const sent = this.#window.takeSent();
@@ -585,7 +597,10 @@ export class PartitionProducer implements SessionMember {
     this.#pump();
   }
 
-  /** Fails a batch. That makes room, and the owner may publish more at once: call this when the state is consistent. */
+  /**
+   * Fails a batch. The owner may publish reentrantly into the freed space, so the state must be
+   * consistent first.
+   */
   #fail(batch: Batch, error: FlowMQError): void {
     if (!batch.isGivenUp) this.#tell(batch, error);
   }

@@ -1,17 +1,17 @@
 /**
- * Publishes to one queue: finds the queue, chooses partitions, and makes messages wait while there is no
- * room.
+ * Publishes to one queue: resolves the queue, chooses partitions, and applies backpressure when the
+ * window is full.
  *
- * Nearly always the queue is known and the window has room. Then `publish()` copies the message into the open
- * batch of its partition before it returns. Otherwise the message waits in line, and later ones wait behind
- * it, so that the order is kept.
+ * Nearly always the queue is known and the window has space, and `publish()` synchronously copies
+ * the message into its partition's open batch. Otherwise the message is queued, and later ones
+ * queue behind it to preserve the order.
  *
- * When a queue gets more partitions, some keys move to other partitions, and the cluster refuses batches that
- * were filled for the old number. The publisher then sends nothing new until every batch that it has sent is
- * confirmed or has failed. Then it deals out the rest anew, in the order of the calls (`dealing.ts`), and goes on;
- * only messages with `unique` may have to wait (`held_back.ts`). It does the same when the queue was deleted:
- * messages that are surely not stored go to the next queue of the name, which is created if the message allows
- * that.
+ * When a queue gains partitions, some keys move, and the cluster rejects batches built for the old
+ * partition count. The publisher then sends nothing new until every sent batch is confirmed or has
+ * failed, and redistributes the rest in call order (`dealing.ts`). Only messages with `unique` may
+ * have to wait longer (`held_back.ts`). A deleted queue is handled the same way: messages that are
+ * definitely not stored go to the next queue with that name, which is created if the message allows
+ * it.
  *
  * @module
  */
@@ -55,17 +55,19 @@ import { groupMessages } from "./message_groups.ts";
 import { PartitionProducer, type ProducerEvents } from "./partition_producer.ts";
 import type { MessageBody } from "../typed/message_body.ts";
 
-/** Settings of `publish()` and `publishBatch()`. */
+/** Options for `publish()` and `publishBatch()`. */
 export interface PublishOptions {
-  /** Stops waiting. If the message was in a batch by then, it may be stored all the same. */
+  /**
+   * Stops waiting for the confirmation. A message that is already in a batch may still be stored.
+   */
   readonly signal?: AbortSignal | undefined;
-  /** How long it may take until the message is confirmed. @default {the client's requestTimeoutMs} */
+  /** How long to wait for the confirmation. @default {the client's requestTimeoutMs} */
   readonly timeoutMs?: number | undefined;
-  /** Whether a queue that does not exist is created, with the default settings. @default {true} */
+  /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
 }
 
-/** Settings of `publish()`: what the message is published with, and how long to wait. */
+/** Options for `publish()`: message properties, timeout and abort signal. */
 export interface PublishMessageOptions extends PublishOptions, MessageProperties {}
 
 const publishOptionNames: OptionNames<PublishOptions> = ["signal", "timeoutMs", "create"];
@@ -75,7 +77,7 @@ const publishNames: OptionNames<PublishMessageOptions> = [
 ];
 const messageNames: OptionNames<OutgoingMessage> = ["body", ...propertyNames];
 
-/** Messages that wait in line. */
+/** Queued messages of one call. */
 interface Waiting {
   /** The messages, or a batch that was left over from a deleted queue. */
   readonly messages: readonly CheckedMessage[] | Batch;
@@ -83,43 +85,50 @@ interface Waiting {
   readonly deadlineMs: number;
 }
 
-/** See the module comment. */
 export class Publisher implements ProducerEvents, ClientPart {
   readonly #core: ClientCore;
   readonly #queue: string;
   /** Whether the queue removed the messages that it fans out, when it was last looked up. */
   feedsOnly = false;
   #producers: PartitionProducer[] = [];
-  /** Retired producers that still wait for the answers to what they have sent. */
+  /** Retired producers that still await responses. */
   readonly #retired = new Set<PartitionProducer>();
-  /** Chooses the partition for messages without a key: goes up with each batch that is closed. */
+  /** The round-robin counter for messages without a key. Advances with each sealed batch. */
   #turn: number;
-  /** How many messages were published: the place of the next one in the order of the calls. */
+  /** The position of the next message in the call order. */
   #nextOrder = 0;
   #unconfirmedBytes = 0;
   #waiting: Waiting[] = [];
-  /** Set while the publisher sends nothing new, as the queue has grown or may be deleted. `info` is how the queue is now. */
+  /**
+   * Set while sending is paused because the queue has grown or may be deleted. `info` is the
+   * queue's new state.
+   */
   #move: { readonly isDeleted: boolean; info?: QueueInfo } | undefined;
-  /** While the queue is getting more partitions: the messages that these do not take yet. */
+  /**
+   * While the queue is adding partitions: the messages that the new partitions do not accept yet.
+   */
   #heldBack: HeldBack | undefined;
   #isResolving = false;
   /** When the queue was last found to be deleted. */
   #lostAtMs = -Infinity;
-  /** Whether that was twice in a short time. Then a queue that is found may be one that is just being deleted. */
+  /**
+   * Set if that happened twice in quick succession. A lookup may then find a queue that is still
+   * being deleted.
+   */
   #isLostAgain = false;
   #idleWaiters: (() => void)[] = [];
   #roomWaiters: (() => void)[] = [];
-  /** When a message last waited for its confirmation. */
+  /** The last time that a message was pending. */
   #usedAtMs: number;
   readonly #onLeft: () => void;
 
-  /** `onLeft` is called when the publisher ends because nobody has used it for long. */
+  /** `onLeft` is called when the publisher ends, usually after a long idle time. */
   constructor(core: ClientCore, queue: string, onLeft: () => void) {
     this.#core = core;
     this.#onLeft = onLeft;
     this.#usedAtMs = core.nowMs;
     this.#queue = queue;
-    // Otherwise all clients that publish little would use the first partition.
+    // Otherwise all low-volume clients would use the first partition.
     this.#turn = Math.floor(core.runtime.random() * 0x1_0000);
     core.parts.add(this);
   }
@@ -181,7 +190,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     });
   }
 
-  /** Waits as long as messages wait in line: for those who have more of them than fit into the memory. */
+  /** Resolves when no messages are queued. Streams use it for backpressure. */
   room(): Promise<void> {
     if (this.#waiting.length === 0) return Promise.resolve();
     return new Promise((resolve) => this.#roomWaiters.push(resolve));
@@ -193,7 +202,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
   }
 
-  /** Fails all messages that are left: the client is being closed. */
+  /** Fails all pending messages, because the client is closing. */
   abandon(): void {
     this.#core.parts.delete(this);
     this.#move = undefined;
@@ -211,7 +220,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   sweep(nowMs: number): void {
-    // The line is in order of arrival. Each message may have a time-out of its own, so look at all of them.
+    // Each queued message has its own timeout, so check all of them.
     if (this.#waiting.some((one) => one.deadlineMs <= nowMs)) {
       const late = this.#waiting.filter((one) => one.deadlineMs <= nowMs);
       this.#waiting = this.#waiting.filter((one) => one.deadlineMs > nowMs);
@@ -232,7 +241,6 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#leaveWhenIdle(nowMs);
   }
 
-  /** Removes the publisher if nobody has used it for long. */
   #leaveWhenIdle(nowMs: number): void {
     if (this.#isInUse) this.#usedAtMs = nowMs;
     if (nowMs - this.#usedAtMs > clientLimits.publisherIdleMs) this.leave();
@@ -248,8 +256,8 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   /**
-   * Ends the publisher, unless a message is under way. The next one for this queue asks the cluster again
-   * where the queue is, and goes on with the numbers of this one.
+   * Ends the publisher, unless a message is pending. The queue's next publisher looks up the queue
+   * again and continues the sequence numbers.
    */
   leave(): void {
     if (this.#isInUse) return;
@@ -312,7 +320,7 @@ export class Publisher implements ProducerEvents, ClientPart {
       (this.#heldBack?.isEmpty ?? true);
   }
 
-  /** Where messages go that have neither a key nor `unique`. */
+  /** The partition for messages that have neither a key nor `unique`. */
   get #nextPartition(): number {
     const { length: count } = this.#producers;
     return this.#turn % (this.#heldBack?.isPatient ? this.#heldBack.from : count);
@@ -391,7 +399,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     }
   }
 
-  /** Does the same for a call with messages that may have to wait, as the queue is getting more partitions. */
+  /** Like `#place`, for messages that may have to wait while the queue is adding partitions. */
   #dealCall(messages: readonly CheckedMessage[], call: Completion, leftMs: number): void {
     const { order, timeoutMs, create } = call;
     const batch = new Batch(new PublishArena(), timeoutMs, leftMs, this.#core.nowMs, create);
@@ -401,7 +409,9 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#deal([{ batch, partition: this.#nextPartition }]);
   }
 
-  /** Deals messages out to the partitions that there are now. Some may have to wait while the queue grows. */
+  /**
+   * Distributes messages to the current partitions. Some may be held back while the queue grows.
+   */
   #deal(unsent: readonly Unsent[]): void {
     const dealt = new Map<number, DealtBatches>();
     for (const group of groupsOf(unsent, this.#producers.length)) {
@@ -434,7 +444,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (this.#producers.length === 0) void this.#resolve();
   }
 
-  /** Sends the messages that wait in line, as far as there is room. */
+  /** Sends queued messages while the window has space. */
   #drain(): void {
     const { nowMs } = this.#core;
     const { sweepIntervalMs: stepMs } = clientLimits;
@@ -445,7 +455,7 @@ export class Publisher implements ProducerEvents, ClientPart {
         this.#deal([{ batch: messages, partition: this.#nextPartition }]);
         continue;
       }
-      // Rounded to steps, so that messages which came one after the other can share a batch.
+      // Round to sweep intervals, so that consecutive messages can share a batch.
       const leftMs = Math.min(call.timeoutMs, Math.ceil((deadlineMs - nowMs) / stepMs) * stepMs);
       this.#place(messages, call as Completion, leftMs);
     }
@@ -454,7 +464,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (this.#waiting.length > 0 && this.#producers.length === 0) void this.#resolve();
   }
 
-  /** Finds or creates the queue for the messages in line. */
+  /** Finds or creates the queue for the queued messages. */
   async #resolve(): Promise<void> {
     if (this.#isResolving) return;
     this.#isResolving = true;
@@ -469,8 +479,8 @@ export class Publisher implements ProducerEvents, ClientPart {
         : await this.#core.queues.find(this.#queue, options);
       if (!this.#core.isClosed) this.#bind(info);
     } catch (error) {
-      // Only the first message fails; the next one tries again. If the first is not in line any more, it has
-      // failed.
+      // Only the first message fails, and the next one retries. If the first is no longer queued,
+      // it has already failed.
       if (this.#waiting[0] === first) {
         this.#waiting.shift();
         first.call.failed(error);
@@ -505,7 +515,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     return producer;
   }
 
-  /** The queue has grown: asks for its info until that has more partitions than were known. */
+  /** Polls the queue's info until it shows the added partitions. */
   async #learnGrowth(growth: { info?: QueueInfo }): Promise<void> {
     const { runtime: { clock }, cluster: { closed } } = this.#core;
     while (this.#move === growth && !closed.aborted) {
@@ -519,7 +529,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     }
   }
 
-  /** While messages wait for the end of a growth: asks for it, and then lets them go on. */
+  /** Polls until the queue has finished growing, then sends the held messages. */
   async #awaitGrowth(): Promise<void> {
     const held = this.#heldBack;
     if (held === undefined || held.isEmpty || held.isAwaited) return;
@@ -530,7 +540,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     while (isAwaited() && !closed.aborted) {
       const info = await this.#refresh(isAwaited);
       if (info !== undefined && isAwaited() && info.growingFrom !== held.from) {
-        // It may have got even more partitions.
+        // The queue may have gained even more partitions.
         if (info.partitions.length > this.#producers.length) return this.queueGrown();
         this.#heldBack = undefined;
         return this.#deal(held.take());
@@ -540,16 +550,19 @@ export class Publisher implements ProducerEvents, ClientPart {
     held.isAwaited = false;
   }
 
-  /** Asks for the info of the queue; `undefined` if that failed, or if it was deleted, which is then seen to. */
+  /**
+   * Fetches the queue's info. Returns `undefined` if that fails, or if the queue was deleted, which
+   * it also handles.
+   */
   async #refresh(isAwaited: () => boolean): Promise<QueueInfo | undefined> {
     try {
       const info = await this.#core.queues.refresh(this.#queue);
       if (!isAwaited()) return undefined;
       const { partitionId } = this.#producers[0]!.partition;
       if (info.partitions.some(({ id }) => id === partitionId)) return info;
-      // It was deleted, and another queue has its name.
+      // The queue was deleted and re-created.
     } catch (error) {
-      // Any other error may pass.
+      // Any other error may be transient.
       if (!(error instanceof QueueNotFoundError) || !isAwaited()) return undefined;
     }
     this.partitionLost();
@@ -557,7 +570,10 @@ export class Publisher implements ProducerEvents, ClientPart {
     return undefined;
   }
 
-  /** Goes on after a move, once all that was sent is answered and the new partitions are known. */
+  /**
+   * Resumes after growth or deletion, once all sent batches have completed and the new partitions
+   * are known.
+   */
   #placeAnew(): void {
     if (this.#move === undefined) return;
     const { isDeleted, info } = this.#move;
@@ -579,7 +595,10 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#drain();
   }
 
-  /** The queue was deleted: its unsent batches wait, before all other messages, for the next queue of the name. */
+  /**
+   * After a deletion, queues the unsent batches ahead of all other messages, for the next queue
+   * with this name.
+   */
   #lineUp(unsent: readonly Unsent[]): void {
     for (const producer of this.#retired) producer.finish();
     for (const producer of this.#producers) producer.leave();
@@ -600,7 +619,10 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#tellIdle();
   }
 
-  /** Fails messages that were held back for too long, and lets those go on that waited only for the order. */
+  /**
+   * Fails held messages that have timed out, and sends those that waited only to preserve the
+   * order.
+   */
   #sweepHeldBack(nowMs: number): void {
     const held = this.#heldBack;
     if (held === undefined) return;

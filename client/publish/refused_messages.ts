@@ -1,5 +1,5 @@
 /**
- * What the cluster may find wrong with single messages of a batch.
+ * Errors that apply to individual messages of a rejected batch.
  *
  * @module
  */
@@ -7,10 +7,10 @@
 import { ErrorCode, type PublishBatch } from "../../wire/mod.ts";
 import { FlowMQError, MessageTooLargeError } from "../common/errors.ts";
 
-/** Tells what is wrong with a message of a batch; `undefined` where nothing is. */
+/** Returns the error for one message of a batch, or `undefined` if it is valid. */
 export type ErrorOfMessage = (messages: PublishBatch, at: number) => FlowMQError | undefined;
 
-/** The queue takes messages only up to this size. */
+/** Fails messages that exceed the queue's size limit. */
 export function largerThan(bytesMax: number, queue: string): ErrorOfMessage {
   return (messages, at) => {
     const bytes = messages.contentBytesAt(at);
@@ -18,7 +18,7 @@ export function largerThan(bytesMax: number, queue: string): ErrorOfMessage {
   };
 }
 
-/** Some node does not know of messages that are unique for a time. */
+/** Fails messages with `uniqueForMs` or `uniqueUntil`, when some node does not support them. */
 export function uniqueForTime(cause: FlowMQError): ErrorOfMessage {
   const error = new FlowMQError(
     "Cannot publish with uniqueForMs or uniqueUntil before all nodes are there and have FlowMQ 0.3.0 or later",

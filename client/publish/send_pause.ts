@@ -1,9 +1,9 @@
 /**
- * Has a producer wait when the broker cannot take its batches yet, and remembers why: disks or the queue are full, the
- * queue is growing, or the broker has too much to do.
+ * A producer's backoff after a temporary rejection: the disk or the queue is full, the queue is
+ * growing, or the broker is overloaded.
  *
- * The producer tries again after a pause, which gets longer each time. If the time of a message runs out meanwhile, its
- * error says what has kept it.
+ * The delay grows with each retry. If a message times out in the meantime, its error reports the
+ * rejection.
  *
  * @module
  */
@@ -14,7 +14,6 @@ import { Backoff } from "../../runtime/waiting.ts";
 import { FlowMQError, RequestTimeoutError } from "../common/errors.ts";
 import { clientLimits } from "../common/options.ts";
 
-/** The pauses of one producer; see the module comment. */
 export class SendPause {
   readonly #clock: Clock;
   readonly #backoff: Backoff;
@@ -26,17 +25,17 @@ export class SendPause {
     this.#backoff = new Backoff(clientLimits.backoff, random);
   }
 
-  /** Whether nothing may be sent just now. */
+  /** Whether sending is paused. */
   get isOn(): boolean {
     return this.#timer !== undefined;
   }
 
-  /** Why the broker did not take the last batch, if it may take it later. */
+  /** The last temporary rejection, if any. */
   get refusal(): FlowMQError | undefined {
     return this.#refusal;
   }
 
-  /** Begins a pause, if there is none; `refusal` is why the broker did not take a batch, where it has said so. */
+  /** Starts a pause, unless one is running. `refusal` is the broker's error, if it sent one. */
   begin(goOn: () => void, refusal = this.#refusal): void {
     this.#refusal = refusal;
     this.#timer ??= this.#clock.setTimeout(() => {
@@ -45,23 +44,24 @@ export class SendPause {
     }, this.#backoff.next());
   }
 
-  /** Ends the pause; nobody goes on. */
+  /** Ends the pause without resuming. */
   cancel(): void {
     if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
     this.#timer = undefined;
   }
 
-  /** The broker has taken a batch: the next pause is a short one. */
+  /** Resets the backoff after the broker has accepted a batch. */
   taken(): void {
     this.#backoff.reset();
     this.#refusal = undefined;
   }
 
   /**
-   * The error of a message whose time is up.
+   * Builds the error for a message that has timed out.
    *
-   * @param what What could not be done, as in "publish to queue orders".
-   * @param options Whether the message may be stored, and the error behind this one if the broker has refused nothing.
+   * @param what The operation, as in "publish to queue orders".
+   * @param options Whether the message may be stored, and the cause to use if the broker rejected
+   *   nothing.
    */
   lateError(
     what: string,
@@ -81,12 +81,12 @@ export class SendPause {
   }
 }
 
-/** Whether the broker may take a batch later that it has refused with this error. */
+/** Whether a rejection is temporary. */
 export function canTakeLater(error: FlowMQError): boolean {
   return error.code === ErrorCode.overloaded || isLackOfRoom(error);
 }
 
-/** Whether there is no room on the disks or in the queue, or the queue is growing: people can do something about that. */
+/** Whether the disk or the queue is full, or the queue is growing. An operator can act on these. */
 function isLackOfRoom({ code }: FlowMQError): boolean {
   return code === ErrorCode.diskFull || code === ErrorCode.queueFull ||
     code === ErrorCode.queueGrowing;

@@ -1,8 +1,8 @@
 /**
- * The batches of a producer that are not confirmed, and the numbers of their messages.
+ * A producer's unconfirmed batches and their sequence numbers.
  *
- * The batches that were sent come first. Their numbers have no gap. After a failure all of them are sent
- * again, the oldest first: a new epoch begins, and errors from an earlier epoch no longer count.
+ * Sent batches come first, with consecutive numbers. After a failure, all of them are resent,
+ * oldest first. That starts a new epoch, and errors from earlier epochs are ignored.
  *
  * @module
  */
@@ -10,10 +10,9 @@
 import type { Batch } from "./batch.ts";
 import { clientLimits } from "../common/options.ts";
 
-/** See the module comment. */
 export class SendWindow {
   batches: Batch[] = [];
-  /** The number of the first message in the next batch that is sent for the first time. */
+  /** The sequence number for the next batch that is sent for the first time. */
   nextSequence: number;
   #inFlight = 0;
   #epoch = 0;
@@ -30,12 +29,15 @@ export class SendWindow {
     return this.#inFlight >= clientLimits.batchesInFlightMax;
   }
 
-  /** Whether all that was sent is confirmed or has failed. */
+  /** Whether every sent batch is confirmed or has failed. */
   get isAnswered(): boolean {
     return !this.batches.some((batch) => batch.wasSent);
   }
 
-  /** The next batch to send, with its number; if `isHeld`, only one that was sent before. */
+  /**
+   * Returns the next batch to send, and assigns its sequence number. If `isHeld`, returns only
+   * batches that were sent before.
+   */
   next(isHeld: boolean): Batch | undefined {
     if (this.isFull) return undefined;
     for (let i = this.#inFlight; i < this.batches.length; i++) {
@@ -54,14 +56,14 @@ export class SendWindow {
     return undefined;
   }
 
-  /** An attempt of an epoch was answered: if that is the present epoch, another batch may be sent. */
+  /** Records a response. Frees an in-flight slot if the attempt belongs to the current epoch. */
   landed(batch: Batch, epoch: number): void {
     if (epoch !== this.#epoch || !batch.isInFlight) return;
     batch.isInFlight = false;
     this.#inFlight--;
   }
 
-  /** Begins a new epoch: all batches that were sent are to be sent again. */
+  /** Starts a new epoch, in which all sent batches are resent. */
   goBack(): void {
     this.#epoch++;
     this.#inFlight = 0;
@@ -69,9 +71,9 @@ export class SendWindow {
   }
 
   /**
-   * A batch was refused, so neither it nor any that was sent behind it is stored: their numbers are free again.
+   * Frees the sequence numbers of a rejected batch and all later ones, none of which is stored.
    *
-   * @returns These batches, which stay in their places.
+   * @returns These batches, which stay in the window.
    */
   takeBackFrom(first: Batch): Batch[] {
     const refused = this.batches.slice(this.batches.indexOf(first)).filter((one) => one.wasSent);
@@ -81,7 +83,10 @@ export class SendWindow {
     return refused;
   }
 
-  /** All batches from this place on were refused or never sent: frees their numbers, and drops those given up. */
+  /**
+   * Frees the sequence numbers of the batches from index `from` on, which were rejected or never
+   * sent. Drops those that have already failed.
+   */
   numberAgain(from: number): void {
     const refused = this.batches.splice(from);
     if (refused[0]?.wasSent) this.nextSequence = refused[0].baseSequence;
@@ -89,13 +94,13 @@ export class SendWindow {
     this.batches.push(...refused.filter((batch) => !batch.isGivenUp));
   }
 
-  /** Takes out the batches that were sent. */
+  /** Removes and returns the sent batches. */
   takeSent(): Batch[] {
     const count = this.batches.findIndex((batch) => !batch.wasSent);
     return this.batches.splice(0, count === -1 ? this.batches.length : count);
   }
 
-  /** Takes out the batches that were not sent. */
+  /** Removes and returns the unsent batches. */
   takeUnsent(): Batch[] {
     const sent = this.takeSent();
     const unsent = this.batches;
@@ -103,7 +108,7 @@ export class SendWindow {
     return unsent;
   }
 
-  /** Takes out one batch; tells whether it was there. */
+  /** Removes a batch. Returns whether it was present. */
   remove(batch: Batch): boolean {
     // Confirmations come in order, so it is nearly always the first.
     const at = this.batches[0] === batch ? 0 : this.batches.indexOf(batch);

@@ -1,5 +1,5 @@
 /**
- * Waits until a queue has messages that no consumer takes. That leases nothing, and costs the log nothing.
+ * Long-polls a queue for unclaimed messages. This leases nothing and writes nothing to the log.
  *
  * @module
  */
@@ -10,11 +10,11 @@ import { groupBy } from "../common/node_20.ts";
 import type { WaitOptions } from "../common/options.ts";
 
 /**
- * Waits until one of these partitions has messages. Where several have some, those that are named first have their turn.
+ * Waits until one of these partitions has messages. Earlier partitions take precedence.
  *
- * @param wait `timeoutMs` is how long an answer may take, besides `waitMs`.
- * @returns The ids of partitions that have messages; none when the time is over.
- * @throws {FlowMQError} with code `partitionNotFound` when one of them is gone, or has moved to another shard.
+ * @param wait `timeoutMs` is the request timeout, in addition to `waitMs`.
+ * @returns The ids of partitions that have messages. Empty after `waitMs`.
+ * @throws {FlowMQError} with code `partitionNotFound` when one of them was deleted or has moved.
  */
 export async function awaitMessages(
   core: ClientCore,
@@ -36,7 +36,7 @@ export async function awaitMessages(
   }
 }
 
-/** The first list with something in it, or an empty one if there is none. */
+/** Resolves with the first non-empty list, or with an empty list if all are empty. */
 function firstWithSome(lists: readonly Promise<number[]>[]): Promise<number[]> {
   return new Promise((resolve, reject) => {
     for (const list of lists) list.then((ids) => ids.length > 0 && resolve(ids), reject);
@@ -44,7 +44,7 @@ function firstWithSome(lists: readonly Promise<number[]>[]): Promise<number[]> {
   });
 }
 
-/** Asks a shard which partitions have messages, and waits until one has. */
+/** A long poll on one shard. */
 class Question {
   readonly #core: ClientCore;
   readonly #what: string;
@@ -74,7 +74,7 @@ class Question {
     return [...partitions];
   }
 
-  /** Lets the shard wake others instead. */
+  /** Cancels the poll, so that the shard wakes other waiters instead. */
   end(): void {
     if (!this.#isOpen || this.#core.isClosed) return;
     const request = { kind: "endWait", waitId: this.#waitId } as const;

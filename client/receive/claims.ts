@@ -1,8 +1,8 @@
 /**
- * Leases messages of partitions.
+ * Takes sessionless leases on a partition's messages.
  *
- * What is asked for in one turn of the event loop, in the same words, becomes one request, and so one entry of the log.
- * Its messages are dealt out in the order of the calls.
+ * Calls with the same options in one event loop turn are merged into one request, and therefore one
+ * log entry. The messages are distributed in call order.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import type { WaitOptions } from "../common/options.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { LeasedMessage } from "./leased_message.ts";
 
-/** What one call asks for. */
+/** The options of one call. */
 export interface Wish {
   readonly max: number;
   readonly leaseMs: number;
@@ -30,21 +30,21 @@ export interface Wish {
   readonly wait: WaitOptions & { readonly timeoutMs: number };
 }
 
-/** What one call gets. */
+/** The result of one call. */
 export interface Share {
   readonly messages: LeasedMessage[];
-  /** If there are none: how long the queue has receivers wait that do not say so. */
+  /** If there are no messages: the queue's default long-poll time. */
   readonly usualMs: number;
 }
 
-/** One of those who ask for messages. */
+/** One pending call. */
 interface Claimant {
   readonly wish: Wish;
   readonly resolve: (share: Share | undefined) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Messages of one partition that are asked for together. */
+/** Calls that are merged into one request to a partition. */
 interface Claim {
   readonly partition: PartitionInfo;
   readonly claimants: Claimant[];
@@ -55,7 +55,7 @@ interface Claim {
 export class Claims {
   readonly #core: ClientCore;
   readonly #queue: string;
-  /** By partition and wish: what is gathered in this turn. */
+  /** The claims of this turn, by partition and options. */
   readonly #open = new Map<string, Claim>();
   #gathered = 0;
 
@@ -65,9 +65,10 @@ export class Claims {
   }
 
   /**
-   * Leases messages of a partition that are there.
+   * Leases the messages that a partition has ready now.
    *
-   * @returns `undefined` if others have asked at the same time and got all that came: there may be more.
+   * @returns `undefined` if concurrent calls took all the messages in the response. There may be
+   *   more.
    */
   take(partition: PartitionInfo, wish: Wish): Promise<Share | undefined> {
     const signal = wish.wait.signal ?? undefined;
@@ -80,7 +81,7 @@ export class Claims {
 
   #add(partition: PartitionInfo, claimant: Claimant): void {
     const { max, leaseMs, manner: { shared, keyRuns }, wait: { timeoutMs } } = claimant.wish;
-    // The run of a key is for one of them.
+    // A run of one key must go to a single caller, so such calls are not merged.
     const own = keyRuns ? this.#gathered : "";
     const name = `${partition.id} ${leaseMs} ${shared} ${timeoutMs} ${own}`;
     let claim = this.#open.get(name);
@@ -104,7 +105,7 @@ export class Claims {
 
   async #send({ partition, claimants, countMax }: Claim): Promise<void> {
     const { wish } = claimants[0]!;
-    // Nobody ends the wait of others.
+    // One caller's signal must not abort a shared request.
     const wait = claimants.length === 1 ? wish.wait : { timeoutMs: wish.wait.timeoutMs };
     try {
       const { messages, usualMs } = await this.#ask(partition, { ...wish, max: countMax, wait });
@@ -158,7 +159,7 @@ export class Claims {
     return messages;
   }
 
-  /** Nobody has seen these messages, and nobody will. */
+  /** Releases messages that no caller will receive. */
   #giveBack({ id, shard }: PartitionInfo, messages: readonly LeasedMessage[]): void {
     if (messages.length === 0) return;
     const command = encodeSettle({
@@ -170,7 +171,7 @@ export class Claims {
       offsets: messages.map(({ offset }) => offset),
       deliveryCounts: messages.map(({ deliveryCount }) => deliveryCount),
     });
-    // If that fails, they come again when their leases end.
+    // If this fails, they are redelivered when their leases expire.
     this.#core.shards.ask("give messages back", { kind: "settle", command }, {}, shard)
       .catch(() => {});
   }

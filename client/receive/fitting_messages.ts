@@ -1,5 +1,5 @@
 /**
- * Receives messages that fit the schema of their queue.
+ * Receives messages and validates them against the queue's schema.
  *
  * @module
  */
@@ -11,13 +11,13 @@ import type { LeaseSettler } from "./lease_settler.ts";
 import type { LeasedMessage } from "./leased_message.ts";
 import type { ReceiveOptions, Receiver } from "./receiver.ts";
 
-/** What a client has for the messages of a queue that belong to no consumer. */
+/** A client's components for the sessionless leases of one queue. */
 export interface QueueLeases {
   readonly receiver: Receiver;
   readonly settler: LeaseSettler;
 }
 
-/** Receives messages. Those that do not fit are settled, and others are received in their place. */
+/** Receives messages. Invalid ones are settled, and if none is valid, it receives again. */
 export async function receiveFitting<Value>(
   core: ClientCore,
   { receiver, settler }: QueueLeases,
@@ -35,7 +35,7 @@ export async function receiveFitting<Value>(
       refusals[at] === undefined ? [] : [{ leaseId, ...refusals[at] }]
     );
     if (settles.length === 0) return messages as LeasedMessage<Value>[];
-    // If that fails, they come again when their leases end.
+    // If this fails, they are redelivered when their leases expire.
     await settler.settle(settles, {}).catch(() => {});
     const fitting = messages.filter((_message, at) => refusals[at] === undefined);
     if (fitting.length > 0) return fitting as LeasedMessage<Value>[];

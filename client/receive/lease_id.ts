@@ -1,32 +1,31 @@
 /**
- * The ids of leases that belong to no session: `PARTITION_ID.OFFSET.DELIVERY_COUNT`, with an `s` behind it where the
- * lease is shared.
+ * Ids of sessionless leases: `PARTITION_ID.OFFSET.DELIVERY_COUNT`, with the suffix `s` for a shared
+ * lease.
  *
  * @module
  */
 
 import { COMMAND_BOUNDS } from "../../wire/mod.ts";
 
-/** The delivery that a lease is about. */
+/** The delivery that a lease id identifies. */
 export interface LeasePlace {
   /** Unique in the cluster. */
   readonly partitionId: number;
   readonly offset: number;
   readonly deliveryCount: number;
-  /** Whether it belongs to everybody who has received the message with a shared lease. */
+  /** Whether every receiver that got the message with a shared lease can settle it. */
   readonly isShared: boolean;
 }
 
-/** Writes the id of a lease. */
 export function formatLeaseId(place: LeasePlace): string {
   const { partitionId, offset, deliveryCount, isShared } = place;
   return `${partitionId}.${offset}.${deliveryCount}${isShared ? "s" : ""}`;
 }
 
 /**
- * Reads the id of a lease.
+ * Parses a lease id.
  *
- * @returns The delivery, or `undefined` when the value is no id.
+ * @returns The delivery, or `undefined` if the value is not a lease id.
  *
  * @example Usage
  * ```ts

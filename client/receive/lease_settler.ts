@@ -1,8 +1,8 @@
 /**
- * Settles messages that belong to no consumer, by the ids of their leases.
+ * Settles sessionless leases by lease id.
  *
- * What is said in one turn of the event loop about messages of one partition, in the same words, becomes one command,
- * whoever says it. Commands may be repeated: a message that is settled stays so.
+ * Settles with the same partition and options in one event loop turn are merged into one command,
+ * across all callers. Commands are safe to retry: a settled message stays settled.
  *
  * @module
  */
@@ -40,42 +40,49 @@ import {
 } from "../consume/settle_batch.ts";
 import { type LeasePlace, parseLeaseId } from "./lease_id.ts";
 
-/** What to do with a message that `Queue.receive()` has leased. */
+/** An operation on a message that `Queue.receive()` has leased. */
 export interface LeaseSettle {
   /** See `LeasedMessage.leaseId`. */
   readonly leaseId: string;
   /**
-   * - `ack`: the message is done, and gone for good;
-   * - `nack`: it has failed, and comes again after a pause;
-   * - `reject`: it goes to the dead letters at once;
-   * - `extend`: its lease begins anew;
-   * - `release`: it comes again after `delayMs`, and has not failed.
+   * - `ack`: the message is done, and is removed;
+   * - `nack`: the attempt failed, and the message is retried after a backoff;
+   * - `reject`: the message is dead-lettered immediately;
+   * - `extend`: the lease is renewed;
+   * - `release`: the message is redelivered after `delayMs`, without counting a failure.
    */
   readonly operation: "ack" | "nack" | "reject" | "extend" | "release";
-  /** Of a nack or a release: how long the pause is. @default {the queue's back-off, and none after a release} */
+  /**
+   * For a nack or a release: the delay before redelivery. @default {the queue's backoff for a nack,
+   * 0 for a release}
+   */
   readonly delayMs?: number | undefined;
-  /** Of a nack, a reject or a release: why, a text or what was thrown. It is cut off after 1,024 bytes of UTF-8. */
+  /**
+   * For a nack, a reject or a release: a string or an error that explains it. Truncated to 1,024
+   * bytes of UTF-8.
+   */
   readonly reason?: unknown;
   /**
-   * Of an extension: how long the lease lasts from now on, up to a day. @default {as long as before; a shared one that
-   * was over: the queue's leaseMs}
+   * For an extension: the new lease duration from now, up to one day. @default {the previous
+   * duration, or the queue's leaseMs for an expired shared lease}
    */
   readonly leaseMs?: number | undefined;
 }
 
-/** What has become of it. */
+/** The result of one `LeaseSettle`. */
 export interface SettleResult extends AckResult {
-  /** The id that was given. */
+  /** The lease id from the request. */
   readonly leaseId: string;
   /**
-   * `leaseLost`: the lease was over, and the message comes again, or somebody else has it; or the message is gone, and
-   * was to be extended or to come again. A shared lease is lost only while somebody holds the message in another way, or
-   * others of its key.
+   * `leaseLost`: the lease had expired, and the message is being redelivered or is leased to
+   * another receiver; or the operation was to extend or requeue a message that is gone. A shared
+   * lease is lost only while the message has a non-shared lease, or other messages with its key are
+   * leased.
    */
   readonly status: "ok" | "leaseLost";
 }
 
-/** What is said about one message. */
+/** A validated `LeaseSettle`. */
 interface Word {
   readonly leaseId: string;
   readonly place: LeasePlace;
@@ -83,7 +90,7 @@ interface Word {
   readonly options: SettleOptions & { readonly leaseMs?: number };
 }
 
-/** What became of the messages of a batch, in their order. */
+/** The statuses of a batch's messages, in order. */
 type Outcome = Pick<Settled, "term" | "index"> & { readonly statuses: Uint8Array };
 
 /** Messages of one partition that are settled in the same way. */
@@ -100,7 +107,7 @@ interface Batch {
 export class LeaseSettler {
   readonly #core: ClientCore;
   readonly #queue: string;
-  /** By partition, kind of lease, operation and options: what is gathered in this turn. */
+  /** The batches of this turn, by partition, kind of lease, operation and options. */
   readonly #open = new Map<string, Batch>();
   #gathered = 0;
 
@@ -128,7 +135,7 @@ export class LeaseSettler {
     return `settle messages of queue ${JSON.stringify(this.#queue)}`;
   }
 
-  /** Finds the partition of each lease. A queue may have more of them than the client knows. */
+  /** Finds the partition of each lease. The cached partition list may be incomplete. */
   async #partitionsOf(words: readonly Word[], wait: WaitOptions): Promise<PartitionInfo[]> {
     const { queues } = this.#core;
     let { partitions } = await queues.find(this.#queue, wait);
@@ -183,7 +190,7 @@ export class LeaseSettler {
         settled = await this.#ask(batch, partition.shard, repeats);
       } catch (error) {
         if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-        // It may be in another shard by now.
+        // The partition may have moved to another shard.
         const { partitions } = await this.#core.queues.refresh(this.#queue, { timeoutMs });
         const shard = partitions.find(({ id }) => id === partition.id)?.shard;
         if (shard === undefined || shard === partition.shard) throw error;
@@ -231,7 +238,7 @@ const operations: ReadonlyMap<unknown, SettleOperation> = new Map(
   ),
 );
 
-/** Checks what is said about a message: nothing is sent when there is something wrong. */
+/** Validates a settle. Nothing is sent if any settle of the call is invalid. */
 function readWord(settle: LeaseSettle): Word {
   const { leaseId, operation: name, delayMs, leaseMs, reason } = settle ?? {};
   const place = parseLeaseId(leaseId);

@@ -1,5 +1,5 @@
 /**
- * A message that belongs to no consumer.
+ * A message with a sessionless lease.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { MessageMemory } from "../common/message_memory.ts";
 import { ReceivedMessage } from "../consume/received_message.ts";
 import { formatLeaseId, type LeasePlace } from "./lease_id.ts";
 
-/** Where a leased message is, and how and until when it is leased. */
+/** The position and lease of a received message. */
 export type LeasedPlace =
   & Pick<
     LeasedMessage,
@@ -24,31 +24,33 @@ export type LeasedPlace =
   & Pick<LeasePlace, "isShared">;
 
 /**
- * A message that was received by `Queue.receive()`. Nobody else gets it until its lease ends. Whoever knows its
- * `leaseId` settles it, by `Queue.settle()` of any client of the cluster.
+ * A message from `Queue.receive()`. It is not redelivered until its lease ends. Any client that has
+ * its `leaseId` and permission to consume from the queue can settle it with `Queue.settle()`.
  */
 export class LeasedMessage<Value = unknown> extends ReceivedMessage<Value> {
   /** The queue name. */
   readonly queue: string;
   /** The partition, from 0. */
   readonly partition: number;
-  /** Its place in the partition. */
+  /** The offset in the partition. */
   readonly offset: number;
-  /** By this, `Queue.settle()` knows the message and this delivery of it. */
+  /** Identifies this delivery to `Queue.settle()`, like a receipt handle in SQS. */
   readonly leaseId: string;
-  /** Which delivery of the message this is: 1 for the first. */
+  /** The delivery attempt, starting at 1. */
   readonly deliveryCount: number;
-  /** When the lease ends unless it is extended, by the clock of the leader, in milliseconds since the epoch. */
+  /**
+   * When the lease expires unless extended, on the leader's clock, in milliseconds since the epoch.
+   */
   readonly leaseEndsAtMs: number;
   /** Term of the log entry that holds the message. */
   readonly term: number;
   /** Index of the log entry that holds the message. */
   readonly index: number;
-  /** When the message was published, by the clock of the leader, in milliseconds since the epoch. */
+  /** The publish time on the leader's clock, in milliseconds since the epoch. */
   readonly publishedAtMs: number;
 
   /**
-   * Leased messages are made by `Queue.receive()`.
+   * `Queue.receive()` creates leased messages.
    *
    * @ignore
    */

@@ -1,12 +1,12 @@
 /**
- * Receives messages of a queue that belong to no consumer.
+ * Receives messages with sessionless leases.
  *
- * A partition is asked for messages, and answers at once. A queue with several partitions is first asked which of them
- * have any; so is every queue when there were none. That question can wait for an answer. It leases nothing: if it did
- * so in several shards, there would be more messages than the caller wants.
+ * A receive request goes to one partition and returns immediately. To find a partition that has
+ * messages, or to wait for some, the receiver long-polls. The poll leases nothing, because leasing
+ * in several shards at once could return more messages than the caller wants.
  *
- * The answer to a request that leases messages may be lost, with a connection or a leader. Then the messages come again
- * when their leases end. If the caller has just stopped waiting, the client gives them back.
+ * If a receive response is lost in a disconnect or failover, the messages are redelivered when
+ * their leases expire. If the caller has only stopped waiting, the client releases them.
  *
  * @module
  */
@@ -21,25 +21,30 @@ import { awaitMessages } from "./await_messages.ts";
 import { Claims, type Wish } from "./claims.ts";
 import type { LeasedMessage } from "./leased_message.ts";
 
-/** Settings of `Queue.receive()`. */
+/** Options for `Queue.receive()`. */
 export interface ReceiveOptions extends WaitOptions {
-  /** The most messages to receive, up to 1,000. @default {1} */
+  /** The maximum number of messages to receive, up to 1,000. @default {1} */
   readonly max?: number | undefined;
-  /** How long to wait when there is no message. @default {the queue's receiveWaitMs} */
+  /**
+   * How long to wait if no message is available (long polling). @default {the queue's
+   * receiveWaitMs}
+   */
   readonly waitMs?: number | undefined;
-  /** How long the messages stay away from others, up to a day. @default {the queue's leaseMs} */
+  /** The lease duration (visibility timeout), up to one day. @default {the queue's leaseMs} */
   readonly leaseMs?: number | undefined;
   /**
-   * Whether the leases belong to everybody who receives the messages in this way: an older lease id works as well as
-   * the newest, also when the lease is over and nobody has the message. @default {false}
+   * Shares the lease among all receivers that get the message with this option. An older lease id
+   * then works as well as the newest, even after the lease has expired and the message is not
+   * leased. @default {false}
    */
   readonly shared?: boolean | undefined;
   /**
-   * Of a queue in order by key: whether several messages of a key may come together, in their order. Without it, the
-   * next message of a key comes when the one before is settled. @default {false}
+   * For a queue ordered by key: allows several messages with the same key in one response, in
+   * order. Otherwise a key's next message is delivered only after the previous one is
+   * settled. @default {false}
    */
   readonly keyRuns?: boolean | undefined;
-  /** How long an answer may take, besides `waitMs`. @default {the client's requestTimeoutMs} */
+  /** The request timeout, in addition to `waitMs`. @default {the client's requestTimeoutMs} */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -52,10 +57,12 @@ const receiveOptionNames: OptionNames<ReceiveOptions> = [
   ...waitOptionNames,
 ];
 
-/** So long, a client knows which partitions have messages: then others have their turn, too. */
+/**
+ * How long the list of non-empty partitions is cached. After that, other partitions get their turn.
+ */
 const KNOWN_MS_MAX = 500;
 
-/** The pause before a partition is looked for again that is on its way to another shard. */
+/** The delay before looking up a moving partition again. */
 const MOVING_MS = 50;
 
 /** Receives the messages of one queue. */
@@ -63,10 +70,10 @@ export class Receiver {
   readonly #core: ClientCore;
   readonly #queue: string;
   readonly #claims: Claims;
-  /** Ids of partitions that had messages a moment ago, in their turns. */
+  /** The ids of partitions that recently had messages, in round-robin order. */
   #full: number[] = [];
   #fullSinceMs = 0;
-  /** By how many partitions the next question begins later. */
+  /** The round-robin counter for the first partition of the next poll. */
   #turn = 0;
 
   constructor(core: ClientCore, queue: string) {
@@ -93,7 +100,7 @@ export class Receiver {
     const wait = { signal, timeoutMs };
     const startMs = this.#core.nowMs;
     let hasLooked = false;
-    /** A partition that has messages, as this call was told. */
+    /** The partition that this call's own poll reported. */
     let told: number | undefined;
     for (;;) {
       const queue = await queues.find(this.#queue, wait);
@@ -118,21 +125,23 @@ export class Receiver {
         }
         const leftMs = Math.max(0, Math.ceil(startMs + waitMs! - this.#core.nowMs));
         if (hasLooked && leftMs === 0) return [];
-        // Many may hear of messages in one partition: each of them has one there.
+        // Many concurrent polls may report the same partition, which then has a message for each.
         [told, ...this.#full] = await this.#await(queue, leftMs, wait);
         this.#fullSinceMs = this.#core.nowMs;
         hasLooked = true;
       } catch (error) {
         const isLate = this.#core.nowMs > startMs + (waitMs ?? 0) + timeoutMs;
         if (isLate || !hasCode(error, ErrorCode.partitionNotFound)) throw error;
-        // The queue was deleted, or a partition is in another shard by now.
+        // The queue was deleted, or a partition has moved.
         queues.forget(this.#queue);
         await this.#core.pause(MOVING_MS, signal ?? this.#core.cluster.closed);
       }
     }
   }
 
-  /** The partition that a call was told of, or the one whose turn it is of those that had messages a moment ago. */
+  /**
+   * Returns the partition that the poll reported, or else the next one that recently had messages.
+   */
   #next({ partitions }: QueueInfo, told: number | undefined): PartitionInfo | undefined {
     if (this.#core.nowMs - this.#fullSinceMs > KNOWN_MS_MAX) this.#full = [];
     const id = told ?? this.#full.shift();
@@ -143,19 +152,19 @@ export class Receiver {
     if (!this.#full.includes(id)) this.#full.push(id);
   }
 
-  /** Waits until partitions have messages, and returns their ids; none when the time is over. */
+  /** Long-polls for partitions with messages, and returns their ids. Empty after `waitMs`. */
   #await(queue: QueueInfo, waitMs: number, wait: Wish["wait"]): Promise<number[]> {
     return awaitMessages(this.#core, this.#queue, this.#inTurn(queue), waitMs, wait);
   }
 
-  /** The partitions, each time from another one on. */
+  /** Returns the partitions, rotated by one on each call. */
   #inTurn({ partitions }: QueueInfo): PartitionInfo[] {
     const from = this.#turn++ % partitions.length;
     return [...partitions.slice(from), ...partitions.slice(0, from)];
   }
 }
 
-/** What is not asked for is not sent. */
+/** Omits a false option from the request. */
 function choice(name: "shared" | "keyRuns", value: boolean | undefined): Wish["manner"] {
   if (value === undefined || value === false) return {};
   if (value === true) return { [name]: true };

@@ -1,9 +1,9 @@
 /**
- * The queue that a client gets the answers to its requests in.
+ * The queue in which a client receives the replies to its requests.
  *
- * It is made for the first request, and deleted when the client closes. If the client dies, the cluster removes the queue
- * after a while. If the cluster has done so while the client was only away, the queue is made again under the same name:
- * requests that were published before have that name.
+ * It is created on the first request and deleted when the client closes. If the client crashes, the
+ * cluster deletes it after an idle timeout. If that happens while the client is only disconnected,
+ * the client re-creates it under the same name, which pending requests refer to.
  *
  * @module
  */
@@ -19,15 +19,14 @@ import type { Delivery } from "../consume/delivery.ts";
 import { LeaseKeeper } from "../consume/lease_keeper.ts";
 import { PartitionConsumer } from "../consume/partition_consumer.ts";
 
-/** Answers stay until the client has them, and the queue goes when the client has been away for a while. */
+/** Replies are never dead-lettered, and the queue is deleted after five minutes without use. */
 const SETTINGS = { maxDeliveries: 0, removeUnusedMs: 300_000 };
 
-/** How many answers may be on their way at a time. */
+/** The maximum number of replies in flight. */
 const PREFETCH = 4_096;
 
 const SECRET_BYTES = 16;
 
-/** See the module comment. */
 export class ReplyQueue {
   readonly #core: ClientCore;
   readonly #received: (delivery: Delivery) => void;
@@ -36,24 +35,24 @@ export class ReplyQueue {
   #opening: Promise<string> | undefined;
   #wasOpen = false;
 
-  /** @param received Gets each answer. One may come again. */
+  /** @param received Called for each reply. A reply may be redelivered. */
   constructor(core: ClientCore, received: (delivery: Delivery) => void) {
     this.#core = core;
     this.#received = received;
     this.#secret = secretDigits(core.runtime, SECRET_BYTES);
   }
 
-  /** Its name, once it is there. */
+  /** The queue name, while the queue is open. */
   get name(): string | undefined {
     return this.#open?.name;
   }
 
-  /** Whether it was there, and is gone. Nobody is making it again yet. */
+  /** Whether the queue has disappeared and is not being re-created yet. */
   get isLost(): boolean {
     return this.#wasOpen && this.#open === undefined && this.#opening === undefined;
   }
 
-  /** Whether acks wait for their confirmation. */
+  /** Whether acks await confirmation. */
   get isSettling(): boolean {
     return this.#open?.consumer.isSettling ?? false;
   }
@@ -63,18 +62,18 @@ export class ReplyQueue {
   }
 
   /**
-   * Makes the queue, unless it is there. Callers at the same time share one attempt.
+   * Creates the queue if necessary. Concurrent callers share one attempt.
    *
-   * @returns Its name.
-   * @throws {RequestTimeoutError} when that takes longer than the first caller wants to wait.
-   * @throws {FlowMQError} when the cluster refuses.
+   * @returns The queue name.
+   * @throws {RequestTimeoutError} after the first caller's timeout.
+   * @throws {FlowMQError} when the cluster rejects the request.
    */
   open(timeoutMs: number): Promise<string> {
     if (this.#open !== undefined) return Promise.resolve(this.#open.name);
     return this.#opening ??= this.#make(timeoutMs).finally(() => this.#opening = undefined);
   }
 
-  /** Gives back what was not looked at, and deletes the queue. */
+  /** Releases unread replies, and deletes the queue. */
   async close(timeoutMs: number): Promise<void> {
     await this.#opening?.catch(() => {});
     if (this.#open === undefined) return;
@@ -82,7 +81,7 @@ export class ReplyQueue {
     await consumer.close();
     this.#open = undefined;
     const request = { kind: "deleteQueue", name } as const;
-    // If that fails, the cluster removes it after a while.
+    // If this fails, the idle timeout deletes the queue.
     await this.#core.shards.ask("delete the reply queue", request, { timeoutMs }).catch(() => {});
   }
 
@@ -124,7 +123,7 @@ export class ReplyQueue {
     return name;
   }
 
-  /** Who the cluster takes this client for. */
+  /** Returns the user that this client is authenticated as. */
   async #user(timeoutMs: number): Promise<string | undefined> {
     const { cluster, runtime: { clock } } = this.#core;
     const late = new RequestTimeoutError("connect", timeoutMs, { maybeApplied: false });
@@ -140,7 +139,7 @@ export class ReplyQueue {
     try {
       return await this.#core.queues.create(name, SETTINGS, false, { timeoutMs });
     } catch (error) {
-      // Older nodes know neither the settings nor what becomes of requests that die.
+      // Older nodes support neither these settings nor failure replies for dead-lettered requests.
       if (!hasCode(error, ErrorCode.settingsInvalid, ErrorCode.unknownRequest)) throw error;
       const message = "Cannot ask for answers before all nodes have FlowMQ 0.3.0 or later";
       throw new FlowMQError(message, { code: ErrorCode.unknownRequest, cause: error });

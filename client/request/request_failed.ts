@@ -1,5 +1,5 @@
 /**
- * The error of a request that no worker could carry out.
+ * The error for a request that failed in the workers.
  *
  * @module
  */
@@ -7,21 +7,21 @@
 import { type DeathNote, ErrorCode } from "../../wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 
-/** No worker could carry out a request. Its message is with the dead letters of the queue. */
+/** A request was rejected by a worker or exhausted its retries. Its message was dead-lettered. */
 export class RequestFailedError extends FlowMQError {
-  /** The queue that was asked. */
+  /** The queue that the request was sent to. */
   readonly queue: string;
-  /** `rejected`: a worker has given it up. `maxDeliveries`: it has failed too often. */
+  /** `rejected`: a worker rejected the request. `maxDeliveries`: its retries are exhausted. */
   readonly reason: "rejected" | "maxDeliveries";
-  /** What the worker said about it last, if anything: the message of its error. */
+  /** The worker's last error message, if any. */
   readonly detail: string | undefined;
-  /** How often workers have tried. */
+  /** The number of delivery attempts. */
   readonly deliveryCount: number;
 
   /**
    * Creates the error.
    *
-   * @param death What the dead letter says.
+   * @param death The dead letter's metadata.
    */
   constructor({ queue, reason, detail, deliveryCount }: DeathNote) {
     const how = reason === "rejected"

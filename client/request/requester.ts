@@ -1,9 +1,9 @@
 /**
- * Publishes requests, and brings each the answer that is its own.
+ * Publishes requests, and matches replies to them.
  *
- * A request is a message with two headers: the reply queue of the client, and an id that nobody can guess. So a worker can
- * answer the requests that it has got, and no others. An answer whose request is not waiting any more is dropped: it is
- * late, or it has come before.
+ * A request is a message with two headers: the client's reply queue and an unguessable correlation
+ * id. A worker can therefore reply only to requests that it has received. Late and duplicate
+ * replies are dropped.
  *
  * Clients before 0.4.0 copy both headers when a handler passes on the headers of its job. So a reply that names the message it
  * is for counts only if that is the message in the request's receipt.
@@ -30,11 +30,11 @@ import type { MessageBody } from "../typed/message_body.ts";
 import { ReplyQueue } from "./reply_queue.ts";
 import { RequestFailedError } from "./request_failed.ts";
 
-/** Settings of `request()`. */
+/** Options for `request()`. */
 export interface RequestOptions
   extends Pick<MessageProperties, "key" | "headers" | "priority">, PublishOptions {
   /**
-   * How long the answer may take. After that, workers do not get the request any more.
+   * How long to wait for the reply. After this time, the request is no longer delivered to workers.
    * @default {the client's requestTimeoutMs}
    */
   readonly timeoutMs?: number | undefined;
@@ -49,17 +49,17 @@ const requestOptionNames: OptionNames<RequestOptions> = [
   "create",
 ];
 
-/** 96 bits cannot be guessed, and are never the same. */
+/** 96 random bits are unguessable and do not collide. */
 const ID_BYTES = 12;
 
-/** A request that waits for its answer. */
+/** A pending request. */
 interface Waiting {
   readonly queue: string;
   readonly timeoutMs: number;
   readonly deadlineMs: number;
   readonly resolve: (answer: ReceivedMessage) => void;
   readonly reject: (error: unknown) => void;
-  /** Where the message is: on its way to the publisher, with it, or in the queue. */
+  /** `new` until the message is handed to the publisher, `published` once it is stored. */
   state: "new" | "publishing" | "published";
   /** Set once it is published. */
   place?: MessagePlace;
@@ -67,13 +67,12 @@ interface Waiting {
   feedsOnly?: boolean;
   /** Replies that overtook the receipt. They are not acked yet, so the prefetch limits them. */
   early?: Delivery[];
-  /** Why it is still new. */
+  /** The error that keeps the request in state `new`. */
   obstacle?: unknown;
-  /** Ends the wait for the signal. */
+  /** Removes the abort listener. */
   unfollow?: () => void;
 }
 
-/** See the module comment. */
 export class Requester implements ClientPart {
   readonly #core: ClientCore;
   readonly #publisherOf: (queue: string) => Publisher;
@@ -83,11 +82,11 @@ export class Requester implements ClientPart {
   readonly #removals = new Set<Promise<unknown>>();
   /** Queues in which this client may not remove messages. Each further attempt would add a line to the audit log. */
   readonly #removalDenied = new Set<string>();
-  /** No request is late before this. */
+  /** No request times out before this. */
   #nextDeadlineMs = Infinity;
 
   /**
-   * @param publisherOf Finds the publisher of a queue, or makes it.
+   * @param publisherOf Returns a queue's publisher, creating it if necessary.
    * @param remove Removes a message that is not leased.
    */
   constructor(
@@ -102,7 +101,7 @@ export class Requester implements ClientPart {
     core.parts.add(this);
   }
 
-  /** Publishes a request and waits for the answer; see `Queue.request`. */
+  /** Publishes a request and waits for the reply; see `Queue.request`. */
   request(
     queue: string,
     body: MessageBody,
@@ -152,7 +151,7 @@ export class Requester implements ClientPart {
         }
       };
       const { name } = this.#replies;
-      // At once, so that requests of one turn travel together.
+      // Publish synchronously, so that requests from one turn are batched.
       if (name === undefined) void this.#open(id, one, publish);
       else publish(name);
     });
@@ -168,7 +167,8 @@ export class Requester implements ClientPart {
     if (nowMs < this.#nextDeadlineMs) return;
     this.#nextDeadlineMs = Infinity;
     for (const [id, one] of this.#waiting) {
-      // The publisher knows better what has become of a message that it has.
+      // While publishing, the publisher reports the timeout, because it knows whether the message
+      // may be stored.
       if (one.deadlineMs <= nowMs && one.state !== "publishing") this.#late(id, one.obstacle);
       else this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, one.deadlineMs);
     }
@@ -187,7 +187,7 @@ export class Requester implements ClientPart {
     this.#core.parts.delete(this);
   }
 
-  /** Publishes a request as soon as there is a queue for its answer. */
+  /** Publishes a request once the reply queue exists. */
   async #open(id: string, one: Waiting, publish: (replyTo: string) => void): Promise<void> {
     while (this.#waiting.has(id)) {
       try {
@@ -196,14 +196,14 @@ export class Requester implements ClientPart {
         return;
       } catch (error) {
         if (!(error instanceof RequestTimeoutError)) return this.#end(id)?.reject(error);
-        // It was the time of the first request that waits.
+        // The timeout may have been that of an earlier request that shares the attempt.
         one.obstacle = error.cause;
         if (one.deadlineMs <= this.#core.nowMs) this.#late(id, error.cause);
       }
     }
   }
 
-  /** Makes a lost reply queue again, for the requests that have its name. */
+  /** Re-creates a lost reply queue for the pending requests. */
   async #restore(): Promise<void> {
     try {
       await this.#replies.open(this.#core.settings.requestTimeoutMs);
@@ -252,7 +252,6 @@ export class Requester implements ClientPart {
     this.#removals.add(removal);
   }
 
-  /** An answer has come. */
   #received(delivery: Delivery): void {
     const { headers } = delivery;
     const id = headers[RequestHeader.id] ?? "";
@@ -262,7 +261,7 @@ export class Requester implements ClientPart {
     if (one !== undefined && one.place === undefined && messageId !== undefined) {
       return void (one.early ??= []).push(delivery);
     }
-    // If that fails, it comes again, and is dropped then.
+    // If the ack fails, the reply is redelivered and then dropped.
     delivery.ack().catch(() => {});
     if (one === undefined) return;
     if (messageId !== undefined && messageId !== formatMessageId(one.place!)) return;
@@ -277,7 +276,7 @@ export class Requester implements ClientPart {
     for (const delivery of one.early?.splice(0) ?? []) this.#received(delivery);
   }
 
-  /** Takes a request out of those that wait, if it is one of them. */
+  /** Removes and returns a pending request. */
   #end(id: string): Waiting | undefined {
     const one = this.#waiting.get(id);
     if (one === undefined) return undefined;
