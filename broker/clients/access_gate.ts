@@ -1,9 +1,9 @@
 /**
- * Lets requests wait while a change of users is on its way through the log of a shard.
+ * Holds requests back while a user change is in flight in a shard's log.
  *
- * Who may do what is decided by the leader of the shard, before a request gets into the log. So a request behind a
- * change must not be judged by the users from before it. From the moment when a change is proposed until it is applied,
- * requests wait here. They also wait for a new leader that may have such a change in its log.
+ * The leader authorizes a request before it enters the log, so a request that follows a change must
+ * not be checked against the earlier users. Requests wait here from the proposal of a change until
+ * it is applied. They also wait on a new leader whose log may contain such a change.
  *
  * @module
  */
@@ -12,37 +12,40 @@ import { COMMANDS } from "../../queue/mod.ts";
 import { type Entry, EntryKind } from "../../raft/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** The gate of one shard; open unless this node leads. */
+/** The gate of one shard. Always open on a follower. */
 export class AccessGate {
   readonly #shard: RunningShard;
   readonly #waiting: (() => void)[] = [];
-  /** Changes that this node has proposed, and that have no outcome yet. */
+  /** The number of changes proposed by this node that have no outcome yet. */
   #proposed = 0;
-  /** No entry behind this one changes users. */
+  /** No entry after this index changes users. */
   #lastChange: number;
   #isOpen = true;
 
-  /** @param lastIndex The end of the log that was found: any entry in there may be a change. */
+  /** @param lastIndex The end of the recovered log, any entry of which may be a change. */
   constructor(shard: RunningShard, lastIndex: number) {
     this.#shard = shard;
     this.#lastChange = lastIndex;
   }
 
-  /** Whether requests can be judged now, and none waits that came before. */
+  /** Whether requests can be authorized now, and no earlier request is waiting. */
   get isOpen(): boolean {
     return this.#isOpen;
   }
 
   /**
-   * Calls back when requests can be judged, in the order of the calls; at once if that is now. It does so, too, when
-   * this node ceases to lead. The callback must not throw.
+   * Calls back, in call order, once requests can be authorized or this node loses leadership.
+   * Synchronous if the gate is open. The callback must not throw.
    */
   whenOpen(goOn: () => void): void {
     if (this.#isOpen) goOn();
     else this.#waiting.push(goOn);
   }
 
-  /** A command is about to be proposed. Returns what has to be called when its outcome is known, if anything. */
+  /**
+   * Call before proposing a command. For a user change, returns a function to call when the outcome
+   * is known.
+   */
   proposing(command: Uint8Array): (() => void) | undefined {
     if (!changesUsers(command)) return undefined;
     this.#proposed++;
@@ -52,7 +55,9 @@ export class AccessGate {
     };
   }
 
-  /** Entries were appended to the log. What was there from the first one on has been cut off. */
+  /**
+   * Call when entries are appended. They replace any existing entries from their first index on.
+   */
   appended(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     this.#lastChange = Math.min(this.#lastChange, entries[0]!.index - 1);
@@ -61,13 +66,15 @@ export class AccessGate {
     }
   }
 
-  /** This node begins or ceases to lead. */
+  /** Call when this node gains or loses leadership. */
   leadershipChanged(): void {
     this.#isOpen = false;
     this.check();
   }
 
-  /** Entries were applied. Lets requests go on, until one of them changes users itself. */
+  /**
+   * Call after applying entries. Releases waiting requests until one of them changes users itself.
+   */
   check(): void {
     while (!this.#isOpen && this.#isClear) {
       const goOn = this.#waiting.shift();
@@ -79,13 +86,13 @@ export class AccessGate {
   get #isClear(): boolean {
     const { leading, hasBegunTerm, isClosed, machine } = this.#shard;
     if (!leading || isClosed) return true;
-    // Whose session a session is can be in any entry from before the term.
+    // Any entry from an earlier term may determine the owner of a session.
     const hasAll = hasBegunTerm || machine.access.isOpen;
     return hasAll && this.#proposed === 0 && machine.appliedIndex >= this.#lastChange;
   }
 }
 
-/** Looks at the first byte of each command: there are very many. */
+/** Reads only the first byte, because this runs for every command. */
 function changesUsers(command: Uint8Array): boolean {
   const code = command[0];
   const { setUser, removeUser, copyUsers } = COMMANDS;

@@ -1,5 +1,5 @@
 /**
- * Replies to requests, and the errors among them.
+ * Helpers that send responses and errors to clients.
  *
  * @module
  */
@@ -21,10 +21,10 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import type { Logger } from "../common/logger.ts";
 import type { Outcome } from "../common/running_shard.ts";
 
-/** What became of a command that was applied. */
+/** The outcome of an applied command. */
 export type Applied = Outcome & { readonly kind: "applied" };
 
-/** The most partitions that one request may ask about. */
+/** The maximum number of partitions per request. */
 export const STATS_COUNT_MAX = 10_000;
 
 /** Sends a reply, or an error if the reply is too large for a frame. */
@@ -39,12 +39,12 @@ export function answer(link: ClientLink, frame: Frame, reply: ServerReply): void
   );
 }
 
-/** Answers that the command of a request was applied, and nothing more. */
+/** Responds that the request's command was applied. */
 export function answerDone(link: ClientLink, frame: Frame, { term, index }: Applied): void {
   answer(link, frame, { kind: "done", term, index });
 }
 
-/** Answers a request with an error. */
+/** Responds with an error. */
 export function refuse(
   link: ClientLink,
   frame: Frame,
@@ -56,7 +56,7 @@ export function refuse(
   link.send(encodeError(error, frame.shard, frame.correlationId));
 }
 
-/** Ends the link of a client whose request cannot be served: it is malformed, or there is a bug. */
+/** Closes a client's link after a malformed request or an internal error. */
 export function breakOff(link: ClientLink, error: unknown, log: Logger): void {
   if (error instanceof MalformedFrameError) {
     const { code, message } = error;
@@ -67,12 +67,12 @@ export function breakOff(link: ClientLink, error: unknown, log: Logger): void {
   link.close();
 }
 
-/** There is no such shard, as far as this node knows. Others may have heard already that there are more. */
+/** This node does not know the shard. Other nodes may already know that it was added. */
 export function refuseNoShard(link: ClientLink, frame: Frame, nodeId: NodeId): void {
   refuse(link, frame, "noLeader", `There is no shard ${frame.shard} on node ${nodeId} yet`);
 }
 
-/** The node is up, and does not serve yet. */
+/** The node is up, but not serving yet. */
 export function refuseStarting(
   link: ClientLink,
   frame: Frame,
@@ -88,13 +88,12 @@ export function refuseStarting(
   refuse(link, frame, "noLeader", message);
 }
 
-/** A request asks about too many partitions. */
 export function refuseTooMany(link: ClientLink, frame: Frame, count: number): void {
   const message = `Ask about ${STATS_COUNT_MAX} partitions at most: there were ${count}`;
   refuse(link, frame, "invalidArgument", message);
 }
 
-/** Refuses a batch that has a message over the limit. The client can send the others again. */
+/** Rejects a batch with an oversized message. The client can resend the others. */
 export function refuseTooLarge(
   link: ClientLink,
   frame: Frame,
@@ -106,12 +105,12 @@ export function refuseTooLarge(
   link.send(encodeError(error, frame.shard, frame.correlationId));
 }
 
-/** Too many proposals wait already. */
+/** The shard's proposal backlog is full. */
 export function refuseFull(link: ClientLink, frame: Frame): void {
   refuse(link, frame, "overloaded", `Shard ${frame.shard} has more waiting than it can take in`);
 }
 
-/** There is no room for messages. */
+/** Too many disks are nearly full. */
 export function refuseForRoom(link: ClientLink, frame: Frame, nodes: readonly NodeId[]): void {
   const whose = nodes.length === 1 ? `disk of node ${nodes[0]} is` : `disks of nodes ${nodes} are`;
   const message =
@@ -126,12 +125,11 @@ export function refuseConflict(link: ClientLink, frame: Frame, sessionId: number
   refuse(link, frame, "sessionConflict", message);
 }
 
-/** This node leads the catalog no longer. */
+/** This node has lost the leadership of shard 0. */
 export function refuseCatalogMoved(link: ClientLink, frame: Frame): void {
   refuse(link, frame, "leadershipLost", "The leader of the catalog has changed", true);
 }
 
-/** This node does not lead the shard. */
 export function refuseNotLeader(link: ClientLink, frame: Frame, leader: NodeId): void {
   if (leader === 0) {
     return refuse(link, frame, "noLeader", `Shard ${frame.shard} has no leader at the moment`);
@@ -145,7 +143,7 @@ export function refuseNotLeader(link: ClientLink, frame: Frame, leader: NodeId):
   link.send(encodeError(error, frame.shard, frame.correlationId));
 }
 
-/** A command was not applied, or nobody knows whether it was. */
+/** Reports a command that was not applied, or whose outcome is unknown. */
 export function refuseOutcome(
   link: ClientLink,
   frame: Frame,
@@ -155,7 +153,7 @@ export function refuseOutcome(
   refuse(link, frame, "leadershipLost", `Shard ${frame.shard} lost its leader meanwhile`, true);
 }
 
-/** The machine refused a command. */
+/** Reports a command that the state machine rejected. */
 export function refuseReply(link: ClientLink, frame: Frame, reply: Reply): void {
   if (reply.kind !== "refused") {
     throw new Error(`A request of type ${frame.type} got the reply ${reply.kind}`);

@@ -1,11 +1,10 @@
 /**
- * The deliveries that one consumer of one partition is about to be sent. They are kept in parallel arrays, which cost
- * no object for each delivery, and are used again for other consumers.
+ * The pending deliveries of one consumer of one partition. Parallel arrays avoid an allocation per
+ * delivery, and batches are reused.
  *
  * @module
  */
 
-/** One delivery of a consumer. */
 export interface Delivered {
   readonly offset: number;
   readonly deliveryCount: number;
@@ -18,9 +17,9 @@ export class DeliveryBatch {
   sessionId = 0;
   consumerId = 0;
   partitionId = 0;
-  /** The consumer asked to drain, and gets word after these messages that no more are ready. */
+  /** The consumer requested a drain, so a `drained` notice follows these messages. */
   drained = false;
-  /** Some deliveries may have been sent before: only those are sent that the consumer still holds. */
+  /** Some deliveries may be resends, so only those that are still leased are sent. */
   repeats = false;
   /** How many deliveries there are; the arrays may be longer. */
   count = 0;
@@ -31,7 +30,7 @@ export class DeliveryBatch {
   readonly entryIndex: number[] = [];
   readonly position: number[] = [];
 
-  /** Begins anew, for another consumer. */
+  /** Reuses the batch for another consumer. */
   reset(sessionId: number, consumerId: number, partitionId: number): void {
     this.sessionId = sessionId;
     this.consumerId = consumerId;
@@ -47,7 +46,6 @@ export class DeliveryBatch {
       this.partitionId === partitionId;
   }
 
-  /** Adds a delivery at the end. */
   add(offset: number, deliveryCount: number, entryIndex: number, position: number): void {
     const at = this.count++;
     this.offset[at] = offset;
@@ -56,7 +54,7 @@ export class DeliveryBatch {
     this.position[at] = position;
   }
 
-  /** Drops deliveries that have not been sent. */
+  /** Keeps only the unsent deliveries that pass `isKept`. */
   keepUnsent(isKept: (offset: number, deliveryCount: number) => boolean): void {
     const { offset, deliveryCount, entryIndex, position, next, count } = this;
     this.next = 0;

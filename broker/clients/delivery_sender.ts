@@ -1,9 +1,9 @@
 /**
  * Sends deliveries to consumers.
  *
- * The queue machine decides about each message by itself. The deliveries of one turn of a shard's loop are gathered
- * by consumer. At its end each consumer gets one frame, or a few large ones, with the bytes of the messages copied
- * straight from the entries that they were published in.
+ * The state machine assigns messages one at a time. The deliveries of one turn of the shard's loop
+ * are grouped by consumer. At the end of the turn each consumer gets one frame, or a few large
+ * ones, with the message bytes copied directly from their log entries.
  *
  * @module
  */
@@ -20,13 +20,16 @@ import type { RunningShard } from "../common/running_shard.ts";
 /** A frame that has reached this size is sent and another one begun. */
 const FRAME_BYTES_SOFT = 1 << 20;
 
-/** For all shards of a thread. A buffer has room for a last message that goes beyond that size. */
+/**
+ * Shared by a thread's shards. Each buffer has slack for a last message that exceeds the soft
+ * limit.
+ */
 const FRAMES = new FramePool(8, FRAME_BYTES_SOFT + (64 << 10));
 
-/** Frames with fewer messages are mostly short: the pool would cost more than it saves. */
+/** Frames with fewer messages are usually short, so pooling would cost more than it saves. */
 const POOLED_COUNT_MIN = 16;
 
-/** How many empty batches are kept to be used again, and how many deliveries such a batch may have held. */
+/** How many empty batches are kept for reuse, and the largest batch that is kept. */
 const EMPTY_MAX = 64;
 const EMPTY_COUNT_MAX = 2_000;
 
@@ -36,13 +39,13 @@ export class DeliverySender {
   readonly #bindings: SessionBindings;
   /** By session, then consumer, then partition. */
   readonly #batches = new Map<number, DeliveryBatch[]>();
-  /** To be used again. */
+  /** Batches for reuse. */
   readonly #empty: DeliveryBatch[] = [];
-  /** Clients that get no more deliveries until they have taken the bytes that wait for them. */
+  /** Clients under backpressure: they get no deliveries until their send buffer drains. */
   readonly #slow = new Set<ClientLink>();
-  /** Clients that were slow, and have taken everything since the last flush. */
+  /** Slow clients whose send buffer has drained since the last flush. */
   readonly #caughtUp = new Set<ClientLink>();
-  /** Answers for slow clients, which must not overtake the deliveries before them. */
+  /** Responses for slow clients, which must not overtake earlier deliveries. */
   #answers: { readonly link: ClientLink; readonly send: () => void }[] = [];
 
   constructor(shard: RunningShard, bindings: SessionBindings) {
@@ -51,8 +54,8 @@ export class DeliverySender {
   }
 
   /**
-   * Takes the deliveries that one command caused. Those of sessions that are not attached here are left out: a
-   * session gets all that it holds when it attaches. So a node that applies its log anew sends no old deliveries.
+   * Queues the deliveries of one command. Sessions that are not attached here are skipped, because
+   * an attach resends all leased messages. A log replay therefore sends no old deliveries.
    */
   add(deliveries: Deliveries): void {
     const { count, sessionId, consumerId, partitionId } = deliveries;
@@ -67,43 +70,43 @@ export class DeliverySender {
     }
   }
 
-  /** Takes one delivery of a consumer that has attached again. */
+  /** Queues a resend for a consumer that has reattached. */
   addOne(sessionId: number, consumerId: number, partitionId: number, one: Delivered): void {
     const batch = this.#batch(sessionId, consumerId, partitionId);
     batch.repeats = true;
     batch.add(one.offset, one.deliveryCount, one.entryIndex, one.position);
   }
 
-  /** A draining consumer has got all messages that were ready. */
+  /** Queues the notice that a draining consumer has received all ready messages. */
   drained(sessionId: number, consumerId: number, partitionId: number): void {
     if (this.#bindings.link(sessionId) === undefined) return;
     this.#batch(sessionId, consumerId, partitionId).drained = true;
   }
 
-  /** Calls `send` to answer a client, once all deliveries were sent that it should have had before. */
+  /** Calls `send` once all earlier deliveries to the client have been sent. */
   answerBehind(link: ClientLink, send: () => void): void {
     if (this.#slow.has(link) || this.#caughtUp.has(link)) this.#answers.push({ link, send });
     else send();
   }
 
-  /** Forgets the deliveries of a session: it attaches anew, and gets all that it holds then. */
+  /** Drops the queued deliveries of a session that is reattaching, which resends them. */
   forget(sessionId: number): void {
     this.#batches.delete(sessionId);
   }
 
-  /** Forgets all deliveries: this node does not lead any more. */
+  /** Drops all queued deliveries, after a loss of leadership. */
   clear(): void {
     this.#batches.clear();
   }
 
-  /** Sends all that was gathered in this turn, except to clients that are slow. */
+  /** Sends this turn's deliveries, except to slow clients. */
   flush(): void {
     if (this.#batches.size === 0 && this.#caughtUp.size === 0 && this.#answers.length === 0) return;
     for (const [sessionId, batches] of this.#batches) {
       const link = this.#bindings.link(sessionId);
-      // A delivery that has waited may have ended by now, and its entry may not even be in the log any more. A
-      // delivery that is sent again may have ended, too: the first one can have crossed the attach, and been settled
-      // in this turn. The client has forgotten it then, and would take it for a new delivery.
+      // The lease of a delayed delivery may have ended, and its entry may even be compacted. So may
+      // that of a resend: the original can cross the attach and be settled in this turn. The client
+      // would then mistake the resend for a new delivery.
       const hasWaited = link !== undefined && this.#hasWaited(link);
       for (const batch of batches) if (hasWaited || batch.repeats) this.#dropEnded(batch);
       if (link === undefined || link.closed || this.#sendAll(link, batches)) {
@@ -119,7 +122,7 @@ export class DeliverySender {
     for (const { link, send } of answers) if (!this.#slow.has(link)) send();
   }
 
-  /** Whether a client was too slow for some deliveries, and can take them now. */
+  /** Whether a client was under backpressure, and can accept deliveries again. */
   #hasWaited(link: ClientLink): boolean {
     return this.#caughtUp.has(link) ||
       (this.#slow.has(link) && link.waitingBytes <= WAITING_BYTES_MAX.deliveries);
@@ -149,7 +152,7 @@ export class DeliverySender {
     });
   }
 
-  /** Takes out the deliveries that the consumer does not hold any more: they were settled, or their leases ended. */
+  /** Drops the deliveries that have been settled or whose leases have expired. */
   #dropEnded(batch: DeliveryBatch): void {
     const { sessionId, consumerId, partitionId } = batch;
     const partition = this.#shard.machine.partition(partitionId);

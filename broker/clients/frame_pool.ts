@@ -1,17 +1,17 @@
 /**
- * Memory for long deliver frames, which is used again once a frame was sent.
+ * A pool of reusable buffers for large delivery frames.
  *
- * New memory for each frame has to be filled with zeros, and soon makes V8 search its whole heap
- * (`docs/design/process.md`). The pool is small: if slow clients hold all of it, frames get memory of their own.
+ * A new buffer per frame must be zero-filled, and soon triggers a full garbage collection in V8
+ * (`docs/design/process.md`). The pool is small; if slow clients hold all of it, frames are
+ * allocated individually.
  *
  * @module
  */
 
-/** See the module comment. */
 export class FramePool {
   readonly #countMax: number;
   readonly #bufferBytes: number;
-  /** Weak, so that a node without deliveries gives the memory back. */
+  /** Weak references, so that an idle node releases the memory. */
   readonly #free: WeakRef<Uint8Array>[] = [];
   #takenCount = 0;
 
@@ -20,14 +20,14 @@ export class FramePool {
     this.#bufferBytes = bufferBytes;
   }
 
-  /** Hands out a buffer, which may have the bytes of an earlier frame; `undefined` where all are in use. */
+  /** Returns a buffer, which may contain an earlier frame; `undefined` if all are in use. */
   take(): Uint8Array | undefined {
     if (this.#takenCount === this.#countMax) return undefined;
     this.#takenCount++;
     return this.#free.pop()?.deref() ?? new Uint8Array(this.#bufferBytes);
   }
 
-  /** Takes back a buffer that nobody reads any more. */
+  /** Returns a buffer to the pool. It must no longer be read. */
   giveBack(buffer: Uint8Array): void {
     this.#takenCount--;
     this.#free.push(new WeakRef(buffer));

@@ -1,7 +1,7 @@
 /**
- * When clients last consumed from partitions, for queues that end when they are unused.
+ * Tracks when clients last consumed from partitions, for queues that expire when idle.
  *
- * Nothing of this is in the log: to a new leader, all were used when it began to lead.
+ * This is not in the log. A new leader treats all partitions as used at the start of its term.
  *
  * @module
  */
@@ -9,15 +9,14 @@
 import type { LastUse } from "../cluster/internal_client.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** The notes of one shard. */
 export class LastUses {
   readonly #shard: RunningShard;
   readonly #waits: { areFor(partitionId: number): boolean };
-  /** By partition, in the time of the log. */
+  /** By partition, in log time. */
   readonly #notes = new Map<number, number>();
   #term = 0;
   #begunMs = 0;
-  /** With so many notes, those are dropped that are about partitions that are gone. */
+  /** At this size, the entries of deleted partitions are pruned. */
   #sweepAt = 1_000;
 
   constructor(shard: RunningShard, waits: { areFor(partitionId: number): boolean }) {
@@ -25,7 +24,7 @@ export class LastUses {
     this.#waits = waits;
   }
 
-  /** A client has asked for messages of a partition. */
+  /** Records that a client requested messages from a partition. */
   note(partitionId: number): void {
     const { machine, nowMs } = this.#shard;
     if (!machine.identity(partitionId)?.settings.removeUnusedMs) return;
@@ -38,7 +37,7 @@ export class LastUses {
     this.#sweepAt = 2 * this.#notes.size + 1_000;
   }
 
-  /** Says when a partition was used last. One with consumers is in use, also while their clients are away. */
+  /** A partition with consumers is in use, even while their clients are disconnected. */
   last(partitionId: number): LastUse {
     this.#keepUp();
     const stats = this.#shard.machine.stats(partitionId);
@@ -47,7 +46,7 @@ export class LastUses {
     return isInUse ? null : this.#notes.get(partitionId) ?? this.#begunMs;
   }
 
-  /** Forgets what was noted when this node led before. */
+  /** Clears the data of earlier terms. */
   #keepUp(): void {
     const { term, nowMs } = this.#shard;
     if (term === this.#term) return;

@@ -1,5 +1,5 @@
 /**
- * Copies messages into frames, straight from the entries that they were published in.
+ * Copies messages from their log entries directly into frames.
  *
  * @module
  */
@@ -14,12 +14,15 @@ import {
 } from "../../wire/mod.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** Neighbours are mostly in one entry, which is borrowed once. So nobody else may read the log while a copier is in use. */
+/**
+ * Consecutive messages usually share an entry, which is borrowed once. Nothing else may read the
+ * log while a copier is in use.
+ */
 export class MessageCopier {
   readonly #shard: RunningShard;
   #entry: Entry | undefined;
   #publishedAtMs = 0;
-  /** Whether the messages of the entry come from another shard, each with a date of its own. */
+  /** Whether the entry's messages moved here from another shard, each with its own publish time. */
   #hasMoved = false;
   readonly #bounds: MessageBounds = { start: 0, end: 0 };
 

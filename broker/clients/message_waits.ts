@@ -1,9 +1,10 @@
 /**
- * Clients that wait for messages without a consumer: each hears once that a partition has some, and then asks for them.
+ * Long polls: clients that wait for messages without a consumer. Each is notified once that a
+ * partition has messages, and then requests them.
  *
- * Nothing of this is in the log. As many clients are woken as there are messages that nobody is asking for, in the order
- * in which they came. A client that was woken may have left, or want no messages any more. So if it does not ask for
- * them, others are woken a moment later.
+ * This is not in the log. One client is woken per unclaimed message, in arrival order. A woken
+ * client may have disconnected or lost interest, so if it does not request messages promptly,
+ * others are woken.
  *
  * @module
  */
@@ -13,31 +14,30 @@ import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** How long a client has to ask for messages when it was woken, in milliseconds. */
+/** How long a woken client has to request messages. */
 const CLAIM_MS_MAX = 250;
 
-/** The longest that a client waits before it has to ask again, in milliseconds. */
+/** The maximum duration of a long poll. */
 const WAIT_MS_MAX = 60_000;
 
-/** The most clients that wait for messages of a shard. */
+/** The maximum number of long polls per shard. */
 const WAITS_MAX = 100_000;
 
-/** A receiver counts as a consumer for this long after its last request, in milliseconds. */
+/** A receiver counts as a consumer for this long after its last request. */
 const RECEIVER_TTL_MS = 30_000;
 
-/** Requests that follow each other faster than this do not renew that time, in milliseconds. */
+/** That period is renewed at most this often. */
 const RECEIVER_RENEWAL_MS = 1_000;
 
-/** A client that waits. */
+/** One long poll. */
 export interface MessageWait {
   readonly link: ClientLink;
   /** Unique on its link. */
   readonly waitId: number;
-  /** The partitions that it waits for. */
   readonly partitions: readonly number[];
-  /** Names the partitions that have messages, none when the time is over. */
+  /** Responds with the partitions that have messages; empty on timeout. */
   answer(partitions: readonly number[]): void;
-  /** One of the partitions is not here any more, or this node leads no longer. */
+  /** Fails the poll, because a partition is no longer here or this node lost leadership. */
   refuse(why: "gone" | "notLeader"): void;
 }
 
@@ -45,21 +45,21 @@ interface Waiting extends MessageWait {
   readonly timer: TimerId;
 }
 
-/** Clients of a partition that were woken, and have not asked for its messages yet. */
+/** A partition's woken clients that have not requested messages yet. */
 interface Woken {
   count: number;
   readonly timer: TimerId;
 }
 
-/** The clients that wait for messages of one shard. */
+/** The long polls of one shard. */
 export class MessageWaits {
   readonly #shard: RunningShard;
   readonly #clock: Clock;
   readonly #ofLink = new Map<ClientLink, Map<number, Waiting>>();
-  /** By partition, in the order in which they came. */
+  /** By partition, in arrival order. */
   readonly #lines = new Map<number, Set<Waiting>>();
   readonly #woken = new Map<number, Woken>();
-  /** By partition: how many clients are asking for messages. Each gets one at least, if there is one. */
+  /** By partition: the number of receives in flight. Each claims at least one message. */
   readonly #asking = new Map<number, number>();
   /** By partition, oldest first: when a receiver last polled it. */
   readonly #polledAtMs = new Map<number, number>();
@@ -70,7 +70,7 @@ export class MessageWaits {
     this.#clock = clock;
   }
 
-  /** Whether there is room for one more. */
+  /** Whether another long poll can be accepted. */
   get hasRoom(): boolean {
     return this.#size < WAITS_MAX;
   }
@@ -106,7 +106,7 @@ export class MessageWaits {
       Number(this.isPolled(partitionId) || consumers === 0 && leased > 0);
   }
 
-  /** Lets a client wait, unless there is something for it now. */
+  /** Registers a long poll, or responds immediately if messages are available. */
   add(wait: MessageWait, waitMs: number): void {
     const { link, waitId, partitions } = wait;
     this.end(link, waitId);
@@ -130,7 +130,7 @@ export class MessageWaits {
     }
   }
 
-  /** Ends a wait with nothing, if the client still waits. */
+  /** Ends a long poll with an empty response, if it is still open. */
   end(link: ClientLink, waitId: number): void {
     const waiting = this.#ofLink.get(link)?.get(waitId);
     if (waiting === undefined) return;
@@ -138,18 +138,18 @@ export class MessageWaits {
     waiting.answer([]);
   }
 
-  /** Something has become of partitions: they have messages, or are gone. */
+  /** Call when partitions have new messages or are gone. */
   look(partitions: readonly number[]): void {
     if (this.#size === 0) return;
     for (const id of partitions) this.#look(id);
   }
 
-  /** Whether a partition has messages beyond one for each client that is asking for them. */
+  /** Whether a partition has more messages than receives in flight. */
   hasLeft(partitionId: number): boolean {
     return this.#shard.machine.available(partitionId) > (this.#asking.get(partitionId) ?? 0);
   }
 
-  /** A client asks for messages of a partition. Returns what to call when it has got them, or there are none. */
+  /** Registers a receive in flight. Returns a function to call when it completes. */
   claim(partitionId: number): () => void {
     this.#notePoll(partitionId);
     this.#come(partitionId, 1);
@@ -164,8 +164,8 @@ export class MessageWaits {
   }
 
   /**
-   * A client has got so many messages, for itself or for several that were woken. Whoever was woken for one of them and is
-   * still to come finds nothing, and waits again.
+   * Records that a client has leased `count` messages. Other clients that were woken for them find
+   * nothing, and poll again.
    */
   taken(partitionId: number, count: number): void {
     if (count <= 1) return;
@@ -173,12 +173,11 @@ export class MessageWaits {
     this.#look(partitionId);
   }
 
-  /** A client has left. */
   linkClosed(link: ClientLink): void {
     for (const waiting of this.#ofLink.get(link)?.values() ?? []) this.#remove(waiting);
   }
 
-  /** This node leads no longer: its clients have to look for the new leader. */
+  /** Fails all long polls, so that their clients find the new leader. */
   leadershipLost(): void {
     for (const [id, woken] of this.#woken) this.#forgetWoken(id, woken);
     for (const ofLink of [...this.#ofLink.values()]) {
@@ -216,7 +215,7 @@ export class MessageWaits {
     }
   }
 
-  /** How many messages are there beyond one for each client that was woken for them, or is asking. */
+  /** The available messages, minus one for each woken client and each receive in flight. */
   #unclaimed(partitionId: number): number {
     const count = (this.#woken.get(partitionId)?.count ?? 0) + (this.#asking.get(partitionId) ?? 0);
     return this.#shard.machine.available(partitionId) - count;
@@ -237,7 +236,7 @@ export class MessageWaits {
     wait.answer([partitionId, ...others]);
   }
 
-  /** So many that were woken need not be waited for any more. */
+  /** Releases the claims of `count` woken clients. */
   #come(partitionId: number, count: number): void {
     const woken = this.#woken.get(partitionId);
     if (woken === undefined) return;

@@ -1,8 +1,9 @@
 /**
- * The way of one client through the old shard of partitions to their new one. See `moved_partitions.ts`.
+ * Proxies one client's requests from a partition's old shard to its new one. See
+ * `moved_partitions.ts`.
  *
- * To the new shard this is a client like any other. What it answers and delivers goes to the real client as if it came
- * from the old shard.
+ * The new shard sees an ordinary client. Its responses and deliveries reach the real client as if
+ * they came from the old shard.
  *
  * @module
  */
@@ -36,7 +37,7 @@ import { WAITING_BYTES_MAX } from "../common/config.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 
-/** A request on its way. */
+/** A request to forward. */
 interface Passed {
   readonly frame: Frame;
   readonly request: ClientRequest;
@@ -44,8 +45,8 @@ interface Passed {
 }
 
 /**
- * Errors that say something of the new shard, or of the session there. The client would take them for news of the old
- * shard, where all is well: it is to try again.
+ * Errors about the new shard or the session there. The client would attribute them to the old
+ * shard, which is healthy, so they are mapped to a retryable error.
  */
 const PASSING: ReadonlySet<number> = new Set([
   ErrorCode.notLeader,
@@ -55,7 +56,6 @@ const PASSING: ReadonlySet<number> = new Set([
   ErrorCode.sessionConflict,
 ]);
 
-/** See the module comment. */
 export class MovedLink implements ClientLink {
   readonly relayed = false;
   readonly #client: ClientLink;
@@ -63,17 +63,20 @@ export class MovedLink implements ClientLink {
   readonly #to: number;
   readonly #host: ShardHost;
   #lastId = 0;
-  /** By the number of a request: what takes the answer. */
+  /** Response handlers, by correlation ID. */
   readonly #asked = new Map<number, (reply: Frame) => void>();
-  /** The sessions that are attached there. Of those that are being attached: the requests that wait for it. */
+  /**
+   * The sessions attached in the new shard. While an attach is in flight: the requests waiting for
+   * it.
+   */
   readonly #sessions = new Map<number, Passed[] | "attached">();
   /**
-   * The consumers that were attached there, and their sessions. Once a session is attached anew, what still comes for
-   * its consumers is late: the client did not get all that was sent before that.
+   * The consumers attached in the new shard, with their sessions. After a reattach, frames for the
+   * earlier consumers are stale, because the client missed some that preceded them.
    */
   readonly #consumers = new Map<number, number>();
   #waitingBytes = 0;
-  /** The newest term in which a session was attached. What leaders before it send is old. */
+  /** The newest term in which a session was attached. Frames from earlier leaders are stale. */
   #term = 0;
   #hasEnded = false;
 
@@ -84,7 +87,7 @@ export class MovedLink implements ClientLink {
     this.#host = host;
   }
 
-  // What a client is to the new shard.
+  // The `ClientLink` that the new shard sees.
 
   get name(): string {
     return `${this.#client.name} by way of shard ${this.#from.id}`;
@@ -131,9 +134,9 @@ export class MovedLink implements ClientLink {
       this.#client.send(encodePush({ ...push, term }, shard));
     } else if (push?.kind === "sessionEnded") {
       const sessionId = idIn(shard, push.sessionId, this.#to);
-      // Requests that wait for the next attach are still to be answered.
+      // Requests that are waiting for the next attach still get their responses.
       this.forget(sessionId);
-      // Its client may have gone to the new shard itself.
+      // The client may have connected to the new shard directly.
       if (push.reason === "attachedElsewhere") return;
       this.#client.send(encodePush({ ...push, sessionId }, shard));
     } else {
@@ -141,9 +144,9 @@ export class MovedLink implements ClientLink {
     }
   }
 
-  // What the client asks.
+  // Requests from the client.
 
-  /** Passes on a request of the client, once its session is attached. */
+  /** Forwards a client request once its session is attached. */
   pass(frame: Frame, request: ClientRequest, sessionId: number | undefined): void {
     const passed = { frame, request, sessionId };
     const waiting = sessionId === undefined ? "attached" : this.#sessions.get(sessionId);
@@ -187,11 +190,11 @@ export class MovedLink implements ClientLink {
         return this.#client.send(encodeError(passing, this.#from.id, correlationId));
       }
     }
-    // The shard in it tells a client that knows of moves where the partition is.
+    // The reply's shard field lets a move-aware client learn the partition's new location.
     this.#client.send(readdressFrame(reply, reply.shard, correlationId));
   }
 
-  /** Asks something that the client has not asked. An error is an answer as well. */
+  /** Sends a request of the proxy's own. Errors are passed to the callback too. */
   ask(request: ClientRequest, answered: (reply: ServerReply) => void): void {
     this.#send(
       (id) => encodeRequest(request, this.#to, id),
@@ -215,7 +218,7 @@ export class MovedLink implements ClientLink {
     return idIn(this.#to, sessionId, this.#from.id);
   }
 
-  /** Makes a session known in the new shard, attaches it, and passes on what has waited for that. */
+  /** Registers and attaches a session in the new shard, then forwards the waiting requests. */
   async #attach(sessionId: number): Promise<void> {
     const session = this.#from.machine.session(sessionId);
     if (session === undefined) {
@@ -227,7 +230,8 @@ export class MovedLink implements ClientLink {
     } catch (error) {
       return this.#refuseAll(sessionId, "overloaded", messageOf(error));
     }
-    // Nobody would detach the session if it were attached now, and messages would go to a client that has left.
+    // A session attached now would never be detached, and its messages would go to a disconnected
+    // client.
     if (this.#hasEnded) return;
     this.ask({ kind: "attachSession", sessionId: known.sessionId }, (reply) => {
       if (reply.kind === "done") {
@@ -243,7 +247,7 @@ export class MovedLink implements ClientLink {
     });
   }
 
-  /** Whether a session was made known, and is gone all the same: another producer has taken its name. */
+  /** Whether a registered session is missing because another producer has taken over its name. */
   #isReplaced(sessionId: number | undefined, code: number): boolean {
     if (sessionId === undefined || code !== ErrorCode.sessionNotFound) return false;
     return this.#from.machine.session(sessionId)?.producer !== undefined;
@@ -253,7 +257,7 @@ export class MovedLink implements ClientLink {
     for (const { frame } of this.#take(sessionId)) refuse(this.#client, frame, name, message);
   }
 
-  /** Takes the requests that wait for a session. */
+  /** Removes and returns the requests that are waiting for a session. */
   #take(sessionId: number): readonly Passed[] {
     const waiting = this.#sessions.get(sessionId);
     this.#sessions.delete(sessionId);
@@ -262,7 +266,7 @@ export class MovedLink implements ClientLink {
     return waiting;
   }
 
-  /** Has a session attached anew before its next request. */
+  /** Forces a session to reattach before its next request. */
   forget(sessionId: number): void {
     if (this.#sessions.get(sessionId) !== "attached") return;
     this.#sessions.delete(sessionId);
@@ -271,14 +275,17 @@ export class MovedLink implements ClientLink {
     }
   }
 
-  /** Closes a session there, if it is attached, and goes on. */
+  /** Closes a session in the new shard, if it is attached, then calls back. */
   closeSession(sessionId: number, goOn: () => void): void {
     if (this.#sessions.get(sessionId) !== "attached") return goOn();
     this.#sessions.delete(sessionId);
     this.ask({ kind: "closeSession", sessionId: this.#idOf(sessionId) }, goOn);
   }
 
-  /** The client has left, or has to look for another leader of the old shard: it waits for no answer from here. */
+  /**
+   * Fails all pending requests, because the client has disconnected or the old shard's leader has
+   * changed.
+   */
   end(): void {
     this.#hasEnded = true;
     this.#host.client.router.closed(this);
@@ -297,7 +304,7 @@ export class MovedLink implements ClientLink {
   }
 }
 
-/** What it takes to make a session known in another shard. */
+/** The fields needed to register a session in another shard. */
 export function openingOf({ timeoutMs, clientName, producer, user }: SessionInfo): {
   readonly timeoutMs: number;
   readonly clientName: string;

@@ -1,8 +1,8 @@
 /**
- * Requests about partitions that have moved to another shard.
+ * Forwards requests for partitions that have moved to another shard.
  *
- * A client may have learned of a partition before it moved, and go on asking the old shard. The leader there passes its
- * requests on to the new shard, and brings back what that answers and delivers: for the client, nothing has moved.
+ * A client that looked up a partition before the move may keep using the old shard. That shard's
+ * leader proxies its requests, responses and deliveries, so the move is transparent.
  *
  * @module
  */
@@ -24,10 +24,8 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 /** A request about several partitions. */
 type Survey = Extract<ClientRequest, { readonly partitionIds: readonly number[] }>;
 
-/** The answer to one. */
 type SurveyReply = Extract<ServerReply, { readonly partitions: readonly unknown[] }>;
 
-/** See the module comment. */
 export class MovedPartitions {
   readonly #shard: RunningShard;
   readonly #bindings: SessionBindings;
@@ -41,10 +39,12 @@ export class MovedPartitions {
     this.#host = host;
   }
 
-  /** Takes a request about partitions some of which have moved; `false` if it is to be served here. */
+  /**
+   * Handles a request that involves a moved partition. Returns `false` if it should be served here.
+   */
   take(link: ClientLink, frame: Frame, request: ClientRequest): boolean {
     const { machine, hasBegunTerm } = this.#shard;
-    // Before, the machine may not know yet.
+    // Until the term has begun, the state may be stale.
     if (!machine.hasDepartures || !hasBegunTerm) return false;
     if ("partitionIds" in request) return this.#takeSurvey(link, frame, request);
     const partitionId = partitionOf(request);
@@ -53,7 +53,7 @@ export class MovedPartitions {
     const sessionId = sessionOf(request);
     if (place === "closed") refuseMoving(link, frame);
     else if (request.kind === "replay") {
-      // It goes up to an entry of this log.
+      // A replay is bounded by an entry of this shard's log.
       refuse(link, frame, "queueMoving", "The queue has moved to another shard: replay once more");
     } else if (sessionId !== undefined && !this.#bindings.belongsTo(sessionId, link)) {
       refuseConflict(link, frame, sessionId);
@@ -61,7 +61,7 @@ export class MovedPartitions {
     return true;
   }
 
-  /** Asks each shard that has some of the partitions, and puts the answers together. */
+  /** Queries each shard that has some of the partitions, and merges the responses. */
   #takeSurvey(link: ClientLink, frame: Frame, request: Survey): boolean {
     const { id, machine } = this.#shard;
     const places = Map.groupBy(request.partitionIds, (one) => machine.whereabouts(one) ?? id);
@@ -86,7 +86,7 @@ export class MovedPartitions {
     return true;
   }
 
-  /** Goes on when a client has got all that other shards have sent it by now. */
+  /** Calls back once the client has received everything that other shards have sent it so far. */
   whenQuiet(client: ClientLink, goOn: () => void): void {
     const links = [...this.#links.get(client)?.values() ?? []];
     let left = links.length;
@@ -99,10 +99,10 @@ export class MovedPartitions {
   }
 
   /**
-   * Makes a session that was just opened here known where the partition of its named producer is. Returns how far that
-   * has come; `undefined` if the partition lives here.
+   * Registers a new session in the shard that now has its named producer's partition. Returns the
+   * producer's positions.
    *
-   * @throws {Error} If it is not known yet.
+   * @throws {Error} If the positions are not available yet.
    */
   async introduce(sessionId: number, producer: string): Promise<readonly ProducerPosition[]> {
     const { id, machine } = this.#shard;
@@ -114,7 +114,10 @@ export class MovedPartitions {
     return await this.#host.client.openSession(place, known) ?? [];
   }
 
-  /** Whether a session is for a named producer whose partition has moved. Its name begins with the partition's id. */
+  /**
+   * Whether a session is for a named producer whose partition has moved. The producer's name starts
+   * with the partition ID.
+   */
   isElsewhere({ producer }: { readonly producer?: string }): boolean {
     return producer !== undefined && this.#placeOf(producer) !== undefined;
   }
@@ -123,12 +126,12 @@ export class MovedPartitions {
     return this.#shard.machine.whereabouts(Number.parseInt(producer));
   }
 
-  /** A session is attached over a link of its client: from there, it has to be attached elsewhere anew. */
+  /** Call when a session is attached here. It must then be reattached in the other shards. */
   attached(sessionId: number, client: ClientLink): void {
     for (const link of this.#links.get(client)?.values() ?? []) link.forget(sessionId);
   }
 
-  /** Closes a session in the other shards, and goes on. */
+  /** Closes a session in the other shards, then calls back. */
   closeSession(sessionId: number, client: ClientLink, goOn: () => void): void {
     const links = [...this.#links.get(client)?.values() ?? []];
     const next = () => {
@@ -139,14 +142,12 @@ export class MovedPartitions {
     next();
   }
 
-  /** A client has left. */
   linkClosed(client: ClientLink): void {
     const links = this.#links.get(client);
     this.#links.delete(client);
     for (const link of links?.values() ?? []) link.end();
   }
 
-  /** This node leads the shard no longer. */
   leadershipLost(): void {
     for (const client of [...this.#links.keys()]) this.linkClosed(client);
   }
@@ -162,7 +163,7 @@ export class MovedPartitions {
   }
 }
 
-/** The same request for all partitions. What has changed since an entry of one log cannot be said of others. */
+/** Drops the `changedAfter` filter, because a log index has no meaning in other shards. */
 function inFull(request: Survey): Survey {
   if (request.kind !== "queueStats") return request;
   const { changedAfter: _, ...whole } = request;
@@ -175,7 +176,7 @@ function partitionOf(request: ClientRequest): number | undefined {
 }
 
 function sessionOf(request: ClientRequest): number | undefined {
-  // What belongs to no session is settled by session 0.
+  // Sessionless leases are settled with session 0.
   if ("command" in request) return publishSessionId(request.command) || undefined;
   return "sessionId" in request ? request.sessionId : undefined;
 }

@@ -1,21 +1,22 @@
 /**
- * Who may do what: a row for each request that there is. `queue/tables/access.ts` says what the verbs mean.
+ * The permission table, with one row per request. `queue/tables/access.ts` defines the verbs.
  *
- * What the table cannot say:
+ * Rules beyond the table:
  *
- * - A session belongs to the user who opened it. For everybody else it is not there.
- * - An ack that publishes takes `publish` for each queue that it publishes to, too. So does a setting for each queue that
- *   gets messages by it.
- * - A redrive takes `publish` for the queue that all dead letters go to. Where each goes back to its own, that counts for
- *   each: `broker/keepers/redrive_keeper.ts`.
- * - A queue that somebody uses before it exists is made with the usual settings. That takes `publish` or `consume`.
- * - A user who has the permission to join may ask for that, too: shard 0 counts how often.
- * - Whoever sees a queue may ask for the settings that it has: `queue_as_it_is.ts`.
- * - A reply queue belongs to the user in its name, who cannot choose its settings. An ack may publish to each that it can
- *   name: whoever has got a request may answer it.
+ * - A session belongs to the user who opened it, and is invisible to other users.
+ * - An ack that publishes also needs `publish` on each target queue. So does a setting that routes
+ *   messages to other queues.
+ * - A redrive needs `publish` on its target queue. If each dead letter returns to its own queue,
+ *   that is checked per message: `broker/keepers/redrive_keeper.ts`.
+ * - A queue that is used before it exists is created with default settings. That needs `publish` or
+ *   `consume`.
+ * - A user with the permission to join may add nodes. Shard 0 counts the joins.
+ * - A user who can see a queue may declare it with its current settings: `queue_as_it_is.ts`.
+ * - A reply queue belongs to the user in its name, who cannot choose its settings. An ack may
+ *   publish to any reply queue that it names, so every recipient of a request can reply.
  *
- * Where a request names a queue, the answer is the same whether or not there is such a queue. A partition of a queue
- * that the user does not see is not there.
+ * A denial does not reveal whether a named queue exists. A partition of an invisible queue is
+ * reported as not found.
  *
  * @module
  */
@@ -43,9 +44,9 @@ import {
 /** A request with messages: its session and its partition are in the command that it carries. */
 type Packed = { readonly command: Uint8Array };
 
-/** What a permission has to be for. */
+/** The scope of a permission. */
 type About<Request> =
-  /** Nothing: a login is enough. Answers leave out the queues that the user does not see. */
+  /** Any authenticated user. Responses omit the queues that the user cannot see. */
   | "login"
   /** Any queue, or the whole cluster. */
   | "cluster"
@@ -56,7 +57,7 @@ type About<Request> =
     ? "partition"
     : never);
 
-/** What a permission has to be for, and the verbs of which it needs one. */
+/** A scope, and the verbs of which one is required. */
 type Row<Request> = readonly [about: About<Request>, ...verbs: Verb[]];
 
 export const PERMISSIONS: {
@@ -168,16 +169,16 @@ export const AUDITED_KINDS: readonly ClientRequest["kind"][] =
     PERMISSIONS[kind][0] !== "login" && !NOT_AUDITED.has(kind) && !isReading(kind as RequestKind)
   );
 
-/** The first publish or consumer makes its queue. So each of them may also ask for it. */
+/** The first publish or consumer creates its queue, so those permissions also allow creating it. */
 const FIRST_USE: Row<RequestOf<"createQueue">> = ["queue", "publish", "consume", "manage"];
 
-/** Why a client does not get what it asks for. */
+/** The error for a request that is not permitted. */
 export interface Denial {
   readonly name: ErrorName;
   readonly message: string;
 }
 
-/** Why a client is not logged in, and what to do: an old client prints this, too. */
+/** The authentication error. Its message includes the fix, because old clients print it as is. */
 export function loginDenial(tokenHash: string | undefined): Denial {
   return tokenHash === undefined
     ? {
@@ -190,7 +191,7 @@ export function loginDenial(tokenHash: string | undefined): Denial {
     };
 }
 
-/** Says why a user may not ask for something; `undefined` where nothing is in the way. */
+/** Returns why a user may not make a request; `undefined` if it is allowed. */
 export function denialOf(
   user: string,
   request: ClientRequest,
@@ -202,7 +203,7 @@ export function denialOf(
     return { name: "sessionNotFound", message: `There is no session ${sessionId}` };
   }
   if (request.kind === "incoming" && request.count === 0) {
-    // That is a number of the queue, and of the one whose dead letters it takes.
+    // A bare count is a statistic of both the queue and the source of its dead letters.
     const isSeen = [request.queue, request.diedIn ?? originOfDead(request.queue)]
       .some((queue) => access.sees(user, queue));
     return isSeen ? undefined : denied(user, VERBS, request.queue);
@@ -234,7 +235,7 @@ export function denialOf(
     }
     if (!mayUse(queue)) return denied(user, verbs, queue);
   }
-  // An awaited redrive reports each letter that its user may not publish.
+  // An awaited redrive instead reports each dead letter that its user may not publish.
   if (
     request.kind === "startRedrive" || request.kind === "startSelectiveRedrive" && !request.awaited
   ) {
@@ -254,15 +255,15 @@ export function denialOf(
   return forbidden === undefined ? undefined : denied(user, ["publish"], forbidden.queue);
 }
 
-/** The queues that get messages by the settings of another one. */
+/** The queues that these settings route messages to. */
 function receiversIn(settings: Partial<QueueSettings>): readonly string[] {
-  // Bad settings are refused later.
+  // Invalid settings are rejected later.
   if (queueSettingsProblem(settings) !== undefined) return [];
   const { deadLetterQueue = "", feeds = [] } = settings;
   return [...(deadLetterQueue === "" ? [] : [deadLetterQueue]), ...feeds.map(({ queue }) => queue)];
 }
 
-/** Whether a request leaves a reply queue with the settings that these have. */
+/** Whether a request leaves a reply queue with the standard reply queue settings. */
 function hasReplySettings(request: ClientRequest): boolean {
   return request.kind === "createQueue"
     ? areReplyQueueSettings(request.settings)
@@ -282,8 +283,9 @@ function sessionOf(request: ClientRequest): number | undefined {
 }
 
 /**
- * Whether a session is the user's own. One from before there were users is anybody's, as it was. The id of a session is
- * the index of its first entry, or comes from another shard: one that may still come belongs to nobody yet.
+ * Whether a user owns a session. Sessions from before users were enabled belong to everyone. A
+ * session ID is the index of its first entry, or comes from another shard, so an ID that may still
+ * be assigned belongs to no one.
  */
 function isOwn(user: string, sessionId: number, machine: ShardMachine): boolean {
   const session = machine.session(sessionId);

@@ -1,8 +1,9 @@
 /**
- * What the clients of one shard may do, by the users in its log.
+ * Authorizes a shard's clients against the users in its log.
  *
- * The leader asks before it proposes anything for a client, and again when a read can be answered. `access_gate.ts` lets
- * requests wait while users are being changed: so each is judged by all that comes before it in the log.
+ * The leader checks before it proposes a command for a client, and again before it serves a read.
+ * `access_gate.ts` holds requests back during user changes, so each is checked against everything
+ * that precedes it in the log.
  *
  * @module
  */
@@ -14,13 +15,13 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import type { PeerLogin } from "../common/peer_login.ts";
 import { type Denial, denialOf, loginDenial } from "./permissions.ts";
 
-/** See the module comment. */
 export class Permits {
   readonly #shard: { readonly machine: ShardMachine };
   readonly #calendar: Calendar;
   readonly #peerLogin: PeerLogin | undefined;
   /**
-   * What was allowed before, so that a publish or a settle costs two look-ups: by client and partition, the session.
+   * Caches the allowed session by client and partition, so that a publish or settle costs two
+   * lookups.
    */
   #known = new WeakMap<ClientLink, Map<number, number>>();
 
@@ -34,18 +35,18 @@ export class Permits {
     this.#peerLogin = peerLogin;
   }
 
-  /** Forgets what was allowed: users may have changed, or a token may have reached its end. */
+  /** Clears the cache, because users may have changed or a token may have expired. */
   forget(): void {
     this.#known = new WeakMap();
   }
 
-  /** The user of a client; `undefined` if it has not logged in, or its login does not count any more. */
+  /** A client's user; `undefined` if it has no valid token. */
   userOf({ tokenHash }: ClientLink): string | undefined {
     if (tokenHash === undefined) return undefined;
     return this.#shard.machine.access.login(tokenHash, this.#calendar.now());
   }
 
-  /** Whether a client may do everything: the cluster has no users, or the client is one of its nodes. */
+  /** Whether a client has all permissions: the cluster has no users, or the client is a node. */
   isFree(link: ClientLink): boolean {
     return this.#shard.machine.access.isOpen || link.isNode === true;
   }
@@ -56,21 +57,20 @@ export class Permits {
     return isPeer ? this.#peerLogin : undefined;
   }
 
-  /** Whether a client may know of a queue. */
+  /** Whether a queue is visible to a client. */
   sees(link: ClientLink, queue: string): boolean {
     if (this.isFree(link)) return true;
     const user = this.userOf(link);
     return user !== undefined && this.#shard.machine.access.sees(user, queue);
   }
 
-  /** Whether a client may do something with a queue. */
   allows(link: ClientLink, verb: Verb, queue: string): boolean {
     if (this.isFree(link)) return true;
     const user = this.userOf(link);
     return user !== undefined && this.#shard.machine.access.allows(user, verb, queue);
   }
 
-  /** Says why a client does not get what it asks for; `undefined` where nothing is in the way. */
+  /** Returns why a request is denied; `undefined` if it is allowed. */
   denial(link: ClientLink, request: ClientRequest): Denial | undefined {
     if (this.isFree(link)) return undefined;
     if (request.kind !== "publish" && request.kind !== "settle") return this.#judge(link, request);

@@ -14,51 +14,48 @@ import { NODE_ID_MAX } from "./replica_id.ts";
 import type { Logger } from "./logger.ts";
 import type { ShardObserver } from "./observer.ts";
 
-/** A new token for an admin that somebody on the machine of this node has made. */
+/** A request, made on this node's machine, to add a new admin token. */
 export interface AdminRequest {
-  /** SHA-256 of the token, in hexadecimal digits. */
+  /** The SHA-256 of the token, in hexadecimal. */
   readonly tokenHash: string;
-  /** The token counts, or there is no use for it: from now on there is no such request any more. */
+  /** Removes the request, once the token is valid or not needed. */
   done(): Promise<void>;
 }
 
-/** A node of the cluster, and where every other node can reach it. */
+/** A cluster node and its peer address. */
 export interface ClusterMember {
   readonly id: NodeId;
   readonly peerAddress: Address;
 }
 
-/** How often Raft's clock ticks, and its time-outs in ticks. */
+/** Raft's tick interval, and its timeouts in ticks. */
 export interface RaftTimings {
-  /** Milliseconds a tick. @default {20} */
+  /** Milliseconds per tick. @default {20} */
   readonly tickMs: number;
   /** Ticks between heartbeats. @default {3} */
   readonly heartbeatTicks: number;
-  /**
-   * Ticks without a leader before a node asks for votes; each time a random value from here up to
-   * twice as much. @default {16}
-   */
+  /** The election timeout. Each wait is randomized between this and twice this. @default {16} */
   readonly electionTicks: number;
   /**
-   * Ticks without a command or a read after which a shard may rest. By default that is as long as it takes until the
-   * rates of its queues are 0. @default {512}
+   * Ticks without a command or a read after which a shard may quiesce. The default is the time it
+   * takes for its queues' rates to reach 0. @default {512}
    */
   readonly restTicks: number;
 }
 
-/** Bounds of what one shard keeps in memory or has under way. */
+/** Limits on one shard's memory and in-flight data. */
 export interface ShardLimits {
   /** Bytes of a record block sent to a follower in one message. @default {1 MiB} */
   readonly appendBytesMax: number;
-  /** Append messages to one follower that are not answered yet. @default {256} */
+  /** Unacknowledged append messages per follower. @default {256} */
   readonly inflightMessagesMax: number;
-  /** Bytes sent to one follower that are not answered yet. @default {32 MiB, shared by all shards} */
+  /** Unacknowledged bytes per follower. @default {32 MiB, shared by all shards} */
   readonly inflightBytesMax: number;
-  /** Bytes proposed that are not committed yet; more waits. @default {32 MiB} */
+  /** Uncommitted bytes. Further proposals wait. @default {32 MiB} */
   readonly uncommittedBytesMax: number;
   /**
-   * Bytes of log from one snapshot of the state to the next. That is how much a node has to apply again when it
-   * starts, and about how much log is kept besides the messages. Less while the disk is low. @default {64 MiB}
+   * Bytes of log between two snapshots. This bounds the replay at startup, and is roughly how much
+   * log is kept in addition to the messages. Lower while disk space is low. @default {64 MiB}
    */
   readonly snapshotBytes: number;
   /** Bytes of a snapshot sent to a follower in one message. @default {256 KiB} */
@@ -68,32 +65,35 @@ export interface ShardLimits {
 /** Sizes of a shard's log; the defaults are those of the storage layer. */
 export type StorageLimits = Partial<Omit<SegmentedLogOptions, "shard">>;
 
-/** What a node encrypts with towards other nodes. */
+/** The TLS configuration for peer connections. */
 export interface PeerTls extends ServerTls {
-  /** Whose certificates the other nodes have, as texts in PEM. */
+  /** The CA certificates that peers are verified against, in PEM format. */
   readonly caCerts: readonly string[];
 }
 
-/** What `startNode()` needs to know. */
+/** The configuration of `startNode()`. */
 export interface NodeConfig {
   readonly nodeId: NodeId;
   /**
-   * All members of a new cluster, this one among them, the same list on every node. Once there is a list of the nodes, this one
-   * says where others reach this node, and where they may be.
+   * The initial members, including this node; identical on every node. Once there is a member list,
+   * this only gives this node's peer address and candidate addresses for the others.
    */
   readonly cluster: readonly ClusterMember[];
   readonly dataDirectory: string;
-  /** Where clients connect. Port 0 lets the system choose. */
+  /** The client listen address. Port 0 lets the OS choose. */
   readonly listen: Address;
-  /** Where clients are told to connect, if that is not where the node listens. */
+  /** The address advertised to clients, if it differs from `listen`. */
   readonly advertise?: Address;
-  /** Where the other nodes connect. */
+  /** The peer listen address. */
   readonly peerListen: Address;
-  /** Where clients reach some nodes: there this one asks for the others if it reaches none where they were. */
+  /**
+   * Client addresses from which to fetch the member list if no peer is reachable at its known
+   * address.
+   */
   readonly lookAt?: readonly Address[];
   /** How long empty nodes wait to be dialed by an existing cluster before they bootstrap, in milliseconds. @default {0} */
   readonly bootstrapDelayMs?: number;
-  /** Raft groups that a new cluster begins with. One that exists keeps its own. @default {DEFAULT_SHARDS} */
+  /** The shard count of a new cluster. Ignored for an existing one. @default {DEFAULT_SHARDS} */
   readonly shards?: number;
   /**
    * How many threads run the shards. Those without a shard do not start.
@@ -101,20 +101,20 @@ export interface NodeConfig {
    * @default {1}
    */
   readonly threads?: number;
-  /** Publishing to a queue that does not exist makes it, with default settings. @default {true} */
+  /** Whether publishing to a missing queue creates it, with default settings. @default {true} */
   readonly autoCreate?: boolean;
   /** The largest message accepted, in bytes of its record. @default {1 MiB} */
   readonly messageBytesMax?: number;
   /** Sizes of segments and caches. */
   readonly storage?: StorageLimits;
   /**
-   * How much room on the disk is kept for deliveries and acks. Once a majority of the nodes has less, publishes are
-   * refused. @default {64 MiB}
+   * The disk space reserved for deliveries and acks. Publishes are rejected once a majority of
+   * nodes has less. @default {64 MiB}
    */
   readonly diskReserveBytes?: number;
   /**
-   * Keeps the cluster at the feature level of the version before, until `finishUpgrade` of a client. One node is enough.
-   * What the log has already stays on.
+   * Keeps the cluster at the previous release's feature level until a client calls `finishUpgrade`.
+   * One node is enough. It does not lower a level that the log already has.
    */
   readonly holdsUpgrade?: boolean;
   /** The level that `holdsUpgrade` keeps; tests use it to imitate older releases. @default {that of the previous release} */
@@ -122,24 +122,28 @@ export interface NodeConfig {
   readonly raft?: Partial<RaftTimings>;
   readonly limits?: Partial<ShardLimits>;
   readonly log?: Logger;
-  /** Told every few seconds which nodes are missing, while a new cluster waits for all of its nodes. */
+  /**
+   * Called every few seconds with the missing nodes, while a new cluster waits for its initial
+   * members.
+   */
   readonly waitsFor?: (missing: readonly NodeId[]) => void;
   /**
-   * SHA-256 of the first admin's token, in hexadecimal digits. A node that has it takes nobody without a token, also
-   * before there are users: then it lets in whoever has this one, and makes the user `admin` with it.
+   * The SHA-256 of the first admin's token, in hexadecimal. With it, the node requires
+   * authentication even before there are users: it accepts this token, and creates the user `admin`
+   * with it.
    */
   readonly adminTokenHash?: string;
   /** Lets the login derived from `peerSecret` add and remove nodes (`peer_login.ts`). @default {false} */
   readonly trustsPeers?: boolean;
-  /** Asked every few seconds whether somebody who owns this machine wants to be admin again. */
+  /** Polled every few seconds for an admin recovery request from this machine. */
   readonly adminRequest?: () => AdminRequest | undefined;
-  /** Encrypts the connections of clients. */
+  /** TLS for client connections. */
   readonly tls?: Renewable<ServerTls>;
-  /** Encrypts the connections between nodes. All nodes have it, or none. */
+  /** TLS for peer connections. Must be set on all nodes or none. */
   readonly peerTls?: Renewable<PeerTls>;
-  /** Nodes without the same secret are not let in. */
+  /** Peers without the same secret are rejected. */
   readonly peerSecret?: string;
-  /** Watches the shards from inside. */
+  /** Observes shard internals, for checkers and traces. */
   readonly observer?: ShardObserver;
 }
 
@@ -164,32 +168,32 @@ export const DEFAULT_LIMITS: ShardLimits = {
 /** The default of {@linkcode NodeConfig.diskReserveBytes}. */
 export const DISK_RESERVE_BYTES: number = 64 << 20;
 
-/** The highest limit that a node can be given: the rest of a message's frame needs room, too. */
+/** The highest configurable message size. The rest of the frame needs space too. */
 export const MESSAGE_BYTES_MAX: number = frameBytesMax / 2;
 
-/** How many bytes may wait for somebody who is slow, and what gives way then. */
+/** Backlog limits, each with what happens when it is exceeded. */
 export const WAITING_BYTES_MAX = {
-  /** For a client: its deliveries stay on disk until it has taken some. Its answers still go out. */
+  /** Per client: its deliveries stay on disk until it catches up. Responses are still sent. */
   deliveries: 4 << 20,
-  /** For a client: its next large answer waits, and nothing more is read from it. */
+  /** Per client: its next large response waits, and reading from it pauses. */
   client: 8 << 20,
-  /** For a node: nothing more is relayed there, and clients are told to go there themselves. */
+  /** Per peer: relaying stops, and clients are redirected to that node. */
   relayed: 16 << 20,
-  /** For a node: Raft's messages are dropped, and Raft repeats them later. */
+  /** Per peer: Raft messages are dropped, and retried later. */
   peer: 64 << 20,
-  /** For room in the log of a shard: it takes no more proposals. */
+  /** Per shard: further proposals are rejected. */
   proposals: 64 << 20,
 } as const;
 
-/** How many shards a new cluster begins with, unless it is told. */
+/** The default shard count of a new cluster. */
 export const DEFAULT_SHARDS = 1;
 
 /** The most shards a cluster can have. */
 export const SHARDS_MAX = 256;
 
 /**
- * The limits of each of so many shards of a node. All send to another node over one connection, which takes only so
- * much: each shard may have its share under way.
+ * The limits of each shard on a node with `shards` shards. They share one connection per peer, so
+ * they split its in-flight budget.
  */
 export function shardLimits({ limits }: NodeConfig, shards: number): ShardLimits {
   const own = { ...DEFAULT_LIMITS, ...limits };
@@ -200,18 +204,20 @@ export function shardLimits({ limits }: NodeConfig, shards: number): ShardLimits
 }
 
 /**
- * How much memory all shards of a node together have for entries of their logs. Entries that are kept for long take
- * far more of it: `docs/design/process.md`.
+ * The log cache sizes, shared by all shards of a node. Long-lived entries use far more memory than
+ * their size: `docs/design/process.md`.
  */
 const LOG_CACHES = { recentBytesMax: 4 << 20, loadedBytesMax: 8 << 20 };
 
-/** How much of it each shard has at least. */
+/** The minimum cache size per shard. */
 const LOG_CACHE_BYTES_MIN = 1 << 20;
 
-/** How much of a file is read at once. Consumers of many queues, each at another place of the log, share the memory. */
+/**
+ * The read-ahead size. Consumers of many queues, each at a different log position, share the cache.
+ */
 const READ_AHEAD_BYTES = 128 << 10;
 
-/** The sizes of the log of each of so many shards, with its share of the memory. */
+/** The log limits of each shard, with its share of the caches. */
 export function storageLimits({ storage }: NodeConfig, shards: number): StorageLimits {
   const share = (bytes: number) => Math.max(LOG_CACHE_BYTES_MIN, Math.floor(bytes / shards));
   return {
@@ -223,36 +229,37 @@ export function storageLimits({ storage }: NodeConfig, shards: number): StorageL
 }
 
 /**
- * How many file descriptors a node has for the connections of its client and HTTP ports. The rest is kept for the log
- * and for peers: a node that cannot open a segment has to end, and its clients would do the same to the next node.
+ * How many file descriptors client and HTTP connections may use. The rest is reserved for the log
+ * and peers: a node that cannot open a segment must stop, and its clients would then exhaust the
+ * next node.
  */
 export function connectionsMax(shards: number, openFilesMax = Infinity): number {
   // A tenth is for sockets in a handshake or being closed, which the ports do not count (`deno_node_runtime.ts`).
   return Math.max(1, Math.floor(openFilesMax * 0.9) - FILES_OF_NODE - FILES_OF_SHARD * shards);
 }
 
-/** How many logged-in connections one port serves at most. */
+/** The maximum number of authenticated connections per port. */
 export const CLIENTS_MAX = 10_000;
 
 /**
- * What strangers can take of a node. A connection is a stranger's until the client has said hello and has logged in:
- * until then it may send `helloBytesMax` (`wire/format/limits.ts`).
+ * Limits on unauthenticated connections. Until its hello and login succeed, a client may send only
+ * `helloBytesMax` (`wire/format/limits.ts`).
  */
 export const STRANGERS = {
-  /** How many there may be. One more, and the connection is closed that has taken the longest. */
+  /** The maximum count. Beyond it, the oldest is closed. */
   countMax: 1_000,
-  /** How long the hello may take, in milliseconds. */
+  /** The timeout for the hello. */
   helloMsMax: 10_000,
-  /** How long a token is looked for that the node does not know, in milliseconds. */
+  /** How long the node waits for an unknown token to appear. */
   loginMsMax: 1_000,
 } as const;
 
-/** The most files and peer connections that a node has open, including 64 peers without a handshake, and that each shard has. */
+/** The file descriptors reserved per node (including 64 for peers in a handshake) and per shard. */
 const FILES_OF_NODE = 128;
 const FILES_OF_SHARD = 8;
 
 /**
- * Checks what can be checked before anything is opened.
+ * Validates the configuration before anything is opened.
  *
  * @throws {TypeError} If the members contradict each other or the node is not one of them.
  * @throws {RangeError} If a number is out of its range.
@@ -305,13 +312,12 @@ export function checkConfig(config: NodeConfig): void {
   }
 }
 
-/** The most threads that a node can be given. */
 export const THREADS_MAX = 64;
 
 /**
- * The id of the cluster of these members that began with so many shards. It is a digest of all that, so that nodes that
- * were given different lists, and data directories of another cluster, are recognised. A cluster of one may move to
- * another address: nobody else knows it.
+ * The cluster ID: a digest of the initial members and shard count, which detects nodes with
+ * different lists and data directories of other clusters. A single node's address is left out, so
+ * that it can move.
  */
 export function clusterIdOf(members: readonly ClusterMember[], firstShards: number): string {
   const places = members.length === 1
@@ -321,19 +327,21 @@ export function clusterIdOf(members: readonly ClusterMember[], firstShards: numb
   return fnv1a(text, 0x811c9dc5) + fnv1a(text, 0x01000193);
 }
 
-/** The ids that a cluster of these members may have, by the number of shards that it began with, from 1. */
+/** The possible IDs of a cluster with these members, by initial shard count from 1. */
 export function* clusterIdsOf(members: readonly ClusterMember[]): Generator<string> {
   for (let shards = 1; shards <= SHARDS_MAX; shards++) yield clusterIdOf(members, shards);
 }
 
-/** FNV-1a over UTF-16 code units from a chosen offset basis: names, not security. */
+/** FNV-1a over UTF-16 code units, with a chosen offset basis. Not cryptographic. */
 function fnv1a(text: string, basis: number): string {
   let hash = basis;
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   return (hash >>> 0).toString(16).padStart(8, "0");
 }
 
-/** When the first certificate of a node ends, in milliseconds since the epoch, if it has any. */
+/**
+ * The earliest expiry of the node's certificates, in milliseconds since the epoch, if it has any.
+ */
 export function certificateEndsAtMs({ tls, peerTls }: NodeConfig): number | undefined {
   const ends = [tls, peerTls].flatMap((one) => one === undefined ? [] : [one.current.endsAtMs]);
   return ends.length === 0 ? undefined : Math.min(...ends);

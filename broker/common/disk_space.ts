@@ -1,17 +1,20 @@
 /**
- * Watches how much room there is on the disk of a node, so that a disk that gets full heals by itself.
+ * Monitors a node's free disk space, so that a full disk can recover without intervention.
  *
- * Acks free the space of messages, but need some space to be written themselves. So there is a reserve. With less
- * room than that, the disk is low:
+ * Acks free the space of messages, but need space to be written themselves, so the node keeps a
+ * reserve. With less free space than that, the disk is low:
  *
- * - Once the disks of a majority are low, publishes are refused; deliveries and acks go on (`publish_room.ts`).
- * - Snapshots are taken early, since the space of acked messages comes back only after one (`snapshot_keeper.ts`).
- * - A node that the others can do without takes no more entries before its reserve is used up, so that there is room
- *   for a snapshot of the leader (`abstention.ts`).
- * - If something else fills the disk to the last byte, writes wait and are tried again. Nothing was answered before.
+ * - Once a majority of disks is low, publishes are rejected; deliveries and acks continue
+ *   (`publish_room.ts`).
+ * - Snapshots are taken early, because the space of acked messages is reclaimed only after one
+ *   (`snapshot_keeper.ts`).
+ * - A node that is not needed for the quorum stops accepting entries before its reserve is used up,
+ *   to leave space for the leader's snapshot (`abstention.ts`).
+ * - If another process fills the disk completely, writes wait and are retried. They have not been
+ *   acknowledged.
  *
- * A disk is also low if it has room for hardly any more files, or has just refused a write although it seems to have
- * room: then a quota is used up.
+ * A disk is also low if it is nearly out of inodes, or has just rejected a write despite apparent
+ * free space, which indicates an exhausted quota.
  *
  * @module
  */
@@ -21,52 +24,49 @@ import type { FileSystem } from "../../runtime/file_system.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import type { Logger } from "./logger.ts";
 
-/** How often a node looks how much room there is, and tries a write again, in milliseconds. */
+/** How often free space is checked, and a failed write is retried. */
 export const DISK_CHECK_MS = 100;
 
-/** The same while a node rests: only others can fill its disk. */
+/** The check interval of an idle node, whose disk only other processes can fill. */
 export const DISK_REST_MS = 10_000;
 
-/** A low disk counts as low until it has this many times the reserve. */
+/** Hysteresis: a disk stays low until it has this multiple of the reserve. */
 const RELIEF = 1.25;
 
-/** This part of the reserve is left to snapshots by a node that the others can do without. */
+/** The fraction of the reserve that an abstaining node keeps for snapshots. */
 const SNAPSHOT_SHARE = 1 / 2;
 
-/** With less room than this many times the reserve, the disk may be full before the next look. */
+/** Below this multiple of the reserve, the disk could fill up before the next check. */
 const NEAR = 2;
 
-/** If fewer files can be made, the next snapshot and the next segments may fail. */
+/** With fewer free inodes, the next snapshot or segment may fail. */
 const FILES_MIN = 16;
 
-/** How long a disk counts as low after it refused a write, in milliseconds; the write is tried again before. */
+/** How long a disk counts as low after a rejected write. The write is retried within that time. */
 const REFUSAL_MS = 5 * DISK_CHECK_MS;
 
-/** What is needed of the node. */
 export interface DiskSpaceHost {
   readonly files: FileSystem;
-  /** Where the data are. */
+  /** The data directory. */
   readonly path: string;
-  /** How many bytes are kept in reserve. */
   readonly reserveBytes: number;
   /** How many bytes the shards have yet to write. */
   unwrittenBytes(): number;
   readonly clock: Clock;
   readonly log: Logger;
-  /** The disk is low, or not any more. */
+  /** Called when `isLow` changes. */
   changed(): void;
 }
 
-/** The room on the disk of one node. */
 export class DiskSpace {
   readonly #host: DiskSpaceHost;
   readonly #waiting = new Map<TimerId, () => void>();
   #freeBytes = Infinity;
   #freeFiles = Infinity;
-  /** Until when the disk counts as low because it refused a write. */
+  /** Until when the disk counts as low because of a rejected write. */
   #refusedUntilMs = -Infinity;
   #isLow = false;
-  /** The log says that the disk is full. */
+  /** Set once a full disk has been logged. */
   #isFull = false;
   #isClosed = false;
 
@@ -74,19 +74,19 @@ export class DiskSpace {
     this.#host = host;
   }
 
-  /** How much room there was at the last look; `Infinity` if the system does not say. */
+  /** The free space at the last check; `Infinity` if the OS does not report it. */
   get freeBytes(): number {
     return this.#freeBytes;
   }
 
-  /** Whether there is less room than the reserve, or next to none for another reason. */
+  /** Whether free space is below the reserve, or inodes or a quota are exhausted. */
   get isLow(): boolean {
     return this.#isLow;
   }
 
   /**
-   * Whether so little would be left with `bytes` more in a log that they should not be written, if the others can
-   * do without this node.
+   * Whether writing `bytes` more would leave so little space that the node should abstain if it
+   * can.
    */
   isScarce(bytes: number): boolean {
     const { reserveBytes } = this.#host;
@@ -102,7 +102,7 @@ export class DiskSpace {
     return this.#isLow ? 0 : Math.max(0, Math.floor(this.#freeBytes - RELIEF * reserveBytes));
   }
 
-  /** Looks how much room there is; called every {@linkcode DISK_CHECK_MS}. */
+  /** Checks the free space. Called every {@linkcode DISK_CHECK_MS}. */
   check(): void {
     const { files, path, reserveBytes, clock } = this.#host;
     try {
@@ -128,7 +128,7 @@ export class DiskSpace {
     this.#host.changed();
   }
 
-  /** Waits before a write is tried again that found the disk full. */
+  /** Waits before retrying a write that failed on a full disk. */
   readonly whenFull = (error: DiskFullError): Promise<void> => {
     if (this.#isClosed) return Promise.reject(error);
     this.#refusedUntilMs = this.#host.clock.monotonic() + REFUSAL_MS;
@@ -145,7 +145,7 @@ export class DiskSpace {
     });
   };
 
-  /** Fails the writes that wait. */
+  /** Fails the waiting writes. */
   close(): void {
     this.#isClosed = true;
     for (const [timer, giveUp] of this.#waiting) {

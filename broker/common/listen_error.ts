@@ -1,5 +1,5 @@
 /**
- * Listens on addresses, with an error that names the address: that of the system does not.
+ * Binds listen addresses, with an error that names the address, which the OS error does not.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import type {
 import { formatAddress } from "../../runtime/address.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 
-/** A node cannot listen on an address; the cause is the system's error. */
+/** A node cannot bind an address. The cause is the OS error. */
 export class ListenError extends Error {
   override name = "ListenError";
   readonly address: Address;
@@ -27,7 +27,7 @@ export class ListenError extends Error {
   }
 }
 
-/** @throws {ListenError} If the system refuses it. */
+/** @throws {ListenError} If the address cannot be bound. */
 export function listenOn(
   runtime: NodeRuntime,
   address: Address,

@@ -1,18 +1,17 @@
 /**
- * Keeps the log readable when the same thing happens to many clients again and again.
+ * Suppresses repeated log messages.
  *
  * @module
  */
 
 import type { Clock } from "../../runtime/runtime.ts";
 
-/** How often the same message is logged, in milliseconds. */
+/** The minimum interval between two identical messages. */
 const REPEAT_MS = 60_000;
 
-/** How many messages are remembered: of more, the oldest may be logged again. */
+/** How many messages are tracked. Beyond that, the oldest may be logged again early. */
 const KNOWN_MAX = 10_000;
 
-/** Decides which messages are logged. */
 export class LogThrottle {
   readonly #clock: Clock;
   readonly #toldAtMs = new Map<string, number>();
@@ -26,7 +25,7 @@ export class LogThrottle {
     const nowMs = this.#clock.monotonic();
     const toldAtMs = this.#toldAtMs.get(what) ?? -Infinity;
     if (nowMs - toldAtMs < REPEAT_MS) return false;
-    // So the messages are in the order in which they were logged.
+    // Reinsert the key, so that the map stays in logging order.
     this.#toldAtMs.delete(what);
     this.#toldAtMs.set(what, nowMs);
     if (this.#toldAtMs.size > KNOWN_MAX) this.#toldAtMs.delete(this.#toldAtMs.keys().next().value!);

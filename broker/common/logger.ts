@@ -5,10 +5,10 @@
  * @module
  */
 
-/** The fields of a message. */
+/** The structured fields of a log message. */
 export type LogFields = Record<string, unknown>;
 
-/** Takes the messages of a node. */
+/** Receives a node's log messages. */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
@@ -16,7 +16,7 @@ export interface Logger {
   error(message: string, fields?: LogFields): void;
 }
 
-/** Drops everything. */
+/** Discards all messages. */
 export const silentLogger: Logger = {
   debug() {},
   info() {},

@@ -1,31 +1,32 @@
 /**
- * The identity of a replica: one life of one shard on one node.
+ * The identity of a replica: one incarnation of one shard on one node.
  *
- * Raft trusts a voter to remember its votes and what it acknowledged. A disk that was wiped, rolled back or damaged
- * has forgotten them, so a node must not go on under its old name with such a disk. Therefore the members of a Raft
- * group are replicas, not nodes. The first replicas of a cluster have the numbers of their nodes. A replica that
- * takes the place of a lost one has a later **generation**: it comes in as a learner, and gets its vote by a change
- * of members, to which a majority without the lost replica has to agree.
+ * Raft trusts a voter to remember its votes and acknowledged entries. A wiped, rolled-back or
+ * corrupt disk has forgotten them, so the node must not continue under its old identity. The
+ * members of a Raft group are therefore replicas, not nodes. A cluster's first replicas have the
+ * IDs of their nodes. A replacement has a later **generation**: it joins as a learner, and becomes
+ * a voter through a configuration change that a majority must commit without the lost replica.
  *
- * A replica id is `generation * 4096 + node`. The generation is the time when the replica was made, in milliseconds
- * since 2026, but at least one more than the newest known one; 0 for the first replicas.
+ * A replica ID is `generation * 4096 + node`. The generation is the creation time in milliseconds
+ * since 2026, but at least one more than the newest known generation. It is 0 for the first
+ * replicas.
  *
  * @module
  */
 
 import type { NodeId } from "../../raft/mod.ts";
 
-/** Names a replica in Raft: a positive safe integer. */
+/** A replica's Raft ID: a positive safe integer. */
 export type ReplicaId = number;
 
-/** Names a replica of this node. */
+/** Identifies a replica of this node. */
 export interface ReplicaName {
-  /** The number of the shard. */
+  /** The shard ID. */
   readonly id: number;
   readonly replica: ReplicaId;
 }
 
-/** The highest number a node can have. */
+/** The highest node ID. */
 export const NODE_ID_MAX = 4_095;
 
 const GENERATION_UNIT = NODE_ID_MAX + 1;
@@ -43,7 +44,7 @@ export function createdAtMs(replica: ReplicaId): number | undefined {
 }
 
 /**
- * Names a new replica of a node.
+ * Returns the ID for a new replica of a node.
  *
  * @param after The newest replica that the node had before; 0 for none.
  */

@@ -1,8 +1,8 @@
 /**
- * Work that a node does again and again until it stops.
+ * Schedules a node's periodic work.
  *
- * All of it shares one timer, as to wake a process costs more than most of the work. While the node rests, there is a
- * round now and then, in which everything has its turn that could have become due without a word.
+ * All of it shares one timer, because waking the process costs more than most of the work. An idle
+ * node runs only an occasional round, for everything that can become due without an event.
  *
  * @module
  */
@@ -17,8 +17,8 @@ interface Work {
 }
 
 /**
- * How often a node that rests looks at everything, in milliseconds. Nodes ping each other then: a leader that has died
- * without a word is found after two or three rounds.
+ * The longest interval between the rounds of an idle node. Nodes ping each other in these rounds,
+ * so a silent leader failure is detected after two or three.
  *
  * @param nodes How many nodes the cluster has.
  */
@@ -26,7 +26,6 @@ export function restMsMax(nodes: number): number {
   return nodes > 1 ? 1_000 : 2_000;
 }
 
-/** The repeated work of one node. */
 export class Rounds {
   readonly #clock: Clock;
   readonly #restMs: () => number;
@@ -34,16 +33,16 @@ export class Rounds {
   #timer: TimerId | undefined;
   #isResting = false;
 
-  /** @param restMs How long the node has nothing to do, in milliseconds; asked after each round. */
+  /** @param restMs How long the node can stay idle. Called after each round. */
   constructor(clock: Clock, restMs: () => number) {
     this.#clock = clock;
     this.#restMs = restMs;
   }
 
   /**
-   * Does something every so many milliseconds; a late turn is not made up for.
+   * Runs a function periodically. Missed runs are skipped.
    *
-   * @param restMs The same at rest, where there may be fewer rounds.
+   * @param restMs The interval while the node is idle, when rounds may be even less frequent.
    */
   every(everyMs: number, run: () => void, restMs = everyMs): void {
     const dueMs = nextMultiple(everyMs, this.#clock.monotonic());
@@ -51,7 +50,7 @@ export class Rounds {
     this.#setTimer(0);
   }
 
-  /** The node has something to do. */
+  /** Leaves the idle state. */
   wake(): void {
     if (this.#isResting) this.#setTimer(0);
   }
@@ -71,7 +70,7 @@ export class Rounds {
       for (const work of this.#works) {
         work.dueMs = Math.min(work.dueMs, nextMultiple(work.everyMs, nowMs));
       }
-      // What has woken the node is done first, and then all that was left out.
+      // The event that woke the node runs first, and then the skipped work.
       const everyMs = Math.min(...this.#works.map((work) => work.everyMs));
       pauseMs = nextMultiple(everyMs, nowMs) - nowMs;
     }
@@ -91,10 +90,10 @@ export class Rounds {
   }
 }
 
-/** Timers may end so much too early. */
+/** Timers may fire this much early. */
 const EARLY_MS = 1;
 
-/** Times are multiples of their intervals, so that different work is often due at the same time. */
+/** Due times are multiples of their intervals, so that different work often shares a wakeup. */
 function nextMultiple(everyMs: number, nowMs: number): number {
   return everyMs * (Math.floor(nowMs / everyMs) + 1);
 }

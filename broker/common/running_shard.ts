@@ -1,6 +1,6 @@
 /**
- * A shard that runs on this node, as all see it that work for it: who sends its messages, snapshots and answers, carries
- * out what its state asks for, or watches it. `broker/shard/shard.ts` is what runs.
+ * The interface of a running shard, for the modules that send its messages, snapshots and
+ * responses, and for keepers and observers. `broker/shard/shard.ts` implements it.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import type { ShardStore, StagedShard } from "../../storage/mod.ts";
 import type { ReplicaId } from "./replica_id.ts";
 import type { ReplicaName } from "./replica_id.ts";
 
-/** What became of a proposal. */
+/** The outcome of a proposal. */
 export type Outcome =
   /** Committed and applied: final. */
   | {
@@ -33,25 +33,24 @@ export type Outcome =
   /** Entered the log of a leader that was deposed: it may still be applied, or never. */
   | { readonly kind: "leadershipLost" };
 
-/** Told, once, what became of a proposal; runs inside the shard's loop and must not throw. */
+/** Called once with a proposal's outcome. Runs inside the shard's loop, and must not throw. */
 export type OutcomeCallback = (outcome: Outcome) => void;
 
-/** What takes a snapshot that has arrived whole. */
+/** Accepts a completely received snapshot. */
 export interface SnapshotTaker {
-  /** Whether the shard has all that a snapshot has, or a later one. */
+  /** Whether the shard already has everything that a snapshot covers. */
   covers(index: number, term: number): boolean;
   offer(message: InstallSnapshot, staged: StagedShard, machine: ShardMachine): void;
 }
 
-/** Makes dates of the times in a log. */
+/** Converts log time to dates. */
 export interface LogDates {
-  /** What the calendar said at a time of the log, as far as is known now. */
+  /** The cluster clock time for a log time, by the current offset. */
   dateOf(logMs: number): number;
 }
 
-/** See the module comment. */
 export interface RunningShard extends ReplicaName, LogDates {
-  /** The queue machine. Another one takes its place when a snapshot arrives. */
+  /** The queue state machine. Replaced when a snapshot is installed. */
   readonly machine: ShardMachine;
   readonly store: ShardStore;
   readonly installer: SnapshotTaker;
@@ -61,53 +60,61 @@ export interface RunningShard extends ReplicaName, LogDates {
 
   /** The newest term that this node knows of. */
   readonly term: number;
-  /** The node that leads as far as this one knows, or 0. */
+  /** The known leader, or 0. */
   readonly leader: NodeId;
-  /** Whether this node leads: it takes proposals. */
+  /** Whether this node leads, and so accepts proposals. */
   readonly leading: boolean;
   /**
-   * Whether this node leads and has applied everything from before its term. Until then its machine may lack
-   * something that clients have been told.
+   * Whether this node leads and has applied all entries of earlier terms. Until then its state may
+   * lack changes that clients have seen.
    */
   readonly hasBegunTerm: boolean;
-  /** Whether a vote of this node is on its way to the disk. */
+  /** Whether this node's vote is being written to disk. */
   readonly isVoting: boolean;
-  /** The members of the Raft group, as far as the log is applied here. */
+  /** The applied Raft configuration. */
   readonly configuration: Configuration;
   /** Raft's own view, for the status page. */
   status(): RaftStatus;
-  /** A message of another replica. */
+  /** Handles a message from another replica. */
   step(message: Message): void;
-  /** Begins to hand leadership to a node that may lead, if one keeps up. Returns whether there is one. */
+  /**
+   * Starts a leadership transfer to an eligible node that has caught up. Returns whether there is
+   * one.
+   */
   handOver(mayLead?: (node: NodeId) => boolean): boolean;
-  /** Proposes a change of the Raft group. Returns whether that has begun: not while another one is under way. */
+  /**
+   * Proposes a configuration change. Returns `false` if it is rejected, as it is during another
+   * change.
+   */
   changeMembers(steps: readonly ConfigChangeStep[]): boolean;
-  /** Does something to the core because of what has happened. */
+  /** Runs an operation on the Raft core, and schedules the loop. */
   enter(work: () => void): void;
-  /** The transport of a snapshot to a follower has ended. */
+  /** Reports that a snapshot transfer to a follower has ended. */
   snapshotSent(to: ReplicaId, delivered: boolean): void;
 
   // Commands.
 
-  /** Whether messages can be published: neither the shard is full, nor the disks of a majority. */
+  /**
+   * Whether messages can be published: the shard is not overloaded, and a majority has disk space.
+   */
   readonly hasRoom: boolean;
   /**
-   * Puts a command into the log.
+   * Proposes a command.
    *
-   * @param command Its bytes, owned by the shard from here on; the timestamp is written into them.
+   * @param command The shard takes ownership of these bytes, and writes the timestamp into them.
    */
   propose(command: Uint8Array, done?: OutcomeCallback): void;
-  /** Proposes a command that nobody has asked for: the shard may rest right after it. */
+  /** Proposes a command on the leader's own behalf, without resetting the shard's idle timer. */
   proposeOwn(command: CommandFrom<"leader">, done?: OutcomeCallback): void;
   /** Reads an entry of the log, for work outside the loop. If that fails, the node stops. */
   entry(index: number): Entry;
-  /** Asks for a turn of the loop. */
+  /** Schedules a turn of the loop. */
   wake(): void;
 
   // Time.
 
-  /** The time that a command proposed now gets, where this node leads. */
+  /** The log time that a command proposed now would get, if this node leads. */
   readonly nowMs: number;
-  /** What the calendar says, as far as this shard is concerned. */
+  /** The cluster clock time, according to this shard's log. */
   readonly calendarMs: number;
 }

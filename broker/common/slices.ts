@@ -1,12 +1,12 @@
 /**
- * Does long work in slices, with turns for everything else in between.
+ * Splits long work into time slices, yielding to the event loop in between.
  *
  * @module
  */
 
 import type { Clock } from "../../runtime/runtime.ts";
 
-/** A slice ends after so many steps, or so many milliseconds, whatever comes first. */
+/** A slice ends at whichever limit it reaches first. */
 const STEPS_MAX = 32;
 const SLICE_MS_MAX = 4;
 
@@ -30,12 +30,14 @@ export class Slices {
     this.#startedAtMs = clock.monotonic();
   }
 
-  /** A step is over. Returns a promise to wait for before the next one; `undefined` while the slice goes on. */
+  /**
+   * Call after each step. Returns a promise to await if the slice has ended, otherwise `undefined`.
+   */
   step(): Promise<void> | undefined {
     return ++this.#steps >= STEPS_MAX || this.#isTimeUp ? this.pause() : undefined;
   }
 
-  /** Ends the slice, and waits until others have had their turn. */
+  /** Ends the slice, and yields to other work. */
   pause(): Promise<void> {
     this.#onPause();
     const clock = this.#clock;

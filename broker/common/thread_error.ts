@@ -1,13 +1,12 @@
 /**
- * An error of another thread of the node: of the one that was thrown there only the text has come here.
+ * An error from another thread of the node, rebuilt from its name and message.
  *
  * @module
  */
 
-/** See the module comment. */
 export class ThreadError extends Error {
   override readonly name: string;
-  /** The data of this node are damaged; those of others may be good. */
+  /** Whether this node's data is corrupt. Other nodes may have intact copies. */
   readonly isDamage: boolean;
 
   constructor(name: string, message: string, isDamage: boolean) {

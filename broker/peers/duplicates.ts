@@ -1,5 +1,6 @@
 /**
- * Tells a node that has moved or restarted from a second process with its identity, such as a copy of its disk.
+ * Distinguishes a node that has moved or restarted from a second process with its identity, such as
+ * a copy of its disk.
  *
  * A node is the process that answers where its peers dial it. Another process takes its place only after that address
  * has stopped answering. Until then the caller's connection is closed, and the caller redials.

@@ -1,8 +1,9 @@
 /**
- * The stream to one peer: dials, says hello, sends, and starts over when it breaks.
+ * The outgoing stream to one peer: dials, sends the hello and then frames, and reconnects after a
+ * failure.
  *
- * Where nodes prove who they are, nothing but the proof goes out until the peer has taken it, which its first pong
- * says, and has proved itself on its own stream.
+ * With peer authentication, only the proof is sent until the peer has accepted it (shown by its
+ * first pong) and has authenticated on its own stream.
  *
  * @module
  */
@@ -25,37 +26,36 @@ import { formatAddress } from "../../runtime/address.ts";
 import type { Address, ByteStream, ClientRuntime } from "../../runtime/runtime.ts";
 import { Backoff } from "../../runtime/waiting.ts";
 
-/** Pauses between attempts to dial a peer. */
+/** The redial backoff. */
 const DIAL_PAUSES = { msMin: 20, msMax: 500, factor: 2 };
 
-/** How long a dial may take, in milliseconds. */
+/** The dial timeout. */
 const DIAL_MS_MAX = 2_000;
 
-/** How often the sender of a stream pings, in milliseconds; at rest half as often. */
+/** The ping interval. An idle node pings half as often. */
 export const PING_INTERVAL_MS = 500;
 
-/** After how long without a pong the sender gives up, in milliseconds. */
+/** The connection is closed after this long without a pong. */
 const SILENCE_MS_MAX = 3_000;
 
-/** With longer pauses between two pings this process was asleep, in milliseconds. */
+/** A longer gap between two pings means that this process was paused. */
 const ASLEEP_MS_MIN = 3 * PING_INTERVAL_MS;
 
-/** What the owner of a stream is told. */
 interface StreamEvents {
   /** Frames can be sent. */
   up(): void;
-  /** The peer takes them, at this address. */
+  /** The peer has accepted the connection, at this address. */
   taken(address: Address): void;
   taking(): void;
-  /** The peer has told the time. `askedMs` is when it was asked, in monotonic time. */
+  /** The peer has sent a clock reading. `askedMs` is when it was requested, in monotonic time. */
   told(clock: PeerClock, askedMs: number): void;
-  /** The last ping has got no answer yet. */
+  /** The last ping is still unanswered. */
   silent(): void;
-  /** The connection broke. If the peer has never taken anything on it, `wasTaken` is false. */
+  /** The connection broke. `wasTaken` is false if the peer never accepted it. */
   lost(error: unknown, wasTaken: boolean): void;
-  /** The peer cannot be dialled. */
+  /** Dialing the peer failed. */
   unreached(address: Address, error: unknown): void;
-  /** The peer says why it has no connection to this node, or takes none. */
+  /** The peer reports why it cannot connect to this node, or rejects it. */
   explained(obstacle: Obstacle): void;
 }
 
@@ -78,15 +78,14 @@ export interface PeerContact {
   readonly isFailing: boolean;
 }
 
-/** How a node proves itself to a peer. */
+/** How a node authenticates to a peer. */
 export interface StreamProof {
-  /** The frames that do it, as far as is known by now what the peer asks. */
+  /** The proof frames for the peer's challenges received so far. */
   frames(): readonly Uint8Array[];
-  /** Whether the peer has proved itself. */
+  /** Whether the peer has authenticated. */
   isMutual(): boolean;
 }
 
-/** The stream to one peer. */
 export class OutgoingStream {
   readonly #places: () => readonly Address[];
   readonly #hello: (address: Address) => PeerHello;
@@ -95,24 +94,24 @@ export class OutgoingStream {
   readonly #proof: StreamProof | undefined;
   readonly #closing = new AbortController();
   #stream: ByteStream | undefined;
-  /** Instead of the writer, until both sides have proved who they are. */
+  /** Used in place of the writer until both sides have authenticated. */
   #greeting: FrameWriter | undefined;
-  /** Where the peer was dialled last. */
+  /** The address last dialed. */
   #address: Address | undefined;
-  /** How many attempts have failed since the peer has taken a connection. */
+  /** Failed attempts since the peer last accepted a connection. */
   #misses = 0;
-  /** The peer has answered on this connection: it does so only if it takes it. */
+  /** The peer has responded on this connection, which means that it accepted it. */
   #isTaken = false;
   #answer: Answer | undefined;
   #writer: FrameWriter | undefined;
-  /** Pings, and gives up the connection if nothing answers. */
+  /** Pings, and closes the connection on a timeout. */
   #check: (() => void) | undefined;
   #wake: (() => void) | undefined;
 
   /**
-   * @param places Where the peer may be by now, the likeliest place first. While there is none, nothing is done before
-   * {@linkcode hurry}.
-   * @param hello What the peer is told at an address.
+   * @param places The peer's candidate addresses, most likely first. While there are none, the
+   *   stream waits for {@linkcode hurry}.
+   * @param hello Builds the hello for an address.
    */
   constructor(
     places: () => readonly Address[],
@@ -158,11 +157,11 @@ export class OutgoingStream {
     return this.#writer?.flushed() ?? Promise.resolve();
   }
 
-  /** Sends the proof again: the peer, or somebody in its name, has asked for another one. */
+  /** Resends the proof, after a new challenge from the peer or an impostor. */
   prove(): void {
     if (this.#greeting === undefined) return;
     for (const frame of this.#proof!.frames()) this.#greeting.send(frame);
-    // It answers only if it takes the proof.
+    // The peer answers the ping only if it accepts the proof.
     this.#ping(this.#greeting);
   }
 
@@ -170,7 +169,7 @@ export class OutgoingStream {
     writer.send(encodePing(Math.floor(this.#runtime.clock.monotonic())));
   }
 
-  /** Lets frames go out if both sides have proved who they are by now. */
+  /** Starts sending frames if both sides have authenticated. */
   beginIfMutual(): void {
     if (this.#greeting === undefined || !this.#isTaken || !this.#proof!.isMutual()) return;
     this.#begin(this.#greeting);
@@ -180,22 +179,25 @@ export class OutgoingStream {
   #begin(writer: FrameWriter): void {
     this.#greeting = undefined;
     this.#writer = writer;
-    // The sooner it is known what the peer's clock says, the better.
+    // Get the peer's clock reading as early as possible.
     this.#ping(writer);
     this.#events.up();
   }
 
-  /** Pings the peer, and gives the connection up if it is silent; called every {@linkcode PING_INTERVAL_MS}. */
+  /**
+   * Pings the peer, and closes the connection on a timeout. Called every
+   * {@linkcode PING_INTERVAL_MS}.
+   */
   check(): void {
     this.#check?.();
   }
 
-  /** Ends the pause before the next attempt to dial. */
+  /** Skips the rest of the redial delay. */
   hurry(): void {
     this.#wake?.();
   }
 
-  /** The peer is at another place: that is tried next. */
+  /** Redials now, starting with the peer's new address. */
   moved(): void {
     this.#misses = 0;
     this.hurry();
@@ -218,14 +220,16 @@ export class OutgoingStream {
       if (signal.aborted) return;
       this.#misses = this.#isTaken ? 0 : this.#misses + 1;
       if (failure !== undefined) this.#events.lost(failure, this.#isTaken);
-      // If a connection ends at once, the peer has refused it: then the pauses grow, as if nobody were there.
+      // A connection that ends immediately was rejected, so the backoff keeps growing.
       const heldMs = this.#runtime.clock.monotonic() - startMs;
       if (failure !== undefined && heldMs > DIAL_PAUSES.msMax) backoff.reset();
       await this.#pause(this.#places().length === 0 ? Infinity : backoff.next());
     }
   }
 
-  /** Makes one connection, and keeps it until it ends. Returns why it ended; `undefined` if there was none. */
+  /**
+   * Runs one connection until it ends. Returns the cause; `undefined` if it was never established.
+   */
   async #connectAndHold(): Promise<unknown> {
     this.#isTaken = false;
     const stream = await this.#dial();
@@ -257,7 +261,7 @@ export class OutgoingStream {
     return hasBegun ? failure : undefined;
   }
 
-  /** Dials the peer; `undefined` if there was no connection in time. */
+  /** Dials the peer; `undefined` on failure or timeout. */
   async #dial(): Promise<ByteStream | undefined> {
     const { clock, dialer } = this.#runtime;
     const places = this.#places();
@@ -281,7 +285,7 @@ export class OutgoingStream {
     return undefined;
   }
 
-  /** Reads pongs and other signs of life until the connection ends, or none come any more. */
+  /** Reads pongs and other responses until the connection closes or times out. */
   async #holdWhileAlive(stream: ByteStream, writer: FrameWriter): Promise<void> {
     const { clock } = this.#runtime;
     let heardAtMs = clock.monotonic();
@@ -289,7 +293,8 @@ export class OutgoingStream {
     let waitingBytes = 0;
     this.#check = () => {
       const nowMs = clock.monotonic();
-      // Bytes that were taken are a sign of life, too. If this process was asleep, the peer may have answered.
+      // Send progress also shows liveness. If this process was paused, a response may be waiting
+      // unread.
       const isMoving = writer.waitingBytes < waitingBytes;
       if (isMoving || nowMs - checkedAtMs > ASLEEP_MS_MIN) heardAtMs = nowMs;
       if (heardAtMs < checkedAtMs) this.#events.silent();
@@ -310,7 +315,7 @@ export class OutgoingStream {
           pingedAtMs: -Infinity,
         };
         if (answer !== undefined) this.#answer.pingedAtMs = answer.mark;
-        // Before both have proved who they are, anybody may have answered.
+        // Do not trust a clock reading before both sides have authenticated.
         if (answer !== undefined && this.connected) this.#events.told(answer.clock, answer.mark);
         if (this.#isTaken && this.#greeting === undefined) return;
         this.#isTaken = true;

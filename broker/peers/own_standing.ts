@@ -1,5 +1,5 @@
 /**
- * What a node tells the others about itself, in each of its threads.
+ * Announces this node's state to its peers, from each of its threads.
  *
  * @module
  */
@@ -11,21 +11,18 @@ import type { KnownMembers } from "../cluster/members.ts";
 import type { DiskSpace } from "../common/disk_space.ts";
 import type { PeerSender } from "./peer_network.ts";
 
-/** What a node has to tell, besides how its disk and its clock are at the moment. */
+/** The node state, without the current disk and clock readings. */
 export type NodeStanding = Omit<PeerStanding, "isDiskLow" | "diskRoomBytes" | "clockMs">;
 
-/** Where the standing of a node comes from. */
 export interface StandingHost {
   readonly calendar: Pick<CalendarClock, "clockMs">;
-  /** All nodes. */
   readonly members: KnownMembers;
   readonly disk: Pick<DiskSpace, "isLow" | "roomBytes">;
   readonly peers: PeerSender;
-  /** `undefined` as long as nothing is told. */
+  /** `undefined` while there is nothing to announce. */
   standing(): NodeStanding | undefined;
 }
 
-/** See the module comment. */
 export class OwnStanding {
   readonly #host: StandingHost;
 
@@ -33,12 +30,12 @@ export class OwnStanding {
     this.#host = host;
   }
 
-  /** Tells all other nodes how far this one has come. */
+  /** Sends the node state to all peers. */
   announce(): void {
     for (const id of this.#host.members.others) this.tell(id);
   }
 
-  /** Tells one of them. */
+  /** Sends the node state to one peer. */
   tell(to: NodeId): void {
     const { current } = this;
     if (current !== undefined) this.#host.peers.send(to, [encodePeerStanding(current)]);

@@ -1,5 +1,5 @@
 /**
- * How a node reaches the others: encrypted where that is wanted, with proofs where they are wanted.
+ * Sets up TLS and authentication for peer connections, as configured.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { Dialer, NodeRuntime } from "../../runtime/runtime.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { PeerProofs } from "./peer_proof.ts";
 
-/** Dials other nodes, encrypted if that is wanted, by the certificates that count at that time. */
+/** Dials peers, with TLS and the current CA certificates if configured. */
 export function peerDialer({ peerTls }: NodeConfig, { dialer, tlsDialer }: NodeRuntime): Dialer {
   if (peerTls === undefined) return dialer;
   return {
@@ -18,7 +18,7 @@ export function peerDialer({ peerTls }: NodeConfig, { dialer, tlsDialer }: NodeR
   };
 }
 
-/** What proves to other nodes who this one is, where they ask for that. */
+/** The peer authenticator; `undefined` without TLS or a peer secret. */
 export function peerProofs(config: NodeConfig, runtime: NodeRuntime): PeerProofs | undefined {
   const { nodeId, peerTls, peerSecret } = config;
   if (peerTls === undefined && peerSecret === undefined) return undefined;

@@ -1,10 +1,10 @@
 /**
- * Takes in the connections that other nodes make. One counts once it is clear which node has made it, and then takes the
- * place of the one before.
+ * Accepts connections from peers. Once its sender is identified, a connection replaces that peer's
+ * previous one.
  *
- * Where nodes are to prove who they are (`peer_proof.ts`), nothing counts that comes on a connection before its proof,
- * but the hello. Whoever does not belong here, or does not prove itself, is told why before the connection ends.
- * A second process with the identity of a running node is refused (`duplicates.ts`).
+ * With peer authentication (`peer_proof.ts`), only the hello is processed before the proof. A
+ * caller that is not a member or fails authentication receives the reason before the connection
+ * closes. A second process with the identity of a running node is rejected (`duplicates.ts`).
  *
  * @module
  */
@@ -41,14 +41,13 @@ import type { PeerEvents, PeerIdentity } from "./peer_network.ts";
 import type { PeerObstacles } from "./peer_obstacles.ts";
 import type { PeerProofs } from "./peer_proof.ts";
 
-/** What the listener needs of its node. */
 export interface PeerListenerHost {
   readonly identity: PeerIdentity;
   readonly clock: Clock;
   readonly log: Logger;
   readonly events: PeerEvents;
   readonly obstacles: PeerObstacles;
-  /** Where nodes have to prove who they are. */
+  /** Set if peer authentication is enabled. */
   readonly proofs: PeerProofs | undefined;
   /** The streams to all other nodes of the cluster. */
   readonly outgoing: ReadonlyMap<NodeId, OutgoingStream>;
@@ -59,38 +58,38 @@ export interface PeerListenerHost {
 }
 
 /**
- * How long it may take until it is clear who has made a connection, in milliseconds. Whoever has made it gives it up a
- * moment later (`outgoing_stream.ts`), and is to learn why before that.
+ * The handshake timeout. It is slightly shorter than the caller's timeout (`outgoing_stream.ts`),
+ * so that the caller receives the reason.
  */
 const GREETING_MS_MAX = 2_500;
 
-/** How long a node has to read why its connection ends, in milliseconds. */
+/** How long a rejected caller has to read the reason. */
 const FAREWELL_MS_MAX = 1_000;
 
-/** How many connections may be open at a time of which it is not known who has made them. */
+/** The maximum number of connections that have not completed the handshake. */
 const STRANGERS_MAX = 64;
 
-/** How often a peer is told that parts of its long frame arrive, in milliseconds. */
+/** How often progress on a large incoming frame is reported to its sender. */
 const TAKING_INTERVAL_MS = 50;
 
 /** A connection without a ping for longer than this belongs to a process that has ended, in milliseconds. */
 const PING_AGE_MS_MAX = 3_000;
 
-/** A connection to this node. */
+/** An incoming connection. */
 interface PeerConnection {
   readonly stream: AcceptedStream;
   readonly answers: FrameWriter;
   /** A later connection has a higher number. */
   readonly number: number;
-  /** Who it says it is. */
+  /** The claimed identity. */
   hello?: PeerHello;
-  /** Who it is; 0 while that is not known. */
+  /** The verified node ID; 0 until the handshake completes. */
   from: NodeId;
   hasWrongProof: boolean;
   /** In monotonic time. */
   welcomedAtMs?: number;
   pingedAtMs?: number;
-  /** It is about to end: nothing that comes counts. */
+  /** The connection is closing, and its frames are ignored. */
   isTurnedAway: boolean;
   timer?: TimerId;
 }
@@ -102,11 +101,11 @@ export class PeerListener {
   readonly #host: PeerListenerHost;
   readonly #throttle: LogThrottle;
   readonly #connections = new Set<PeerConnection>();
-  /** By peer: the connection that counts. */
+  /** By peer: the active connection. */
   readonly #incoming = new Map<NodeId, PeerConnection>();
   /** How many connections were accepted: the number of the last one. */
   #acceptedCount = 0;
-  /** By peer: the number of the newest connection on which it said hello. */
+  /** By peer: the number of the newest connection that sent a hello. */
   readonly #newest = new Map<NodeId, number>();
   readonly #clientAddresses = new Map<NodeId, string>();
   /** By peer: the process that was last connected. */
@@ -123,33 +122,34 @@ export class PeerListener {
     this.#duplicates = new DuplicateDetector(host.clock);
   }
 
-  /** Accepts connections from now on. */
+  /** Starts accepting connections. */
   open(listener: Listener, members: KnownMembers): void {
     this.#members = members;
     this.#listener = listener;
     this.#accepting = this.#accept(listener);
   }
 
-  /** Whether a peer can send to this node: it has dialled, and said hello. */
+  /** Whether a peer has an active connection to this node. */
   hears(from: NodeId): boolean {
     return this.#incoming.has(from);
   }
 
-  /** Where clients reach a peer, as it said in its last hello. */
+  /** The client address from a peer's last hello. */
   clientAddress(id: NodeId): string | undefined {
     return this.#clientAddresses.get(id);
   }
 
-  /** Tells a peer why this node has no connection to it. */
+  /** Sends a peer the reason why this node cannot connect to it. */
   tell(peer: NodeId, reason: string): void {
     this.#incoming.get(peer)?.answers.send(encodeObstacle(reason));
   }
 
   /**
-   * Ends the connection of a peer that cannot take part, and says why. Versions before 0.3.0 do not read that, so they stay:
-   * they end by themselves, with a sentence about it, at the first entry of the log that they do not understand.
+   * Disconnects an incompatible peer with a reason. Versions before 0.3.0 cannot read the reason,
+   * so they stay connected. They stop with their own error at the first log entry that they do not
+   * support.
    *
-   * @returns Whether it is turned away.
+   * @returns Whether the peer was disconnected.
    */
   turnAway(peer: NodeId, reason: string): boolean {
     const connection = this.#incoming.get(peer);
@@ -168,7 +168,7 @@ export class PeerListener {
     if (pingedAtMs > connection.welcomedAtMs!) connection.stream.close();
   }
 
-  /** Ends the connection of a peer that does not belong to the cluster any more. */
+  /** Disconnects a peer that has left the cluster. */
   drop(peer: NodeId): void {
     const connection = this.#incoming.get(peer);
     if (connection === undefined) return;
@@ -177,7 +177,7 @@ export class PeerListener {
     this.#host.events.noticed("receivingLost", peer);
   }
 
-  /** Ends all connections, and waits until the address of the listener is free. */
+  /** Closes all connections, and waits until the listen address is released. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#listener?.close();
@@ -243,34 +243,37 @@ export class PeerListener {
       connection.pingedAtMs = this.#host.clock.monotonic();
       return connection.answers.send(encodePong(frame.payload, identity.clock?.()));
     }
-    // Of several answers only one was needed.
+    // The handshake is complete, so further proofs are redundant.
     if (frame.type === PeerFrameType.proof) return;
     // A second connection of the same peer replaces the first, whose frames are stale.
     if (this.#counts(connection)) events.received(connection.from, frame);
   }
 
-  /** Whether a connection is the one on which its peer sends. */
+  /** Whether a connection is its peer's active one. */
   #counts(connection: PeerConnection): boolean {
     return connection.from !== 0 && this.#incoming.get(connection.from) === connection;
   }
 
-  /** Closes the oldest connection of a stranger if there are too many. */
+  /** Closes the oldest unidentified connection if there are too many. */
   #makeRoom(): void {
     const strangers = [...this.#connections].filter(({ from }) => from === 0);
     if (strangers.length > STRANGERS_MAX) strangers[0]!.stream.close();
   }
 
-  /** A connection has ended with an error. */
+  /** Handles a connection that failed with an error. */
   async #broken(connection: PeerConnection, error: unknown): Promise<void> {
     if (connection.from !== 0 || !(error instanceof MalformedFrameError)) {
       return this.#tellOfEnd(connection, messageOf(error));
     }
-    // Somebody who speaks TLS learns at least that this node does not.
+    // The response at least shows a TLS caller that this node does not use TLS.
     this.#turnAway(connection, error.message);
     await connection.answers.flushed();
   }
 
-  /** Strangers can make as many connections as they like: one line a minute for each machine is enough. */
+  /**
+   * Logs a closed connection. Anyone can connect, so unidentified callers are limited to one line
+   * per minute and host.
+   */
   #tellOfEnd({ from, stream }: PeerConnection, error: string): void {
     const { remoteAddress: address } = stream;
     if (from === 0 && !this.#throttle.allows(address.replace(/:\d+$/, ""))) return;
@@ -278,12 +281,12 @@ export class PeerListener {
     this.#host.log.warn("Closed a peer's connection", { ...peer, address, error });
   }
 
-  /** Tells whoever has made a connection why it is not taken, and ends it. */
+  /** Sends the caller the reason for its rejection, and closes the connection. */
   #turnAway(connection: PeerConnection, reason: string): void {
     const { obstacles, outgoing } = this.#host;
     const { hello } = connection;
     const claimed = hello?.nodeId ?? 0;
-    // If that node is connected, somebody else uses its name.
+    // If that node is already connected, the caller is an impostor.
     if (outgoing.has(claimed) && !this.hears(claimed)) obstacles.note(claimed, reason);
     else this.#tellOfEnd(connection, reason);
     this.#refuse(connection, encodeObstacle(reason, hello && this.#removalNotice(hello)));
@@ -297,7 +300,8 @@ export class PeerListener {
     connection.isTurnedAway = true;
     clock.clearTimeout(connection.timer!);
     connection.timer = clock.setTimeout(() => stream.close(), FAREWELL_MS_MAX);
-    // If a connection is closed with unread bytes, the system drops the last frame. So the other end closes it first.
+    // Closing a socket with unread bytes can discard the last frame, so let the other end close
+    // first.
     void answers.flushed().then(() => endWriting(stream));
   }
 
@@ -311,7 +315,7 @@ export class PeerListener {
     };
   }
 
-  /** It is not clear in time who has made a connection. */
+  /** Handles a handshake timeout. */
   #late(connection: PeerConnection): void {
     const { hello, from, stream } = connection;
     if (from !== 0) return;
@@ -326,11 +330,11 @@ export class PeerListener {
       return `Nodes ${first} and ${second} have different secrets: --peer-secret-file, or peer.secret in their ` +
         "folders of flowmq secure init, has to be the same on all nodes";
     }
-    // It cannot know what to prove as long as this node does not reach it.
+    // The peer has no challenge to answer until this node can reach it.
     return obstacles.of(nodeId) ?? `Node ${nodeId} does not prove that it is this node`;
   }
 
-  /** Takes a frame of somebody who is not known yet. */
+  /** Handles a frame during the handshake. */
   #meet(connection: PeerConnection, frame: Frame): void {
     const { proofs, outgoing } = this.#host;
     const { hello } = connection;
@@ -339,7 +343,7 @@ export class PeerListener {
     if (frame.type !== PeerFrameType.proof) {
       return this.#turnAway(connection, this.#whyUnproved(connection, hello));
     }
-    // A wrong one may be the answer to a stranger who has said hello there as this node.
+    // A wrong proof may answer the challenge of an impostor that posed as this node.
     if (!proofs!.accepts(hello.nodeId, frame.payload, hello.challenge!)) {
       connection.hasWrongProof = true;
       return;
@@ -347,11 +351,12 @@ export class PeerListener {
     if (!this.#welcome(connection, hello)) return;
     const stream = outgoing.get(hello.nodeId)!;
     stream.beginIfMutual();
-    // Its challenge may have been forgotten over those of strangers. Now it is known which one is its own.
+    // Impostors' challenges may have displaced the peer's. Its real challenge is known now, so
+    // prove again.
     stream.prove();
   }
 
-  /** Takes the first frame of a connection. */
+  /** Handles the first frame of a connection. */
   #greet(connection: PeerConnection, frame: Frame): void {
     if (frame.type !== PeerFrameType.hello) {
       const reason = `The first frame must be a peer's hello: it is of type ${frame.type}`;
@@ -379,7 +384,7 @@ export class PeerListener {
       this.#turnAway(connection, reason);
       return this.#reportOtherCluster(hello);
     }
-    // This node has yet to hear of a new one, which tries again.
+    // This node does not know the new member yet. The caller retries.
     if (!outgoing.has(hello.nodeId)) {
       connection.isTurnedAway = true;
       return connection.stream.close();
@@ -448,7 +453,7 @@ export class PeerListener {
     this.#host.log.warn("Refused a duplicate node", { peer, from: host, reason });
   }
 
-  /** Why whoever says this hello does not belong here; `undefined` if it does. */
+  /** Returns why a hello must be rejected; `undefined` if it is acceptable. */
   #whyNot(hello: PeerHello): string | undefined {
     const { identity: { nodeId: self, thread = 0, cluster }, proofs, outgoing } = this.#host;
     const { nodeId, to = self } = hello;
@@ -483,7 +488,7 @@ export class PeerListener {
       this.#host.identity.cluster.problemWith(hello) === undefined;
   }
 
-  /** A node says where it is. Where nodes have to prove who they are, that has to be sealed. */
+  /** Records the address in a hello. With peer authentication, it must be signed. */
   #notePlace(hello: PeerHello): void {
     const address = this.#trustedAddress(hello);
     if (address !== undefined) this.#host.events.moved?.(hello.nodeId, address);
@@ -497,11 +502,11 @@ export class PeerListener {
     return isTrue ? peerAddress : undefined;
   }
 
-  /** Takes a connection, which then replaces any other one from the same peer. Returns whether it does. */
+  /** Activates a connection, replacing any other from the same peer. Returns whether it did. */
   #welcome(connection: PeerConnection, hello: PeerHello): boolean {
     const { nodeId, clientAddress } = hello;
-    // A peer dials again only when it has given up the connection before. The frames that it sent there may arrive
-    // late, even after it has restarted: they are outdated, and so is their hello.
+    // A peer redials only after abandoning its previous connection. Frames from that one, including
+    // its hello, may arrive late, even after a restart, and are stale.
     const newest = this.#newest.get(nodeId) ?? 0;
     if (connection.number < newest) {
       connection.isTurnedAway = true;
@@ -523,7 +528,7 @@ export class PeerListener {
       previous.stream.close();
       this.#host.events.noticed("receivingLost", nodeId);
     }
-    // A peer that dials this node is up: this node dials it at once.
+    // The peer is evidently up, so dial it now.
     this.#host.outgoing.get(nodeId)!.hurry();
     return true;
   }

@@ -1,17 +1,18 @@
 /**
  * The connections between the nodes of a cluster.
  *
- * Each node dials every other one, and sends on the connection that it dialled. So a pair of nodes has two one-way
- * streams, and it is always clear which connection counts. Frames on a stream keep their order. When a stream breaks,
- * frames on their way are lost, and both ends are told: Raft repeats its messages, and relays end.
+ * Each node dials every other node, and sends only on the connection that it dialed. A pair of
+ * nodes thus has two one-way streams, with no tie to break. Frames on a stream are ordered. When a
+ * stream breaks, frames in flight are lost and both ends are notified: Raft retries, and relays
+ * end.
  *
- * The sender of a stream pings, and gives the stream up when no pong comes. If the network was cut without a word, a
- * new connection is there long before the system would notice.
+ * The sender pings, and closes the stream if no pong arrives. After a silent network failure it
+ * reconnects long before the OS would notice.
  *
- * What comes in is taken by `peer_listener.ts`, and each stream that goes out is kept by `outgoing_stream.ts`.
+ * `peer_listener.ts` handles incoming streams, and `outgoing_stream.ts` each outgoing one.
  *
- * On a slow link a long frame takes its time, and pings and heartbeats wait behind it. Its parts are a sign of life
- * for the receiver, which tells the sender that they arrive.
+ * On a slow link, pings and heartbeats queue behind a large frame. The receiver treats each part as
+ * a sign of liveness, and reports the progress to the sender.
  *
  * @module
  */
@@ -42,29 +43,28 @@ import { PeerListener } from "./peer_listener.ts";
 import { PeerObstacles } from "./peer_obstacles.ts";
 import type { PeerProofs } from "./peer_proof.ts";
 
-/** The identity that this node tells its peers. */
+/** The identity that this node sends to its peers. */
 export interface PeerIdentity {
   readonly nodeId: NodeId;
-  /** Which thread of the node this is. It is connected to the same one of others. @default {0} */
+  /** This thread's number. It connects to the same thread of each peer. @default {0} */
   readonly thread?: number;
   readonly cluster: PeerAdmission;
-  /** Where clients reach this node. */
+  /** The advertised client address. */
   readonly clientAddress: string;
-  /** Where other nodes reach it; absent where they are not told. */
+  /** The advertised peer address; absent if it is not announced. */
   readonly peerAddress?: Address;
-  /** What it says when it is asked for the time; absent where others do not want to know. */
+  /** The clock reading for pongs; absent if peers do not need it. */
   readonly clock?: () => PeerClock;
 }
 
-/** What the node is told about its peers. */
 export interface PeerEvents {
   /** A frame of a peer, after its hello. */
   received(from: NodeId, frame: Frame): void;
-  /** Something has become of the connections to a peer. */
+  /** The state of the connections to a peer has changed. */
   noticed(event: PeerEvent, peer: NodeId): void;
-  /** A peer has answered what its clock says. `askedMs` is when it was asked, in monotonic time. */
+  /** A peer has sent a clock reading. `askedMs` is when it was requested, in monotonic time. */
   told?(from: NodeId, clock: PeerClock, askedMs: number): void;
-  /** A peer has said where it is. */
+  /** A peer has announced its address. */
   moved?(peer: NodeId, peerAddress: string): void;
   /** A peer may be at this address. */
   hinted?(peer: NodeId, peerAddress: string): void;
@@ -88,18 +88,21 @@ export interface PeerEvents {
 export interface PeerSender {
   /** Whether frames can be sent to a peer now. */
   connected(to: NodeId): boolean;
-  /** Sends a frame that nobody would repeat, so it goes however much waits. Returns `false` without a connection. */
+  /**
+   * Sends a frame that would not be retried, regardless of the backlog. Returns `false` without a
+   * connection.
+   */
   send(to: NodeId, parts: readonly Uint8Array[]): boolean;
 }
 
 /** The connections of one thread to the other nodes. */
 export interface PeerConnections extends PeerSender {
   /**
-   * Sends a message of Raft, unless there is no connection or too much waits on it: then it returns `false`. Raft
-   * repeats what is lost.
+   * Sends a Raft message. Returns `false` if there is no connection or its backlog is full; Raft
+   * retries.
    */
   sendRaft(to: NodeId, parts: readonly Uint8Array[]): boolean;
-  /** Pings all peers, and gives up connections that are dead; called again and again. */
+  /** Pings all peers, and closes dead connections. Call periodically. */
   check(): void;
   close(): void;
 }
@@ -114,7 +117,6 @@ export class PeerNetwork implements PeerConnections {
   readonly #log: Logger;
   readonly #proofs: PeerProofs | undefined;
   readonly #outgoing = new Map<NodeId, OutgoingStream>();
-  /** What comes from the peers. */
   readonly #listener: PeerListener;
   readonly #obstacles: PeerObstacles;
   /** Members that have called while this node has no member list. */
@@ -122,7 +124,7 @@ export class PeerNetwork implements PeerConnections {
   #followMembers = (): void => {};
   #closed = false;
 
-  /** @param proofs Where nodes have to prove who they are. */
+  /** @param proofs Set if peer authentication is enabled. */
   constructor(
     identity: PeerIdentity,
     runtime: NodeRuntime,
@@ -158,9 +160,9 @@ export class PeerNetwork implements PeerConnections {
   }
 
   /**
-   * Accepts connections of peers, and keeps dialling each of them.
+   * Starts accepting peer connections, and keeps dialing each peer.
    *
-   * @param placesOf Where a peer may be by now, the likeliest place first.
+   * @param placesOf A peer's candidate addresses, most likely first.
    */
   start(
     listener: Listener,
@@ -178,7 +180,7 @@ export class PeerNetwork implements PeerConnections {
     members.watch(this.#followMembers);
   }
 
-  /** Begins to dial the peers that are new, and ends the connections of those that have gone. */
+  /** Dials new peers, and disconnects removed ones. */
   #follow(
     peers: readonly NodeId[],
     placesOf: (peer: NodeId) => readonly Address[],
@@ -264,7 +266,7 @@ export class PeerNetwork implements PeerConnections {
     });
   }
 
-  /** What a peer is told at an address about that of this node, if it can do anything with it. */
+  /** This node's address for the hello, if it is reachable from the dialed address. */
   #ownPlace(place: Address): Pick<PeerHello, "peerAddress" | "seal"> {
     const { peerAddress: own } = this.#identity;
     if (own === undefined || !isReachableFrom(own, place)) return {};
@@ -273,17 +275,19 @@ export class PeerNetwork implements PeerConnections {
     return { peerAddress, ...(seal && { seal }) };
   }
 
-  /** Ends the connection of a peer that cannot take part, and says why. Returns `false` if the peer would not read that. */
+  /**
+   * Disconnects an incompatible peer with a reason. Returns `false` if the peer could not read it.
+   */
   turnAway(id: NodeId, reason: string): boolean {
     return this.#listener.turnAway(id, reason);
   }
 
-  /** Dials a peer at once if there is no connection, as it is at another place now. */
+  /** Dials a disconnected peer now, at its new address. */
   moved(id: NodeId): void {
     this.#outgoing.get(id)?.moved();
   }
 
-  /** Dials a peer at once if there is no connection: it may be there by now. */
+  /** Dials a disconnected peer now. */
   hurry(id: NodeId): void {
     this.#outgoing.get(id)?.hurry();
   }
@@ -296,7 +300,7 @@ export class PeerNetwork implements PeerConnections {
     return this.#outgoing.get(to)?.connected ?? false;
   }
 
-  /** Whether a peer can send to this node: it has dialled, and said hello. */
+  /** Whether a peer has an active connection to this node. */
   hears(from: NodeId): boolean {
     return this.#listener.hears(from);
   }
@@ -308,12 +312,12 @@ export class PeerNetwork implements PeerConnections {
     });
   }
 
-  /** Why there is no connection with a peer, as far as this node knows: a sentence for people. */
+  /** The last known connection error for a peer, as a message for operators. */
   obstacle(id: NodeId): string | undefined {
     return this.#obstacles.of(id);
   }
 
-  /** Where clients reach a node, as it said in its last hello. */
+  /** The client address from a node's last hello. */
   clientAddress(id: NodeId): string | undefined {
     return id === this.#identity.nodeId
       ? this.#identity.clientAddress
@@ -334,17 +338,17 @@ export class PeerNetwork implements PeerConnections {
     return true;
   }
 
-  /** Resolves when all frames for a peer have gone out, or are lost. */
+  /** Resolves when all frames for a peer have been sent or lost. */
   flushed(to: NodeId): Promise<void> {
     return this.#outgoing.get(to)?.flushed() ?? Promise.resolve();
   }
 
-  /** Bytes that wait to be sent to a peer. */
+  /** Bytes queued for a peer. */
   waitingBytes(to: NodeId): number {
     return this.#outgoing.get(to)?.waitingBytes ?? 0;
   }
 
-  /** Ends all connections, and waits until the address of the listener is free. */
+  /** Closes all connections, and waits until the listen address is released. */
   async close(): Promise<void> {
     this.#closed = true;
     for (const stream of this.#outgoing.values()) stream.close();
@@ -352,7 +356,7 @@ export class PeerNetwork implements PeerConnections {
   }
 }
 
-/** Said once for all peers, as all of them encrypt. */
+/** Names no peer, because all of them use TLS, so it is logged once. */
 function withoutCertificate(self: NodeId): string {
   return `The other nodes encrypt their connections, and node ${self} has no certificate: put its folder of ` +
     "flowmq secure init into its data directory, with the name secure, and start it again " +

@@ -1,9 +1,9 @@
 /**
- * Why this node is not connected with others.
+ * Tracks the connection errors between this node and its peers.
  *
- * Whoever cannot connect to a node, or takes no connections from it, says so in its own log, and tells the other side
- * (`peer_listener.ts`), which puts the same sentence into its log. So these sentences name both nodes, and read the same on
- * either side. A cluster's status shows them, too.
+ * A node that cannot connect to a peer, or rejects it, logs the reason and sends it to the peer
+ * (`peer_listener.ts`), which logs it too. The messages therefore name both nodes, so that they
+ * read correctly on either side. The cluster status also shows them.
  *
  * @module
  */
@@ -16,17 +16,16 @@ import { TlsError } from "../../runtime/tls_failure.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
 import type { Logger } from "../common/logger.ts";
 
-/** A peer that cannot be reached for less than this, in milliseconds, is probably just starting. */
+/** A peer that has been unreachable for less than this is probably just starting. */
 const PATIENCE_MS = 2_000;
 
-/** What is in the way between this node and others. */
 export class PeerObstacles {
   readonly #self: NodeId;
   readonly #clock: Clock;
   readonly #log: Logger;
   readonly #throttle: LogThrottle;
   readonly #reasons = new Map<NodeId, string>();
-  /** By peer: why it cannot take part, whether it is there at the moment or not. */
+  /** By peer: why it is incompatible, whether or not it is reachable. */
   readonly #exclusions = new Map<NodeId, string>();
   readonly #unreachedSinceMs = new Map<NodeId, number>();
 
@@ -42,31 +41,33 @@ export class PeerObstacles {
     return this.#exclusions.get(peer) ?? this.#reasons.get(peer);
   }
 
-  /** A peer cannot take part as it is. That is its reason until it comes back, perhaps as another version. */
+  /** Marks a peer as incompatible until it reconnects, possibly with another version. */
   exclude(peer: NodeId, reason: string): void {
     this.#exclusions.set(peer, reason);
     this.note(peer, reason);
   }
 
-  /** A peer has come. */
+  /** Call when a peer's incoming connection is accepted. */
   met(peer: NodeId): void {
     this.#exclusions.delete(peer);
   }
 
-  /** Notes a reason, which this node has found or was told. */
+  /** Records a reason that this node found or received. */
   note(peer: NodeId, reason: string): void {
     this.#reasons.set(peer, reason);
-    // Peers are dialled again and again.
+    // Peers are redialed constantly, so throttle the log.
     if (!this.#throttle.allows(reason)) return;
     this.#log.warn("Not connected with a peer", { peer, reason });
   }
 
-  /** This node cannot connect to a peer. Returns what to tell the peer, unless it may just be starting. */
+  /**
+   * Records a failed dial. Returns the reason to send to the peer, unless it may just be starting.
+   */
   unreached(peer: NodeId, address: Address, error: unknown): string | undefined {
     const nowMs = this.#clock.monotonic();
     const sinceMs = this.#unreachedSinceMs.get(peer) ?? nowMs;
     this.#unreachedSinceMs.set(peer, sinceMs);
-    // Errors say "here" for this node.
+    // "here" would be wrong in the peer's log.
     const words = messageOf(error).replace(/\bhere\b/, `at node ${this.#self}`);
     const reason = `Node ${this.#self} cannot connect to node ${peer} at ${
       formatAddress(address)
@@ -80,7 +81,7 @@ export class PeerObstacles {
     return reason;
   }
 
-  /** A peer takes what this node sends. */
+  /** Call when a peer accepts this node's connection. */
   reached(peer: NodeId): void {
     this.#reasons.delete(peer);
     this.#unreachedSinceMs.delete(peer);

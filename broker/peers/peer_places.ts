@@ -1,10 +1,10 @@
 /**
- * Where the other nodes are.
+ * The candidate addresses of each peer.
  *
- * A node that has moved says so itself when it connects, and that counts most: then comes the list of the nodes, and then
- * what `--cluster` says, which may be newer than the list if several nodes have moved while none was running. All of these
- * places are tried in turn, until the node answers at one of them. Last comes the address at which another node reaches
- * it, so that one link per node is enough after all of them have moved.
+ * They are tried in this order until the peer responds: the address that it announced when it
+ * connected, the member list, and `--cluster`, which may be newer than the list if several nodes
+ * moved while none was running. Last comes the address at which another node reaches it, so that
+ * one link per node is enough after all of them have moved.
  *
  * @module
  */
@@ -15,13 +15,12 @@ import type { Address } from "../../runtime/runtime.ts";
 import type { KnownMembers } from "../cluster/members.ts";
 import type { ClusterMember } from "../common/config.ts";
 
-/** What a node has said where it is, and what the list said at that time. */
+/** A peer's announced address, and its listed address at that time. */
 interface Told {
   readonly address: Address;
   readonly listed: string;
 }
 
-/** See the module comment. */
 export class PeerPlaces {
   readonly #members: KnownMembers;
   readonly #configured: readonly ClusterMember[];
@@ -44,7 +43,7 @@ export class PeerPlaces {
     this.#configured = configured;
   }
 
-  /** Where a node may be, the likeliest place first. */
+  /** A peer's candidate addresses, most likely first. */
   of(node: NodeId): readonly Address[] {
     const told = this.#told.get(node);
     const listed = addressIn(this.#members.nodes, node);
@@ -68,7 +67,7 @@ export class PeerPlaces {
     return true;
   }
 
-  /** A node has said where it is. Returns whether that is news. */
+  /** Records a peer's announced address. Returns whether it has changed. */
   told(node: NodeId, text: string): boolean {
     const address = parseIfAddress(text);
     if (address === undefined || textOf(this.of(node)[0]) === text) return false;

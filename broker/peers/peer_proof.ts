@@ -1,16 +1,18 @@
 /**
- * How nodes know each other. Pure: what goes out, and what came in, is the business of `peer_network.ts`.
+ * Challenge-response authentication between peers. Pure: `peer_network.ts` does the I/O.
  *
- * Two nodes have two streams, one dialled by each. A node says hello on its own, with a challenge. The other one
- * answers on the stream that it has dialled itself. So an answer that is right shows two things about the sender: it
- * is at the address where the challenge went, which TLS has checked, and it has the secret of the cluster, if there is
- * one. Both say hello before anything else, and nobody waits for the other in a circle.
+ * Two nodes have two streams, one dialed by each. A node sends a challenge in the hello on its own
+ * stream, and the peer responds on the stream that the peer dialed. A correct response shows that
+ * the sender is at the address that received the challenge, which TLS has verified, and that it has
+ * the cluster's secret, if there is one. Both send their hello first, so the handshake cannot
+ * deadlock.
  *
- * Anybody can say hello as some node, with a challenge of his own. The answer goes to the real node, which does not
- * know the challenge, and no harm is done. That is why the last few challenges count, and not only the last one.
+ * An impostor can send a hello with its own challenge. The response goes to the real node, which
+ * does not know that challenge, so it is harmless. For this reason the last few challenges are
+ * answered, not only the latest.
  *
- * Where nodes have a secret, it also seals what does not depend on who listens: where a node is now, and that a node was
- * removed. Both may be heard late, and say nothing wrong then.
+ * A secret is also used to sign ("seal") statements that do not depend on the recipient: a node's
+ * address, and a node's removal. Both are safe to receive late.
  *
  * @module
  */
@@ -22,50 +24,46 @@ import { concatBytes } from "../../wire/format/bytes.ts";
 
 const CHALLENGE_BYTES = 32;
 
-/** How many challenges are answered that came in the name of one node, besides the one that was its own. */
+/** How many unverified challenges are answered per node, in addition to its verified one. */
 const CHALLENGES_MAX = 4;
 
-/** What is known of another node. */
+/** The authentication state for one peer. */
 interface Acquaintance {
-  /** What it has to answer: the same for the whole life of this process. */
+  /** The challenge that the peer must answer. Constant for the life of this process. */
   readonly ours: Uint8Array;
-  /** What came in its name, the latest last. */
+  /** The challenges received in its name, latest last. */
   claimed: readonly Uint8Array[];
-  /** What came from the node itself, as its answer on the same connection has shown. */
+  /** The challenge verified as the peer's own, by a correct response on the same connection. */
   proved: Uint8Array | undefined;
 }
 
-/** The proofs that a node gives and gets. */
+/** Creates and verifies a node's proofs. */
 export class PeerProofs {
   readonly #self: NodeId;
   readonly #secret: Uint8Array;
   readonly #secureRandom: (length: number) => Uint8Array;
   readonly #known = new Map<NodeId, Acquaintance>();
 
-  /**
-   * @param secret All nodes of the cluster have the same; empty where it is enough that TLS has checked their
-   * addresses.
-   */
+  /** @param secret The cluster's shared secret; empty if TLS address verification is enough. */
   constructor(self: NodeId, secret: string, secureRandom: (length: number) => Uint8Array) {
     this.#self = self;
     this.#secret = new TextEncoder().encode(secret);
     this.#secureRandom = secureRandom;
   }
 
-  /** What a node has to answer. */
   challengeFor(node: NodeId): Uint8Array {
     return this.#of(node).ours;
   }
 
-  /** Notes the challenge of a node, or of somebody who says hello as that node. */
+  /** Records a challenge from a node, or from a caller that claims to be that node. */
   challenged(node: NodeId, challenge: Uint8Array): void {
     const known = this.#of(node);
     const others = known.claimed.filter((one) => !isSame(one, challenge));
-    // A copy, as the challenge is a view of all that was read with it.
+    // Copy it, because the challenge is a view into the read buffer.
     known.claimed = [...others, challenge.slice()].slice(-CHALLENGES_MAX);
   }
 
-  /** What shows a node that this is the one it has asked. All but one may be for strangers. */
+  /** The responses to a node's challenges. All but one may be for impostors. */
   answersTo(node: NodeId): Uint8Array[] {
     const { claimed, proved } = this.#of(node);
     const challenges = proved === undefined ? claimed : [proved, ...claimed];
@@ -73,9 +71,10 @@ export class PeerProofs {
   }
 
   /**
-   * Whether an answer came from a node itself.
+   * Verifies that a response came from the node itself.
    *
-   * @param challenge What that connection has asked in its hello: it is the node's own if the answer is right.
+   * @param challenge The challenge in that connection's hello, which a correct response verifies as
+   *   the node's own.
    */
   accepts(node: NodeId, answer: Uint8Array, challenge: Uint8Array): boolean {
     const known = this.#of(node);
@@ -84,37 +83,40 @@ export class PeerProofs {
     return true;
   }
 
-  /** Seals where this node is; `undefined` without a secret, as then anybody could say so. */
+  /** Signs this node's address; `undefined` without a secret, because anyone could forge it. */
   sealPlace(address: string): Uint8Array | undefined {
     return this.#secret.length === 0 ? undefined : this.#seal(placeText(this.#self, address));
   }
 
-  /** Whether a node is where it says. */
+  /** Verifies a node's signed address. */
   provesPlace(node: NodeId, address: string, seal: Uint8Array): boolean {
     return this.#secret.length > 0 && isSame(seal, this.#seal(placeText(node, address)));
   }
 
-  /** Seals that a node was removed from a cluster. */
+  /** Signs a node's removal from a cluster. */
   sealRemoval(node: NodeId, uid: string): Uint8Array {
     return this.#seal(`${uid} has removed node ${node}.`);
   }
 
-  /** Whether this node was removed from its cluster. */
+  /** Verifies a signed notice of this node's removal. */
   provesRemoval(uid: string, seal: Uint8Array): boolean {
     return isSame(seal, this.sealRemoval(this.#self, uid));
   }
 
-  /** Seals that a process is a duplicate of a running node. */
+  /** Signs that a process is a duplicate of a running node. */
   sealDuplicate(process: number): Uint8Array {
     return this.#seal(`Process ${process} is a duplicate.`);
   }
 
-  /** Whether a member has found that this process is a duplicate. */
+  /** Verifies a signed notice that this process is a duplicate. */
   provesDuplicate(process: number, seal: Uint8Array): boolean {
     return isSame(seal, this.sealDuplicate(process));
   }
 
-  /** No text that is sealed ends like an answer, so that nobody can get one by a challenge of his choice. */
+  /**
+   * No signed text ends like the input of a response, so a chosen challenge cannot produce a
+   * signature.
+   */
   #seal(text: string): Uint8Array {
     return hmac(sha256, this.#secret, new TextEncoder().encode(text));
   }
@@ -128,7 +130,7 @@ export class PeerProofs {
     return known;
   }
 
-  /** Names who answers whom, so that nobody can pass an answer on as his own. */
+  /** Includes sender and recipient, so that a response cannot be replayed by another node. */
   #answer(challenge: Uint8Array, from: NodeId, to: NodeId): Uint8Array {
     const names = new TextEncoder().encode(`${from}>${to}`);
     return hmac(sha256, this.#secret, concatBytes([challenge, names]));
@@ -139,7 +141,7 @@ function placeText(node: NodeId, address: string): string {
   return `${address} has node ${node}.`;
 }
 
-/** Takes equally long wherever the first difference is, so that nobody can find an answer byte by byte. */
+/** A constant-time comparison, so that timing does not leak the expected response. */
 function isSame(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.reduce((found, byte, i) => found | (byte ^ b[i]!), 0) === 0;
 }

@@ -1,22 +1,22 @@
 /**
- * A node that is short of room abstains from a shard's log: it drops the entries that it is sent, as long
- * as the others commit them without it. The room it has left is for a snapshot, which may free more.
+ * A node that is low on disk space abstains from a shard's log: it drops incoming entries as long
+ * as the others commit without it. It saves its remaining space for a snapshot, which may free
+ * more.
  *
- * That the others are there and have room does not prove that they commit anything: they may not reach each
- * other, or one of them may have lost its replica. What the leader sends shows it: the commit index goes past
- * this node's log. If that does not happen for a while, the node takes entries again, and tries later
- * whether it can do without.
+ * Reachable peers with free space do not prove progress: they may not reach each other, or one may
+ * have lost its replica. The proof is a commit index beyond the end of this node's log. If that
+ * does not appear in time, the node accepts entries again, and tries abstaining later.
  *
  * @module
  */
 
 /**
- * How long the others may take to commit an entry that this node has dropped, in milliseconds. By then it is
- * known whether one of them is away, and then publishes are refused that would take the last room here.
+ * How long the others may take to commit a dropped entry. By then an outage has been detected, and
+ * publishes that would fill this disk are rejected.
  */
 const COMMIT_MS_MAX = 5_000;
 
-/** How long a node that turned out to be needed takes all entries, in milliseconds. */
+/** How long a node that turned out to be needed accepts all entries. */
 const NEEDED_MS = 20_000;
 
 /** Whether a node may abstain from the log of one shard. */
@@ -27,7 +27,7 @@ export class Abstention {
   #neededUntilMs = 0;
 
   /**
-   * Whether to drop the entries that have just come.
+   * Whether to drop the entries that have just arrived.
    *
    * @param isBehind Whether the others have committed more than this node's log has.
    */

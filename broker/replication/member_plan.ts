@@ -1,15 +1,19 @@
 /**
- * Says how the replicas of a shard come in line with the list of nodes, one change of its Raft group at a time.
+ * Plans how a shard's Raft configuration converges on the member list, one change at a time.
  *
- * - Every node has a replica. A new one comes in as a learner, also where it takes the place of a lost one.
- * - Nodes that leave do not count, and of the others only those do that have a vote, or a replica that keeps up.
- * - All nodes that count vote, but of an even number above two the one with the highest number does not: it would not
- *   let one more node fail. That standby takes over the vote of a node with a long outage, until the node is back.
- * - A node that leaves loses its vote first. Its replica stays until the node is gone, so that it learns of that.
+ * - Every node has a replica. A new replica joins as a learner, even if it replaces a lost one.
+ * - A node is eligible to vote if it is not leaving, and either has a vote or has a replica that
+ *   has caught up.
+ * - All eligible nodes vote, except that with an even number above two, the highest ID is a
+ *   non-voter, because it would add no fault tolerance. That standby takes over the vote of a node
+ *   with a long outage, until the node is back.
+ * - A leaving node loses its vote first. Its replica stays until the node is removed, so that it
+ *   learns of the removal.
  *
- * The next step follows from the group, the list and the progress of the replicas. So nobody has to remember how far a
- * change has come, and leaders may change in between. All votes change in one joint change: no lost replica leaves the
- * quorum before another one is in it. And nothing is done that would leave the shard without a majority that is there.
+ * The next step depends only on the configuration, the list and the replicas' progress, so a change
+ * needs no extra state and survives failovers. All votes move in one joint change: a lost replica
+ * leaves the quorum only as another enters it. No step leaves the shard without a reachable
+ * majority.
  *
  * @module
  */
@@ -29,49 +33,48 @@ import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 /** The Raft group of a shard, as its leader sees it. */
 export interface Group
   extends Pick<RaftStatus, "id" | "configuration" | "progress" | "commitIndex"> {
-  /** The list; `undefined` until there is one. Then nodes keep the votes that they have. */
+  /** The member list; `undefined` until there is one, in which case nodes keep their votes. */
   readonly list: Pick<MemberList, "nodes" | "lastId"> | undefined;
-  /** New replicas that ask to be taken in. */
+  /** New replicas that have requested to join. */
   readonly asking: Iterable<ReplicaId>;
   /** Nodes that have been unreachable for long enough to lend their vote to a standby. */
   readonly absent?: readonly NodeId[];
 }
 
-/** What the leader is to do next. */
+/** The leader's next step. */
 export type MemberStep =
   | {
     readonly kind: "change";
     readonly steps: readonly ConfigChangeStep[];
-    /** Whether other nodes vote afterwards. */
+    /** Whether the set of voting nodes changes. */
     readonly movesVotes: boolean;
   }
-  /** The leader is to have no vote: one of these has to lead first. */
+  /** The leader must lose its vote, so it first transfers leadership to one of these. */
   | { readonly kind: "handOver"; readonly heirs: readonly ReplicaId[] }
-  /** Nothing yet: replicas have to catch up, or to come back. */
+  /** Replicas must catch up or reconnect first. */
   | { readonly kind: "wait" }
   /** The shard follows the list, except that these joining nodes have no current replica yet. */
   | { readonly kind: "awaitJoin"; readonly missing: readonly NodeId[] }
-  /** Nothing: the shard follows the list. There may be more to do when nodes come back, unless this `isFinal`. */
+  /** The shard matches the list. Unless `isFinal`, there may be more to do when nodes return. */
   | { readonly kind: "inLine"; readonly isFinal: boolean };
 
-/** How a replica is: it has nearly all of the log, is being sent it, or takes nothing. */
+/** A replica's state: caught up, catching up, or unreachable. */
 type Pace = "current" | "behind" | "away";
 
-/** What a node has in the group. */
+/** A node's position in the group. */
 interface Seat {
   readonly node: NodeId;
   readonly newest: ReplicaId;
   readonly pace: Pace;
-  /** The replica that has the vote of the node: a lost one, until the newest has caught up. 0 if none has it. */
+  /** The node's voting replica, or 0. This is a lost replica until the newest has caught up. */
   readonly voter: ReplicaId;
 }
 
-/** See the module comment. */
 export function nextMemberStep(group: Group): MemberStep {
   const { id: self, configuration, list } = group;
   const nodes = list?.nodes;
   if (isJoint(configuration)) return { kind: "wait" };
-  // This leader has yet to hear of a node that another one has taken in.
+  // This leader's list does not yet have a node that an earlier leader admitted.
   const { lastId = Infinity } = list ?? {};
   if (members(configuration).some((id) => nodeOf(id) > lastId)) return { kind: "wait" };
   const steps = admission(group);
@@ -90,7 +93,7 @@ export function nextMemberStep(group: Group): MemberStep {
   const paces = new Map(group.progress.map((one) => [one.id, paceOf(one, group.commitIndex)]));
   const isThere = (id: ReplicaId) => id === self || paces.get(id) === "current";
   if (2 * voters.filter(isThere).length <= voters.length) return { kind: "wait" };
-  // Nobody gives up a vote for nothing while another node is about to get one.
+  // Do not shrink the quorum while another node is about to become a voter.
   const isOneComing = staying.some(({ newest, voter, pace }) =>
     newest !== voter && pace === "behind"
   );
@@ -109,13 +112,16 @@ export function nextMemberStep(group: Group): MemberStep {
   }
   const movesVotes = before.map(nodeOf).sort().join() !== voters.map(nodeOf).sort().join();
   if (voters.includes(self)) return { kind: "change", steps, movesVotes };
-  // The leader goes last: first another one has to lead, which needs a vote for that.
+  // The leader is demoted last. Its successor must become a voter first.
   const heirs = voters.filter((id) => before.includes(id) && isThere(id));
   if (heirs.length > 0) return { kind: "handOver", heirs };
   return { kind: "change", steps: changesOf(group, seats, [...voters, self]), movesVotes };
 }
 
-/** Whether all committed entries that a follower lacks are on their way to it: the limits on those keep them few. */
+/**
+ * Whether all committed entries that a follower lacks are in flight to it. The in-flight limits
+ * bound that lag.
+ */
 export function keepsUp({ state, nextIndex }: ProgressStatus, commitIndex: number): boolean {
   return state === "replicate" && nextIndex > commitIndex;
 }
@@ -136,7 +142,7 @@ function stays(nodes: readonly ListedNode[] | undefined, node: NodeId): boolean 
   return nodes?.some(({ id, change }) => id === node && change !== "leaving") ?? true;
 }
 
-/** Takes in a new replica that asks, in place of earlier ones that never got the vote of their node. */
+/** Admits a joining replica as a learner, replacing earlier learners of its node. */
 function admission({ configuration, list, asking }: Group): ConfigChangeStep[] {
   const known = members(configuration);
   for (const replica of asking) {
@@ -153,7 +159,7 @@ function removal(node: ReplicaId): ConfigChangeStep {
   return { kind: "remove", node };
 }
 
-/** What each node has in the group, in the order of their numbers. */
+/** The seats of all nodes, in ID order. */
 function seatsOf({ id: self, configuration, progress, commitIndex }: Group): Seat[] {
   const byNode = Map.groupBy(members(configuration), nodeOf);
   const seats = Array.from(byNode, ([node, replicas]): Seat => {
@@ -171,7 +177,7 @@ function paceOf(progress: ProgressStatus, commitIndex: number): Pace {
   return keepsUp(progress, commitIndex) ? "current" : "behind";
 }
 
-/** The steps to a group in which these replicas vote. */
+/** The steps to a configuration with these voters. */
 function changesOf(
   { configuration, list }: Group,
   seats: readonly Seat[],
@@ -192,7 +198,7 @@ function changesOf(
   return steps;
 }
 
-/** How far the shard has come with the list, where there is nothing to change at the moment. */
+/** The shard's status relative to the list, when there is nothing to change right now. */
 function progressOf({ list }: Group, seats: readonly Seat[], chosen: readonly Seat[]): MemberStep {
   const isWhole = chosen.every(({ newest, voter }) => newest === voter);
   if (list === undefined) return { kind: "inLine", isFinal: isWhole };

@@ -11,7 +11,7 @@ import type { RaftTimings, ShardLimits } from "../common/config.ts";
 /** Bytes of committed entries in one ready: a few milliseconds of applying. */
 const APPLY_BYTES_MAX = 256 << 10;
 
-/** Makes a core that goes on from what is on disk. */
+/** Creates a Raft core from the state on disk. */
 export function openRaft(
   store: ShardStore,
   { electionTicks, heartbeatTicks }: RaftTimings,
@@ -33,7 +33,7 @@ export function openRaft(
     inflightBytesMax: limits.inflightBytesMax,
     uncommittedBytesMax: limits.uncommittedBytesMax,
     committedBytesMax: APPLY_BYTES_MAX,
-    // Followers are in no hurry to apply: while there is traffic, the next append tells them.
+    // Followers need not apply promptly. Under load, the next append carries the commit index.
     commitNews: "tick",
     learnersBeginWith: "snapshot",
     random,

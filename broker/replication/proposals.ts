@@ -1,6 +1,5 @@
 /**
- * Keeps the commands that this node has proposed until they are applied: those that are not in the log yet, and those
- * that are.
+ * Tracks this node's proposals until they are applied, both before and after they enter the log.
  *
  * @module
  */
@@ -22,7 +21,7 @@ interface Pending {
   done: OutcomeCallback;
 }
 
-/** Bytes that are proposed in one go: as much as goes into one message to a follower. */
+/** The size of a proposal batch: one message to a follower. */
 const PROPOSE_BYTES_MAX = 1 << 20;
 
 const nobody: OutcomeCallback = () => {};
@@ -37,28 +36,28 @@ export class Proposals {
   #isCongested = false;
   #roomWaiters: (() => void)[] = [];
 
-  /** Whether none waits for the next turn. */
+  /** Whether no proposal is waiting to enter the log. */
   get isEmpty(): boolean {
     return this.#waiting.length === 0;
   }
 
-  /** Whether so much is uncommitted that Raft takes no more for the moment. */
+  /** Whether Raft is rejecting proposals because too much is uncommitted. */
   get isCongested(): boolean {
     return this.#isCongested;
   }
 
-  /** Whether so much waits that more must be refused. */
+  /** Whether the backlog is so large that new proposals must be rejected. */
   get isFull(): boolean {
     return this.#waitingBytes > WAITING_BYTES_MAX.proposals;
   }
 
-  /** Resolves when Raft takes proposals again. */
+  /** Resolves when Raft accepts proposals again. */
   room(): Promise<void> {
     if (!this.#isCongested) return Promise.resolve();
     return new Promise((resolve) => this.#roomWaiters.push(resolve));
   }
 
-  /** Lets those go on that wait for room, if there is some, or if it will not matter any more. */
+  /** Resolves the `room()` promises, if the congestion has cleared or the shard is closing. */
   tellRoom(isClosing = false): void {
     if (this.#isCongested && !isClosing) return;
     for (const resolve of this.#roomWaiters.splice(0)) resolve();
@@ -69,12 +68,12 @@ export class Proposals {
     this.#waitingBytes += command.length;
   }
 
-  /** A new turn begins: Raft may take more. */
+  /** Clears the congestion flag, so that this turn tries Raft again. */
   beginTurn(): void {
     this.#isCongested = false;
   }
 
-  /** Gives Raft all that waits, as far as it takes it, stamped with the time. */
+  /** Timestamps the waiting commands, and proposes as many as Raft accepts. */
   proposeTo(raft: Raft, nowMs: number): void {
     let next = 0;
     while (next < this.#waiting.length && !this.#isCongested) {
@@ -86,7 +85,7 @@ export class Proposals {
         this.#notePending(batch, result.firstIndex, result.term);
         next = end;
       } else if (result.reason === "overloaded") {
-        // That passes: the proposals wait, and so do their senders.
+        // This is transient, so keep the proposals and apply backpressure.
         this.#isCongested = true;
       } else {
         const isMoving = result.reason === "transferring";
@@ -96,20 +95,21 @@ export class Proposals {
     if (next > 0) this.#waiting = this.#waiting.slice(next);
   }
 
-  /** An entry was applied: tells its proposer, if that was this node. */
+  /** Notifies the proposer of an applied entry, if this node proposed it. */
   applied(index: number, term: number, reply: Reply): void {
     const pending = this.#pending.get(index);
     if (pending === undefined) return;
     this.#pending.delete(index);
     const { done } = pending;
-    // Former tables of the map still refer to `pending`, and would keep the client's frame: `docs/design/process.md`.
+    // The map's old backing tables still reference `pending`, and would retain the client's frame:
+    // `docs/design/process.md`.
     pending.done = nobody;
     done(
       pending.term === term ? { kind: "applied", reply, index, term } : { kind: "leadershipLost" },
     );
   }
 
-  /** This node leads no longer: nobody will hear what becomes of the proposals. */
+  /** Fails all proposals, after a loss of leadership. */
   failAll(leader: NodeId): void {
     const pending = [...this.#pending.values()];
     this.#pending.clear();
@@ -117,7 +117,7 @@ export class Proposals {
     this.#refuseWaiting(leader);
   }
 
-  /** Where a batch ends that begins at proposal `start`: it has at least one. */
+  /** The end of the batch that begins at `start`. A batch has at least one proposal. */
   #endOfBatch(start: number): number {
     let bytes = 0;
     let end = start;
@@ -135,7 +135,7 @@ export class Proposals {
     }
   }
 
-  /** Refuses the proposals from `start` on, none of which is in the log. */
+  /** Rejects the proposals from `start` on, none of which is in the log. */
   #refuseWaiting(leader: NodeId, start = 0): void {
     const refused = this.#waiting.splice(start);
     for (const { command } of refused) this.#waitingBytes -= command.length;

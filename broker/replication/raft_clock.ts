@@ -1,9 +1,9 @@
 /**
  * The clock of one shard's Raft.
  *
- * Most of its ticks only have to be counted. These are left out, so that a node need not wake up for them: Raft counts
- * them with the next tick, or as soon as something happens. And the clock stands still while the shard rests, which it
- * may do when nobody has asked it for anything for a while.
+ * Most ticks only advance a counter. They are skipped so that the node need not wake up, and Raft
+ * catches up at the next tick or event. The clock stops while the shard is quiesced, which it may
+ * be after a period without requests.
  *
  * @module
  */
@@ -13,19 +13,19 @@ import type { RaftTimings } from "../common/config.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { hasFeature } from "../../queue/mod.ts";
 
-/** Timers may end so much too early. */
+/** Timers may fire this much early. */
 const EARLY_MS = 1;
 
-/** Tells Raft how much time has passed. */
+/** Converts elapsed time into Raft ticks. */
 export class RaftClock {
-  /** Ticks since somebody asked for something. */
+  /** Ticks since the last request. */
   idleTicks: number;
   readonly #raft: Raft;
   readonly #timings: RaftTimings;
   readonly #host: ShardHost;
   /** The number of the last tick that Raft has counted. */
   #countedTick = 0;
-  /** How many ticks after that may be left out. */
+  /** How many ticks after that may be skipped. */
   #quietTicks = 0;
 
   constructor(
@@ -36,23 +36,25 @@ export class RaftClock {
     this.#raft = raft;
     this.#timings = timings;
     this.#host = host;
-    // Nobody has asked for anything yet.
+    // A shard starts out idle.
     this.idleTicks = timings.restTicks;
   }
 
-  /** A tick, or the first one after some were left out. */
+  /** Runs a tick, including any skipped before it. */
   tick(): void {
     const hasMore = this.#raft.hasReady();
     const tick = this.#tickNow;
-    // Late ones do not count: this process may have been asleep.
+    // Overdue ticks do not count, because the process may have been paused.
     this.#pass(Math.min(tick - this.#countedTick, this.#quietTicks + 1));
     this.#countedTick = tick;
-    // So that a process that was asleep hears what came meanwhile before it misses the leader.
+    // The cap lets a paused process read its pending messages before its election timeout fires.
     const quietTicksMax = hasMore ? 0 : Math.floor(this.#timings.electionTicks / 2);
     this.#quietTicks = Math.min(this.#raft.quietTicks, quietTicksMax);
   }
 
-  /** Lets Raft count the ticks that were left out by now, as it measures from what happens next. */
+  /**
+   * Applies the ticks skipped so far. Call before an event, because Raft measures timeouts from it.
+   */
   catchUp(): void {
     if (this.#quietTicks === 0) return;
     const ticks = Math.min(this.#tickNow - this.#countedTick, this.#quietTicks);
@@ -60,7 +62,7 @@ export class RaftClock {
     this.#pass(ticks);
   }
 
-  /** How long it is until the next tick that does something, in milliseconds. */
+  /** The time until the next tick that has an effect. */
   get quietMs(): number {
     if (this.#raft.isResting) return this.#raft.hasReady() ? 0 : Infinity;
     if (this.#quietTicks === 0) return 0;
@@ -77,7 +79,7 @@ export class RaftClock {
     this.#raft.tick(mayRest, ticks);
   }
 
-  /** The number of the tick that it is time for. */
+  /** The number of the current tick. */
   get #tickNow(): number {
     return Math.floor((this.#host.clock.monotonic() + EARLY_MS) / this.#timings.tickMs);
   }

@@ -1,6 +1,6 @@
 /**
- * Replicas of one node that take each other's place. A node has one replica of each shard; while the vote of a lost one
- * waits for its successor, the group counts both.
+ * Replacement of a node's lost replica. A node has one replica per shard, but the configuration
+ * contains both until the successor takes over the vote.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { type Configuration, isJoint, members } from "../../raft/mod.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 
-/** This replica was replaced by a later one of its node, and is here again: the disk was rolled back. */
+/** A replica that had been replaced is running again, so the disk was rolled back. */
 export class StaleReplicaError extends Error {
   override readonly name = "StaleReplicaError";
 
@@ -17,20 +17,24 @@ export class StaleReplicaError extends Error {
   }
 }
 
-/** The replica that has taken the place of another one, on the same node; 0 if there is none. */
+/** The newer replica that has replaced this one on the same node; 0 if there is none. */
 export function laterReplica(configuration: Configuration, replica: ReplicaId): ReplicaId {
   return Math.max(0, ...othersOf(configuration, replica).filter((id) => id > replica));
 }
 
 /**
- * Whether a replica has its place in the group for good. It need not have a vote: of an even number of nodes one has
- * none. But as long as the group counts an earlier replica of the node, this one is to get the vote of that.
+ * Whether a replica has finished joining. It need not be a voter, since an even-sized cluster has a
+ * non-voter. But while an earlier replica of its node is in the configuration, it has yet to take
+ * over that vote.
  */
 export function isSettled(configuration: Configuration, replica: ReplicaId): boolean {
   return !isJoint(configuration) && isSole(configuration, replica);
 }
 
-/** Whether a group counts a replica, and no earlier one of its node, which would be missed whenever another node fails. */
+/**
+ * Whether a replica is its node's only one in the configuration. A lost predecessor would reduce
+ * fault tolerance.
+ */
 export function isSole(configuration: Configuration, replica: ReplicaId): boolean {
   return members(configuration).includes(replica) && othersOf(configuration, replica).length === 0;
 }

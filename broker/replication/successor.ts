@@ -1,5 +1,5 @@
 /**
- * Whom a leader hands its shard to.
+ * Chooses the target of a leadership transfer.
  *
  * @module
  */
@@ -10,10 +10,10 @@ import { keepsUp } from "./member_plan.ts";
 import { nodeOf, type ReplicaId } from "../common/replica_id.ts";
 
 /**
- * Finds the follower that has most of the log. Until it has taken over, or its time for that has passed, nothing is
- * proposed: so one that does not keep up is no choice. One that is drained, or leaves, is the last choice.
+ * Picks the follower with the longest log. Proposals pause until the transfer completes or times
+ * out, so lagging followers are excluded. Drained and leaving nodes are the last resort.
  *
- * @param list The nodes, where there is a list.
+ * @param list The member list, if there is one.
  */
 export function successorOf(
   { id: self, progress, commitIndex }: RaftStatus,
@@ -30,7 +30,7 @@ export function successorOf(
   return best?.id;
 }
 
-/** Whether a node may lead shards: it neither leaves nor is drained. */
+/** Whether a node may lead shards: it is neither leaving nor drained. */
 export function mayLead(list: MemberList | undefined, node: NodeId): boolean {
   const listed = list?.nodes.find(({ id }) => id === node);
   return listed === undefined

@@ -1,9 +1,10 @@
 /**
- * Remembers the terms that replicas of other nodes have known, to notice when one restarts with an earlier term. Then
- * its disk was rolled back, say to an old backup, and it may have forgotten a vote.
+ * Tracks the terms of other nodes' replicas, to detect one that restarts with an earlier term. Its
+ * disk was then rolled back, for example to an old backup, and it may have forgotten a vote.
  *
- * The terms are only in memory: if all nodes restart at the same time, nobody notices. A roll-back within a term is
- * noticed by the leader of that term, which knows what the replica had acknowledged.
+ * The terms are kept only in memory, so a rollback goes undetected if all nodes restart at once. A
+ * rollback within a term is detected by that term's leader, which knows what the replica had
+ * acknowledged.
  *
  * @module
  */
@@ -13,9 +14,9 @@ import type { ReplicaTerm } from "../../wire/mod.ts";
 import type { ReplicaId } from "../common/replica_id.ts";
 
 /**
- * Messages that prove that their sender has their term on disk: answers that waited for a sync, and those of leaders,
- * which lead only once their own vote is durable. Other messages, such as the request for a vote, go out before the
- * sync. A replica that crashes then may forget the term, as it has promised nothing in it.
+ * Messages that prove that the sender's term is durable: responses that waited for a sync, and
+ * messages from a leader, whose own vote is durable. Others, such as vote requests, are sent before
+ * the sync. A replica that crashes then may forget the term, because it has promised nothing in it.
  */
 const PROOFS: ReadonlySet<Message["kind"]> = new Set([
   "voteResponse",
@@ -26,11 +27,10 @@ const PROOFS: ReadonlySet<Message["kind"]> = new Set([
   "timeoutNow",
 ]);
 
-/** The highest term that each replica of one shard has proved to know. */
+/** The highest durable term seen from each replica of one shard. */
 export class TermMemory {
   readonly #terms = new Map<ReplicaId, number>();
 
-  /** A replica has sent a message. */
   heard({ kind, from, term }: Message): void {
     if (!PROOFS.has(kind)) return;
     if (term > (this.#terms.get(from) ?? 0)) this.#terms.set(from, term);
