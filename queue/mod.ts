@@ -1,5 +1,5 @@
 /**
- * The queue machine: the state of one shard, and what each command does to it.
+ * The queue state machine: the state of one shard, and the effect of each command on it.
  *
  * ```ts
  * import { assertEquals } from "@std/assert";
@@ -14,18 +14,19 @@
  *
  * ## The main ideas
  *
- * **A machine is a function of its log.** Every replica of a shard applies the same commands in the same
- * order, and so has the same state. Nothing here has I/O, a clock, chance or `async`: time is the timestamp
- * of the command.
+ * **A machine is a function of its log.** Every replica of a shard applies the same commands in the
+ * same order, and so has the same state. This code has no I/O, clock, randomness or `async`: the
+ * current time is the command's timestamp.
  *
- * **A command** (`command_table.ts`) changes the tables of the shard (`shard_tables.ts`) in four steps: what is
- * due by its time happens; the command itself is carried out, or refused; ready messages of the partitions
- * that it touched are delivered to consumers with credit; and the caller gets a reply (`replies.ts`), and the
- * effects that the leader carries out (`effects.ts`), above all the deliveries.
+ * **A command** (`command_table.ts`) changes the shard's tables (`shard_tables.ts`) in four steps.
+ * Deadlines up to its timestamp are processed. The command is executed or rejected. Ready messages
+ * of the partitions that it touched are delivered to consumers with credit. The caller gets a
+ * response (`replies.ts`) and the effects for the leader to perform (`effects.ts`), mainly
+ * deliveries.
  *
- * **A message** is published to a partition, gets the next offset there, and waits. A consumer gets it with a
- * lease. An ack ends it. Otherwise it is ready again, at once or after a back-off, until it
- * goes to the dead-letter queue:
+ * **A message** is published to a partition, gets the next offset there, and waits. A consumer
+ * leases it, and an ack ends it. Otherwise it is retried, immediately or after a backoff, until it
+ * is dead-lettered:
  *
  * ```text
  *   publish ──▶ ready ──── deliver ────▶ leased ── ack ──▶ ended (or kept for a while, by a history)
@@ -33,40 +34,45 @@
  *      └▶ delayed┘ └── nack, lease over ──┘ └── too many failures, reject ──▶ outbox ──▶ dead-letter queue
  * ```
  *
- * The machine never has the body of a message: it knows which entry of the log holds it. So it also says
- * which entries are still needed (`live_entries.ts`).
+ * The machine never stores message bodies, only the index of the log entry that holds each. It
+ * therefore also reports which entries are still needed (`live_entries.ts`).
  *
- * **Memory is for exceptions.** A message that was published and never delivered takes none of its own, only
- * its batch has a row. Most tables are typed arrays, so that a million messages are not a million objects.
+ * **The common case uses no memory.** A message that was published and never delivered has no state
+ * of its own, only a row for its batch. Most tables are typed arrays, so a million messages are not
+ * a million objects.
  *
- * **A snapshot shares what it can.** Taking hold of the state takes microseconds, however much waits: large
- * tables are in chunks that never change, or are copied before they do. The parts of the snapshot are made of
- * these afterwards, while the machine goes on. The same state gives the same bytes on every replica.
+ * **Snapshots are copy-on-write.** Capturing the state takes microseconds, whatever the backlog:
+ * large tables consist of chunks that are immutable, or copied before a write. The snapshot parts
+ * are generated from these later, while the machine keeps running. The same state produces the same
+ * bytes on every replica.
  *
  * ## Where to read
  *
  * 1. `machine.ts` and `shard_tables.ts`: applying a command; the tables.
- * 2. `partition.ts`: the life of a message. `partition_commands.ts` calls it for clients.
- * 3. What a partition has: `messages.ts` says what each message does, and `message_table.ts` keeps it. Each state
- *    has a list: `fresh_messages.ts`, `ready_lines.ts`, `delayed_messages.ts`, `lease_table.ts`. `dispatcher.ts` and
- *    `consumer.ts` say whose turn it is, `outcomes.ts` and `backoff.ts` what becomes of a message that was delivered.
- * 4. Small tables under these: `message_ranges.ts` with `batch_index.ts` (where messages are in the log),
- *    `expiry_index.ts` and `held_bytes.ts`, all made of `range_index.ts`; `offset_set.ts`, `pages.ts`,
- *    `rank_heap.ts`, `slot_index.ts`, `step_codec.ts`.
- * 5. Clients: `session_table.ts`, `session_commands.ts`; `producer_window.ts` and `publisher_table.ts`, which
- *    store a repeated publish once; `deadline_heap.ts` and `deadline_watch.ts`: what time brings.
+ * 2. `partition.ts`: the lifecycle of a message. `partition_commands.ts` calls it for clients.
+ * 3. The parts of a partition: `messages.ts` manages message states, and `message_table.ts` stores
+ *    them. Each state has a list: `fresh_messages.ts`, `ready_lines.ts`, `delayed_messages.ts`,
+ *    `lease_table.ts`. `dispatcher.ts` and `consumer.ts` choose the consumer; `outcomes.ts` and
+ *    `backoff.ts` handle the result of a delivery.
+ * 4. The underlying data structures: `message_ranges.ts` with `batch_index.ts` (log locations),
+ *    `expiry_index.ts` and `held_bytes.ts`, all built on `range_index.ts`; `offset_set.ts`,
+ *    `pages.ts`, `rank_heap.ts`, `slot_index.ts`, `step_codec.ts`.
+ * 5. Clients: `session_table.ts`, `session_commands.ts`; `producer_window.ts` and
+ *    `publisher_table.ts`, which make publishes idempotent; `deadline_heap.ts` and
+ *    `deadline_watch.ts` for deadlines.
  * 6. Queues: `queue_info.ts`, `catalog.ts`, `growing_queues.ts`, `settings.ts`; the number of shards:
  *    `shard_numbers.ts`.
  *    The nodes of the cluster: `member_table.ts`.
  * 7. Users: `access.ts`, `access_commands.ts`.
- * 8. As you need them: turns of keys (`keyed_messages.ts`, `key_*.ts`), messages between queues
- *    (`outbox.ts`, `transfer_marks.ts`), redrives and schedules (`redrive*.ts`, `schedule*.ts`), histories (`history.ts`,
- *    `happenings.ts`), unique messages (`unique_messages.ts`), dates (`calendar.ts`), upgrades
- *    (`feature_level.ts`), snapshots (`machine_snapshot.ts`, `*_capture.ts`, `*_restorer.ts`), and what people
- *    and tools see (`partition_view.ts`).
+ * 8. As needed: per-key ordering and limits (`keyed_messages.ts`, `key_*.ts`), transfers between
+ *    queues (`outbox.ts`, `transfer_marks.ts`), redrives and schedules (`redrive*.ts`,
+ *    `schedule*.ts`), history (`history.ts`, `happenings.ts`), deduplication
+ *    (`unique_messages.ts`), the wall clock (`calendar.ts`), upgrades (`feature_level.ts`),
+ *    snapshots (`machine_snapshot.ts`, `*_capture.ts`, `*_restorer.ts`), and inspection
+ *    (`partition_view.ts`).
  *
- * `model.ts` and the other files with a leading `_` are the machine once more, written as simply as can be.
- * The tests compare the two.
+ * `_model/` has a reference model of the machine, written as simply as possible. The tests compare
+ * the two.
  *
  * @module
  */

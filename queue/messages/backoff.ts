@@ -1,23 +1,22 @@
 /**
- * How long a message waits after a failure before it is delivered again.
+ * Exponential backoff with jitter for redeliveries.
  *
- * The wait grows with each failure, up to a limit. It is spread a little, so that messages that
- * failed together do not all come back together. A hash of the message and the failure spreads it,
- * so that every replica gets the same.
+ * The delay grows with each failure, up to a limit. Jitter keeps messages that failed together from
+ * being retried together. It is derived from a hash of the message and the failure count, so every
+ * replica computes the same delay.
  *
  * @module
  */
 
 import type { QueueSettings } from "../format/settings.ts";
 
-/** The settings that matter here. */
 export type BackoffSettings = Pick<
   QueueSettings,
   "backoffFirstMs" | "backoffMaxMs" | "backoffFactor" | "backoffJitterPercent"
 >;
 
 /**
- * How long a message waits; 0 for not at all.
+ * The delay before a message is redelivered; 0 for none.
  *
  * @example
  * ```ts
@@ -44,12 +43,12 @@ export function backoffMs(
       waitMs = Math.min(backoffMaxMs, waitMs * backoffFactor);
     }
   }
-  // From -1 up to, and without, 1.
+  // In [-1, 1).
   const spread = hash(partitionId, offset, failures) / 2 ** 31 - 1;
   return Math.round(waitMs * (1 + backoffJitterPercent / 100 * spread));
 }
 
-/** Every bit of the three numbers counts. */
+/** Mixes all bits of the three numbers. */
 function hash(partitionId: number, offset: number, failures: number): number {
   let word = mix(partitionId ^ 0x9e37_79b9);
   word = mix(word ^ offset);

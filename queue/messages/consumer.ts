@@ -1,9 +1,9 @@
 /**
- * The consumers of a partition, and the ring in which those with credit wait for their turn.
+ * The consumers of a partition, and the round-robin ring of those with credit.
  *
- * Round robin is strict, message by message: the consumer at the head of the ring gets one message
- * and goes to the tail, or leaves the ring when its credit is used up. A consumer that gets credit
- * joins at the tail. So a dispatch never looks at a consumer that can take nothing.
+ * Round-robin is strict, per message: the consumer at the head of the ring gets one message and
+ * moves to the tail, or leaves the ring when it runs out of credit. A consumer that gains credit
+ * joins at the tail. A dispatch therefore never visits a consumer without credit.
  *
  * @module
  */
@@ -23,49 +23,45 @@ export class SlotList {
   last = NO_SLOT;
 }
 
-/** The leases of a partition that last equally long, in the order of their deadlines. */
+/** A partition's leases of one duration, sorted by deadline. */
 export interface LeaseLane {
   readonly leaseMs: number;
   readonly leases: SlotList;
-  /** How many consumers have leases that last this long. */
+  /** The number of consumers that use this duration. */
   consumers: number;
 }
 
-/** A consumer, attached to one partition. The files of this folder change its fields. */
+/** A consumer attached to one partition. The files of this folder change its fields. */
 export class Consumer {
   readonly sessionId: number;
   readonly consumerId: number;
   readonly partitionId: number;
   prefetch: number;
-  /** Leases it holds. */
+  /** The number of leases that it holds. */
   held = 0;
-  /**
-   * A message that may have ended its last consumers (see `outcomes.ts`): this one gets nothing
-   * else beside it.
-   */
+  /** The offset of its poison candidate (see `outcomes.ts`). It gets no other message meanwhile. */
   suspect = NO_SUSPECT;
-  /** The suspect was not delivered yet: first the consumer has to settle all else. */
+  /** The poison candidate is not delivered yet: the consumer must first settle everything else. */
   suspectWaits = false;
-  /** The client wants to be told once when nothing is ready. */
+  /** Notify the client once when no message is ready. */
   draining = false;
   /** The client has attached it since the session last lost its connection. */
   attached = true;
-  /** It gets messages: both it and its session are attached. */
+  /** It gets deliveries: both it and its session are attached. */
   receiving = false;
 
-  /** How long its leases last, 0 where that is as the queue says. */
+  /** Its lease duration; 0 uses the queue's setting. */
   leaseMs = 0;
-  /** The lane of its leases. */
   lane: LeaseLane | undefined = undefined;
-  /** Its leases, in the order in which it got them. */
+  /** Its leases, in the order granted. */
   readonly leases = new SlotList();
 
-  /** Its neighbours in the ring. A lone member has none either, hence `inRing`. */
+  /** Its neighbors in the ring. A sole member has none either, hence `inRing`. */
   ringPrevious: Consumer | undefined = undefined;
   ringNext: Consumer | undefined = undefined;
   inRing = false;
 
-  /** Its number among the consumers of its partition, while a snapshot is taken. */
+  /** Its index among the partition's consumers, set during a capture. */
   place = 0;
 
   constructor(sessionId: number, consumerId: number, partitionId: number, prefetch: number) {
@@ -75,29 +71,28 @@ export class Consumer {
     this.prefetch = prefetch;
   }
 
-  /** Whether it can take a message. */
   get hasCredit(): boolean {
     return this.receiving && this.held < this.prefetch && this.suspect === NO_SUSPECT;
   }
 }
 
-/** The consumers of a partition that have credit, in the order of their turns. */
+/** The consumers of a partition that have credit, in round-robin order. */
 export class ReadyRing {
   #head: Consumer | undefined;
   #tail: Consumer | undefined;
 
-  /** Whose turn it is, `undefined` where nobody has credit. */
+  /** The next consumer; `undefined` if none has credit. */
   get head(): Consumer | undefined {
     return this.#head;
   }
 
-  /** The next in turn that holds nothing, or else the next of all. The ring must not be empty. */
+  /** The first consumer without leases, or else the head. The ring must not be empty. */
   get idlest(): Consumer {
     for (const consumer of this) if (consumer.held === 0) return consumer;
     return this.#head!;
   }
 
-  /** Puts a consumer at the tail. */
+  /** Adds a consumer at the tail. */
   join(consumer: Consumer): void {
     invariant(!consumer.inRing, "A consumer is in the ring once");
     consumer.inRing = true;
@@ -108,7 +103,6 @@ export class ReadyRing {
     this.#tail = consumer;
   }
 
-  /** Takes a consumer out, wherever it is. */
   leave(consumer: Consumer): void {
     invariant(consumer.inRing, "Only a member leaves the ring");
     const { ringPrevious, ringNext } = consumer;
@@ -129,13 +123,13 @@ export class ReadyRing {
     this.join(head);
   }
 
-  /** Goes over the members in the order of their turns. The ring must not change meanwhile. */
+  /** Iterates in round-robin order. The ring must not change meanwhile. */
   *[Symbol.iterator](): IterableIterator<Consumer> {
     for (let at = this.#head; at !== undefined; at = at.ringNext) yield at;
   }
 }
 
-// Shared, as there may be very many partitions without a consumer.
+// Shared, because many partitions may have no consumer.
 const NO_CONSUMERS: readonly ConsumerSnapshot[] = [];
 
 /** All consumers of one partition. */
@@ -143,22 +137,22 @@ export class PartitionConsumers {
   #all: Set<Consumer> = NO_SET;
   /** The consumers with credit. */
   readonly ring = new ReadyRing();
-  /** How many want to be told when nothing is ready. */
+  /** The number of consumers with `draining` set. */
   #drainingCount = 0;
 
-  /** All consumers, in the order in which they first attached. */
+  /** All consumers, in order of first attachment. */
   get all(): ReadonlySet<Consumer> {
     return this.#all;
   }
 
-  /** Adds a consumer, which has no turn yet. */
+  /** Adds a consumer, but not to the ring. */
   add(consumer: Consumer): void {
     invariant(!this.#all.has(consumer), "A consumer is attached once");
     if (this.#all === NO_SET) this.#all = new Set();
     this.#all.add(consumer);
   }
 
-  /** Takes a consumer out. Whoever calls this sees to its leases. */
+  /** Removes a consumer. The caller must release its leases. */
   remove(consumer: Consumer): void {
     const wasAttached = this.#all.delete(consumer);
     invariant(wasAttached, "Only an attached consumer is detached");
@@ -168,21 +162,21 @@ export class PartitionConsumers {
     this.refresh(consumer);
   }
 
-  /** Puts a consumer into the ring or takes it out, after its credit may have changed. */
+  /** Updates a consumer's membership in the ring after its credit may have changed. */
   refresh(consumer: Consumer): void {
     if (consumer.hasCredit === consumer.inRing) return;
     if (consumer.inRing) this.ring.leave(consumer);
     else this.ring.join(consumer);
   }
 
-  /** Notes whether a client wants to be told when nothing is ready. */
+  /** Sets whether the client is notified when no message is ready. */
   setDraining(consumer: Consumer, draining: boolean): void {
     if (consumer.draining === draining) return;
     consumer.draining = draining;
     this.#drainingCount += draining ? 1 : -1;
   }
 
-  /** Tells the clients that want it that nothing is ready. */
+  /** Notifies draining consumers that no message is ready. */
   reportDrained(effects: EffectBuffer): void {
     if (this.#drainingCount === 0) return;
     for (const consumer of this.#all) {
@@ -194,8 +188,8 @@ export class PartitionConsumers {
   }
 
   /**
-   * Copies the consumers, and gives each its `place`. `ring` has the places of those with credit,
-   * in the order of their turns.
+   * Copies the consumers, and sets the `place` of each. `ring` has the places of those with credit,
+   * in round-robin order.
    */
   capture(): { consumers: readonly ConsumerSnapshot[]; ring: Uint32Array } {
     const consumers = this.#all.size === 0 ? NO_CONSUMERS : Array.from(this.#all, snapshotOf);
@@ -205,7 +199,6 @@ export class PartitionConsumers {
     return { consumers, ring };
   }
 
-  /** Checks the ring and the counts. */
   checkInvariants(): void {
     let draining = 0;
     let inRing = 0;

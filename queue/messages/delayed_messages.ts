@@ -1,8 +1,9 @@
 /**
- * The delayed messages of a partition, by when they are due.
+ * The delayed messages of a partition, ordered by due time.
  *
- * A message that ceases to be delayed stays in the heap until it comes up there: an entry counts only if the
- * table still has that time for it. One that is delayed again until the same time is there twice, and counts once.
+ * Deletion from the heap is lazy: an entry is valid only if the table still has that due time for
+ * the message. A message that is delayed again until the same time has two entries, and counts
+ * once.
  *
  * @module
  */
@@ -12,21 +13,19 @@ import type { MessageTable } from "./message_table.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 
-/** The heap may always keep this many messages that are not delayed any more. */
+/** The number of stale entries that the heap may always keep. */
 const STALE_MIN = 4_096;
 
-/** What is captured of the delayed messages. */
 export interface DelayedState {
   readonly heap: RankHeap;
   readonly dated: OffsetSet;
 }
 
-/** The messages of one partition that wait for a time. */
 export class DelayedMessages {
   readonly #table: MessageTable;
   #heap = new RankHeap();
   #size = 0;
-  /** Those that wait for a date. They move when the calendar is set. */
+  /** The messages with a delivery date. They shift when the wall clock is adjusted. */
   readonly dated = new OffsetSet();
 
   constructor(table: MessageTable) {
@@ -37,40 +36,39 @@ export class DelayedMessages {
     return this.#size;
   }
 
-  /** When the first message is due, `Infinity` where there is none. */
+  /** The earliest due time; `Infinity` if there is none. */
   get firstDueMs(): number {
     const heap = this.#heap;
     while (heap.size > 0 && this.#table.dueMsOf(heap.firstId) !== heap.firstRank) heap.pop();
     return heap.size === 0 ? Infinity : heap.firstRank;
   }
 
-  /** The message that is due first, if it is due by now. */
+  /** The first due message, if any. */
   due(nowMs: number): number | undefined {
     return this.firstDueMs <= nowMs ? this.#heap.firstId : undefined;
   }
 
-  /** Adds a message that the table has as delayed. */
+  /** Adds a message that the table already marks as delayed. */
   add(offset: number, dueMs: number): void {
     this.#table.setPlace(offset, dueMs);
     this.#heap.push(dueMs, offset);
     this.#size++;
   }
 
-  /** Takes a message out that ceases to be delayed. */
   delete(offset: number): void {
     this.#size--;
     if (this.dated.size > 0 && this.dated.has(offset)) this.dated.delete(offset);
     if (this.#heap.size > 2 * this.#size + STALE_MIN) this.#rebuild();
   }
 
-  /** Moves the messages that wait for a date. Goes over all delayed ones. */
+  /** Shifts the messages that have a delivery date. Scans all delayed messages. */
   moveDates(laterMs: number): boolean {
     if (this.dated.size === 0) return false;
     this.#rebuild((offset) => this.dated.has(offset) ? laterMs : 0);
     return true;
   }
 
-  /** Moves the messages that were never delivered and wait for no date. Goes over all delayed ones. */
+  /** Shifts the never-delivered messages that have no delivery date. Scans all delayed messages. */
   moveFirstDeliveries(laterMs: number): void {
     this.#rebuild((offset) =>
       this.#table.deliveryCountOf(offset) > 0 || this.dated.has(offset) ? 0 : laterMs
@@ -83,7 +81,6 @@ export class DelayedMessages {
     this.dated.clear();
   }
 
-  /** Takes hold of the messages as they are now. */
   capture(): DelayedState {
     return { heap: this.#heap.capture(), dated: this.dated.capture() };
   }
@@ -99,7 +96,7 @@ export class DelayedMessages {
     }
   }
 
-  /** Fills the heap anew. Each message moves by `shiftOf`. */
+  /** Rebuilds the heap, shifting each message by `shiftOf`. */
   #rebuild(shiftOf?: (offset: number) => number): void {
     const table = this.#table;
     const before = this.#heap;
@@ -112,9 +109,9 @@ export class DelayedMessages {
   }
 }
 
-/** Empties a heap of delayed messages, and gives those that still are, in the order in which they are due. */
+/** Empties a heap of delayed messages, and yields the valid ones by due time. */
 export function* inTime(heap: RankHeap, table: MessageTable): Generator<number> {
-  // One that is there twice comes up twice in a row.
+  // Duplicate entries are adjacent.
   for (let last = -1; heap.size > 0; heap.pop()) {
     const { firstId } = heap;
     if (firstId !== last && table.dueMsOf(firstId) === heap.firstRank) yield last = firstId;

@@ -1,6 +1,6 @@
 /**
- * What a command has the shell do, besides its answer: parallel arrays that are used again by every
- * `apply`, so that a delivery costs no object.
+ * The side effects of a command, which the broker performs. Deliveries are parallel arrays that
+ * every `apply` reuses, so a delivery allocates no object.
  *
  * @module
  */
@@ -23,7 +23,7 @@ export interface Deliveries {
   readonly position: readonly number[];
 }
 
-/** Which consumer an effect is about. */
+/** Identifies a consumer. */
 export interface ConsumerRef {
   readonly sessionId: number;
   readonly consumerId: number;
@@ -31,8 +31,8 @@ export interface ConsumerRef {
 }
 
 /**
- * A suspect (see `outcomes.ts`) that a consumer has to wait for until it has settled all else. The shell has
- * nothing to do: the tests see by this that the message had its turn.
+ * A poison candidate (see `outcomes.ts`) that is reserved for a consumer until it has settled
+ * everything else. The broker ignores this effect; tests use it to check the dispatch order.
  */
 export interface ReservedEffect extends ConsumerRef {
   readonly offset: number;
@@ -40,38 +40,44 @@ export interface ReservedEffect extends ConsumerRef {
   readonly after: number;
 }
 
-/** All clients of a user, or, without one, those that had not to log in as the cluster was open. */
+/**
+ * The clients of a user or, without `user`, those that connected before authentication was
+ * required.
+ */
 export interface LoginsEnded {
   readonly user?: string;
 }
 
 /**
- * What the leader's shell does after an `apply`; followers drop it. An effect may be carried out twice, or
- * never, when a node crashes: everything that matters is in the machine.
+ * What the leader does after an `apply`; followers discard it. After a crash, an effect may be
+ * performed twice or never, so all essential state is in the machine.
  */
 export interface Effects {
   readonly deliveries: Deliveries;
   readonly reserved: readonly ReservedEffect[];
-  /** Consumers that asked to be told when nothing is ready, and nothing is. */
+  /** Draining consumers for which no message is ready. */
   readonly drained: readonly ConsumerRef[];
-  /** Sessions that timed out, or whose producer name another session has taken: tell their clients. */
+  /**
+   * Sessions that timed out, or lost their producer name to another session. Their clients are
+   * notified.
+   */
   readonly sessionsEnded: readonly { readonly sessionId: number }[];
   /**
    * Sessions with a consumer of a partition that has moved to another shard. If their clients attach the consumers
    * again, they are relayed there.
    */
   readonly sessionsMoved: readonly { readonly sessionId: number }[];
-  /** Consumers whose partition was deleted: tell their clients. */
+  /** Consumers whose partition was deleted. Their clients are notified. */
   readonly consumersEnded: readonly ConsumerRef[];
-  /** Consumers of a queue that has more partitions now: tell their clients. */
+  /** Consumers of a queue that gained partitions. Their clients are notified. */
   readonly queuesGrown: readonly ConsumerRef[];
-  /** Partitions that have messages for whoever asks, or have gone: see `Dispatcher.receive`. */
+  /** Partitions that have messages for `Dispatcher.receive`, or were removed. */
   readonly available: readonly number[];
-  /** Clients that may do less than before: every node ends their connections, whoever leads. */
+  /** Clients that lost access. Every node disconnects them, not only the leader. */
   readonly loginsEnded: readonly LoginsEnded[];
 }
 
-/** Arrays that have grown longer than this are not used again. */
+/** Arrays longer than this are not reused. */
 const DELIVERIES_KEPT = 100_000;
 
 class DeliveryBuffer implements Deliveries {
@@ -87,7 +93,7 @@ class DeliveryBuffer implements Deliveries {
 
 /** The effects of one `apply`, valid until the next. */
 export class EffectBuffer implements Effects {
-  /** Whether there are clients for deliveries. Otherwise nobody looks up where the messages are. */
+  /** Whether there are clients to deliver to. If not, log locations are not looked up. */
   hasClients = true;
   deliveries = new DeliveryBuffer();
   readonly reserved: ReservedEffect[] = [];
@@ -99,11 +105,10 @@ export class EffectBuffer implements Effects {
   readonly available: number[] = [];
   readonly loginsEnded: LoginsEnded[] = [];
 
-  /** Forgets the effects of the last `apply`. */
   clear(): void {
     if (this.deliveries.count > DELIVERIES_KEPT) this.deliveries = new DeliveryBuffer();
     this.deliveries.count = 0;
-    // Every command comes through here, and looking at a length costs less than setting it.
+    // Hot path: reading a length is cheaper than setting it.
     if (this.reserved.length > 0) this.reserved.length = 0;
     if (this.drained.length > 0) this.drained.length = 0;
     if (this.sessionsEnded.length > 0) this.sessionsEnded.length = 0;
@@ -114,7 +119,7 @@ export class EffectBuffer implements Effects {
     if (this.loginsEnded.length > 0) this.loginsEnded.length = 0;
   }
 
-  /** Adds a suspect that its consumer does not get yet. */
+  /** Records a reserved poison candidate. */
   reserve({ sessionId, consumerId, partitionId }: Consumer, offset: number): void {
     const after = this.deliveries.count;
     this.reserved.push({ sessionId, consumerId, partitionId, offset, after });

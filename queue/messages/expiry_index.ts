@@ -1,14 +1,13 @@
 /**
- * When the messages of a partition expire: a small row for each range of neighbours that expire
- * at the same time (`range_index.ts`).
+ * The expiry times of a partition's messages: one small row per range of consecutive messages that
+ * expire together (`range_index.ts`).
  *
- * A heap knows which range is next to expire. A range that has expired keeps its row as long as
- * one of its messages is alive: a message that a consumer gives back late still finds its time. The
- * heap only goes forward, so the time and the offset of the last expired range tell which ranges
- * are still to come.
+ * A heap orders the ranges by expiry. An expired range keeps its row while any of its messages is
+ * live, so that a message released late still finds its expiry time. The heap only moves forward,
+ * so the time and offset of the last expired range determine which ranges are pending.
  *
- * With `retroactiveTtl`, a change of the queue's TTL moves the ranges. Those of messages with a TTL
- * of their own are **pinned**: their time is stored negated, which needs no further table.
+ * With `retroactiveTtl`, a change of the queue's TTL shifts the ranges. Ranges of messages with
+ * their own TTL are **pinned**: their time is stored negated, which avoids another table.
  *
  * @module
  */
@@ -22,38 +21,37 @@ import {
 } from "../structures/range_index.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 
-/** The longest range, so that one command does not have to end very many messages. */
+/** The maximum range length, which bounds the messages that one command must end. */
 const RANGE_MAX = 4_096;
 
-/** The heap may always keep this many ranges that are no longer needed. */
+/** The number of stale ranges that the heap may always keep. */
 const STALE_MIN = 4_096;
 
-/** The former and the new value of a duration. */
+/** The old and new values of a duration. */
 export interface SettingChange {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-/** The expiry times of one partition. */
 export class ExpiryIndex {
-  /** The time of each range; 0 where messages do not expire, and negative where it is pinned. */
+  /** The expiry time of each range: 0 for never, and negative if pinned. */
   readonly #ranges = new RangeIndex();
   readonly #heap = new RankHeap();
-  /** The range that expired last: its time, and its first offset. */
+  /** The expiry time and first offset of the last expired range. */
   #passedMs = 0;
   #passedOffset = 0;
 
-  /** How many ranges are noted. */
+  /** The number of ranges. */
   get size(): number {
     return this.#ranges.size;
   }
 
-  /** The range that expired last. */
+  /** The last expired range. */
   get passed(): { readonly expiresAtMs: number; readonly offset: number } {
     return { expiresAtMs: this.#passedMs, offset: this.#passedOffset };
   }
 
-  /** Notes when the messages from an offset on expire, behind all others; 0 for never. */
+  /** Appends the expiry time of the messages from an offset on; 0 for never. */
   append(firstOffset: number, expiresAtMs: number, isPinned = false): void {
     const ranges = this.#ranges;
     const value = isPinned ? -expiresAtMs : expiresAtMs;
@@ -71,8 +69,9 @@ export class ExpiryIndex {
   }
 
   /**
-   * Applies a change of the queue's TTL to all ranges that are not pinned; a TTL of 0 is none. Without a former TTL the
-   * age of a message is unknown, so the new one counts from now. Goes over all ranges.
+   * Applies a change of the queue's TTL to all unpinned ranges; a TTL of 0 is none. Without a
+   * previous TTL, the age of a message is unknown, so the new one counts from now. Scans all
+   * ranges.
    *
    * @param nextAlive Finds the first live message from an offset on; `Infinity` if there is none.
    */
@@ -95,7 +94,7 @@ export class ExpiryIndex {
       } else if (value <= 0) ranges.append(start, value);
       else ranges.append(start, toMs === 0 ? 0 : Math.max(1, value + shiftMs));
     }
-    // A time may now lie before the range that expired last, so every range gets another turn.
+    // A time may now precede the last expired range, so all ranges are queued again.
     this.restorePassed(0, 0);
     this.#awaitAll();
   }
@@ -103,12 +102,12 @@ export class ExpiryIndex {
   /** When the next range expires, `undefined` for never. */
   firstDueMs(): number | undefined {
     const heap = this.#heap;
-    // Ranges below the lowest live message have no row any more.
+    // Ranges below the lowest live message no longer have a row.
     while (heap.size > 0 && heap.firstId < this.#ranges.firstOffset) heap.pop();
     return heap.size === 0 ? undefined : heap.firstRank;
   }
 
-  /** Takes the next range whose time has come out of the heap, if there is one. */
+  /** Pops the next expired range, if any. */
   due(nowMs: number, end: number): NumberRange | undefined {
     const dueMs = this.firstDueMs();
     if (dueMs === undefined || dueMs > nowMs) return undefined;
@@ -121,37 +120,36 @@ export class ExpiryIndex {
     return range;
   }
 
-  /** Forgets the ranges that end at or below an offset. */
+  /** Drops the ranges that end at or below an offset. */
   dropBelow(low: number, end: number): void {
     this.#ranges.dropBelow(low, end);
     if (this.#ranges.size === 0) this.#heap.clear();
     else if (this.#heap.size > this.#heapMax) this.#awaitAll();
   }
 
-  /** Forgets the times of messages that are no longer needed. */
+  /** Drops the times of messages that are no longer needed. */
   dropGaps(isNeeded: (start: number, end: number) => boolean, end: number): void {
     this.#ranges.dropGaps(isNeeded, end, 0);
     this.#awaitAll();
   }
 
-  /** Takes hold of the ranges as they are now. */
   capture(): RangeCapture {
     return this.#ranges.capture();
   }
 
-  /** Takes over from a snapshot which range expired last, before the ranges come. */
+  /** Restores the last expired range. Must be called before `restore`. */
   restorePassed(expiresAtMs: number, offset: number): void {
     this.#passedMs = expiresAtMs;
     this.#passedOffset = offset;
   }
 
-  /** Adds the ranges of a snapshot behind all others. */
+  /** Appends the ranges of a snapshot part. */
   restore(ranges: NumberRanges): void {
     this.#ranges.restore(ranges);
     for (const [at, offset] of ranges.firstOffset.entries()) this.#await(offset, ranges.value[at]!);
   }
 
-  /** Checks the ranges, and that the heap has those that are still to come. */
+  /** Checks the ranges, and that the heap has the pending ones. */
   checkInvariants(): void {
     this.#heap.checkInvariants();
     this.#ranges.checkInvariants();
@@ -165,7 +163,7 @@ export class ExpiryIndex {
     );
   }
 
-  /** How many ranges the heap may have, including those that are no longer needed. */
+  /** The maximum heap size, including stale ranges. */
   get #heapMax(): number {
     return 2 * this.#ranges.size + STALE_MIN;
   }
@@ -184,7 +182,7 @@ export class ExpiryIndex {
     }
   }
 
-  /** Fills the heap anew. */
+  /** Rebuilds the heap. */
   #awaitAll(): void {
     this.#heap.clear();
     for (const [offset, dueMs] of this.#ranges) this.#await(offset, dueMs);

@@ -1,9 +1,9 @@
 /**
- * The fresh messages of a partition: published, never delivered, and without a wish of their own. A counter hands
- * them out in the order of their offsets, so none takes memory.
+ * The **fresh** messages of a partition: never delivered, and without options. A counter hands them
+ * out in offset order, so they use no memory.
  *
- * Messages behind the first fresh one that are not fresh are **passed**: one bit each, by which the counter skips
- * them. Mostly there are none.
+ * Non-fresh messages after the first fresh one are **passed**: one bit each makes the counter skip
+ * them. Usually there are none.
  *
  * @module
  */
@@ -11,11 +11,10 @@
 import { invariant } from "../structures/invariant.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 
-/** The fresh messages of one partition. */
 export class FreshMessages {
   /** The next published message gets this offset. */
   nextOffset = 0;
-  /** The lowest fresh offset, or the next one where nothing is fresh. */
+  /** The lowest fresh offset, or `nextOffset` if there is none. */
   firstOffset = 0;
   readonly passed = new OffsetSet();
 
@@ -23,7 +22,7 @@ export class FreshMessages {
     return this.nextOffset - this.firstOffset - this.passed.size;
   }
 
-  /** The first message, `Infinity` where there is none. */
+  /** The first message; `Infinity` if there is none. */
   get oldest(): number {
     return this.firstOffset < this.nextOffset ? this.firstOffset : Infinity;
   }
@@ -32,12 +31,12 @@ export class FreshMessages {
     return offset >= this.firstOffset && offset < this.nextOffset && !this.passed.has(offset);
   }
 
-  /** Finds the lowest message from one offset up to another; `Infinity` where there is none. */
+  /** The lowest message in `[from, end)`; `Infinity` if there is none. */
   next(from: number, end: number): number {
     return this.passed.nextGap(Math.max(from, this.firstOffset), Math.min(end, this.nextOffset));
   }
 
-  /** Notes that a message is not fresh any more. */
+  /** Marks a message as no longer fresh. */
   pass(offset: number): void {
     if (offset === this.firstOffset) this.firstOffset = this.passed.deleteRun(offset + 1);
     else this.passed.add(offset);
@@ -48,7 +47,6 @@ export class FreshMessages {
     this.passed.clear();
   }
 
-  /** Checks what is noted as passed. */
   checkInvariants(): void {
     this.passed.checkInvariants();
     invariant(this.firstOffset <= this.nextOffset, "Only what was published is passed");

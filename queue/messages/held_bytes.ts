@@ -1,10 +1,9 @@
 /**
- * How many bytes the messages of a partition have that wait or are leased. It is counted only for
- * queues with a limit of bytes.
+ * The total size of a partition's waiting and leased messages. Tracked only for queues with a byte
+ * limit.
  *
- * Each message of a batch counts for the same share of its bytes, rounded up: so a number for each
- * range of neighbours is enough. Messages that were there before the counting began count for the
- * average of all that were published until then.
+ * Each message counts as an equal share of its batch, rounded up, so one number per range suffices.
+ * Messages that predate the tracking count as the average of all messages published until then.
  *
  * @module
  */
@@ -12,34 +11,33 @@
 import { invariant } from "../structures/invariant.ts";
 import { type NumberRanges, type RangeCapture, RangeIndex } from "../structures/range_index.ts";
 
-/** What there is when counting begins. */
+/** The state of the partition when tracking starts. */
 export interface HeldMessages {
-  /** The oldest message that is alive, and the offset that the next one gets. */
+  /** The oldest live offset, and the next offset. */
   readonly lowOffset: number;
   readonly nextOffset: number;
-  /** How many messages are alive. */
+  /** The number of live messages. */
   readonly live: number;
   /** Bytes ever published. */
   readonly bytesPublished: number;
 }
 
-/** The bytes of one partition. */
 export class HeldBytes {
   readonly #sizes = new RangeIndex();
   #isCounting = false;
   #bytes = 0;
 
-  /** How many ranges of messages of the same size are noted. */
+  /** The number of ranges of equally sized messages. */
   get size(): number {
     return this.#sizes.size;
   }
 
-  /** The bytes of all messages that are alive; 0 while nothing is counted. */
+  /** The bytes of all live messages; 0 while not tracking. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Begins to count, unless it has begun. */
+  /** Starts tracking. Idempotent. */
   begin({ lowOffset, nextOffset, live, bytesPublished }: HeldMessages): void {
     if (this.#isCounting) return;
     this.#isCounting = true;
@@ -49,7 +47,7 @@ export class HeldBytes {
     this.#bytes = live * each;
   }
 
-  /** Ends counting. */
+  /** Stops tracking. */
   end(): void {
     this.#isCounting = false;
     this.#sizes.clear();
@@ -69,39 +67,37 @@ export class HeldBytes {
     if (this.#isCounting) this.#bytes -= this.#sizes.at(offset)!;
   }
 
-  /** Counts only these messages from now on. */
+  /** Recomputes the total from only these messages. */
   keep(offsets: Iterable<number>): void {
     if (!this.#isCounting) return;
     this.#bytes = 0;
     for (const offset of offsets) this.#bytes += this.#sizes.at(offset)!;
   }
 
-  /** Forgets the sizes of messages below an offset. */
+  /** Drops the sizes of messages below an offset. */
   dropBelow(low: number, end: number): void {
     this.#sizes.dropBelow(low, end);
   }
 
-  /** Forgets the sizes of messages that are no longer needed. */
+  /** Drops the sizes of messages that are no longer needed. */
   dropGaps(isNeeded: (start: number, end: number) => boolean, end: number): void {
     this.#sizes.dropGaps(isNeeded, end, 0);
   }
 
-  /** Takes hold of the sizes as they are now. */
   capture(): RangeCapture {
     return this.#sizes.capture();
   }
 
-  /** Takes over the sum from a snapshot, before the sizes come. */
+  /** Restores the total. Must be called before `restore`. */
   restoreBytes(bytes: number): void {
     this.#bytes = bytes;
   }
 
-  /** Adds the sizes of a snapshot behind all others. */
+  /** Appends the sizes of a snapshot part. */
   restore(ranges: NumberRanges): void {
     this.#sizes.restore(ranges);
   }
 
-  /** Checks the sizes. */
   checkInvariants(live: () => Iterable<number>): void {
     this.#sizes.checkInvariants();
     if (!this.#isCounting) {

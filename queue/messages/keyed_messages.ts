@@ -1,9 +1,9 @@
 /**
- * The messages of a partition that have a key, where keys take turns.
+ * The keyed messages of a partition that delivers round-robin by key.
  *
- * `KeyTable` has what is known of each key, `KeyLinks` the messages of each key in their order, `KeyLine` which
- * key is next, and `KeyRuns` what was received several at once. What is known of each message is in the table of
- * all messages: `enter` and `leave` are told when that changes.
+ * `KeyTable` has the state of each key, `KeyLinks` the ordered messages of each key, `KeyLine` the
+ * round-robin order of keys, and `KeyRuns` the messages of a key that were received together.
+ * Per-message state is in the message table; `enter` and `leave` must be called when it changes.
  *
  * @module
  */
@@ -23,13 +23,13 @@ import type { RankHeap } from "../structures/rank_heap.ts";
 import { PRIORITY_MAX } from "./ready_lines.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
-/** Parts of a snapshot that are about keys. */
+/** The snapshot parts for keys. */
 export type KeysPart = Extract<
   SnapshotPart,
   { kind: "keyTurns" | "keyRests" | "keyRates" | "keyRuns" }
 >;
 
-/** What is captured of the keys; nothing changes it afterwards. */
+/** The captured state of the keys. Immutable. */
 export interface KeysCapture {
   readonly turns: RankHeap;
   readonly rests: RankHeap;
@@ -37,13 +37,12 @@ export interface KeysCapture {
   readonly runs: Float64Array;
 }
 
-/** What a partition sees of its keys. */
+/** The methods that a partition may call directly. */
 export type VisibleKeys = Pick<
   KeyedMessages,
   "blockOf" | "returned" | "counts" | "runFrom" | "nextInRun" | "mayLeaseAgain"
 >;
 
-/** Messages whose keys take turns. */
 export class KeyedMessages {
   readonly #table: MessageTable;
   readonly #keys = new KeyTable();
@@ -53,34 +52,34 @@ export class KeyedMessages {
   #size = 0;
   #ready = 0;
   readonly #returned = new OffsetSet();
-  /** No ready message is below. */
+  /** A lower bound for the ready offsets. */
   #oldest = 0;
 
   constructor(table: MessageTable) {
     this.#table = table;
   }
 
-  /** How many messages there are: ready, delayed and leased. */
+  /** The number of ready, delayed and leased messages. */
   get size(): number {
     return this.#size;
   }
 
-  /** How many messages are ready, including those that wait for others of their key. */
+  /** The number of ready messages, including those blocked by their key. */
   get ready(): number {
     return this.#ready;
   }
 
-  /** How many of these may go now, at most: a key may be over its rate. */
+  /** An upper bound for the messages deliverable now, because a key may be rate-limited. */
   get available(): number {
     return Math.min(this.#ready, this.#line.roomMax);
   }
 
-  /** The delayed messages that were delivered before. They may hold up others of their key. */
+  /** The delayed messages that were delivered before. They may block their key. */
   get returned(): Iterable<number> {
     return this.#returned;
   }
 
-  /** The oldest ready message, `Infinity` where there is none. */
+  /** The oldest ready message; `Infinity` if there is none. */
   get oldest(): number {
     if (this.#ready === 0) return Infinity;
     const table = this.#table;
@@ -89,27 +88,30 @@ export class KeyedMessages {
     return this.#oldest;
   }
 
-  /** When the first key that rests may go on, `undefined` where none rests. */
+  /** When the first throttled key may resume, if there is one. */
   get firstDueMs(): number | undefined {
     return this.#line.firstDueMs;
   }
 
-  /** Whether a key is in line, or the messages without a key are. */
+  /** Whether any key, or the group of unkeyed messages, is queued for a turn. */
   get hasTurns(): boolean {
     return this.#line.hasTurns;
   }
 
-  /** The time of the log. A key that nothing needs any more is forgotten some time after. */
+  /** Log time, used to free unused keys lazily. */
   set nowMs(nowMs: number) {
     this.#keys.nowMs = nowMs;
   }
 
-  /** Sets what keys are allowed. Waiting messages follow it, too. */
+  /** Sets the per-key limits. They also apply to waiting messages. */
   limit(limits: KeyLimits): void {
     this.#line.limit(limits);
   }
 
-  /** Notes that a message has begun to do what the table says. `wakes` is `false` in a snapshot, which has the turns. */
+  /**
+   * Call after a message has entered a state in the table. `wakes` is `false` during a restore,
+   * because the snapshot has the round-robin order.
+   */
   enter(offset: number, wakes = true): void {
     const table = this.#table;
     const keys = this.#keys;
@@ -135,7 +137,7 @@ export class KeyedMessages {
     }
   }
 
-  /** Notes that a message ceases to do what the table says. */
+  /** Call before a message leaves its state in the table. */
   leave(offset: number): void {
     const table = this.#table;
     const keys = this.#keys;
@@ -158,8 +160,8 @@ export class KeyedMessages {
   }
 
   /**
-   * Finds the message whose turn it is, and ends that turn. Gives `OTHERS` when it is the turn of a message
-   * without a key, of which there are so many, and `undefined` where no key may go.
+   * Returns the next message, and advances the round-robin. `others` is the number of ready unkeyed
+   * messages. Returns `OTHERS` if it is their turn, and `undefined` if all keys are blocked.
    */
   next(others: number, nowMs: number): number | undefined {
     this.nowMs = nowMs;
@@ -168,13 +170,15 @@ export class KeyedMessages {
     return key === OTHERS ? OTHERS : this.#links.first(key);
   }
 
-  /** Tells how many messages of a key can be received together, from the one on whose turn it is. */
+  /** The number of messages of a key that can be received together, starting at `offset`. */
   runFrom(offset: number): number {
     const hash = this.#table.hashOf(offset);
     return hash === NO_KEY || !this.#line.isInOrder ? 1 : this.#freeOf(this.#keys.find(hash));
   }
 
-  /** Finds the next message of a run, after one that was just leased; `undefined` where the key is over its rate. */
+  /**
+   * The message of a run that follows the one just leased; `undefined` if the key is rate-limited.
+   */
   nextInRun(before: number, nowMs: number): number | undefined {
     const hash = this.#table.hashOf(before);
     const key = this.#keys.find(hash);
@@ -183,7 +187,7 @@ export class KeyedMessages {
     return this.#links.first(key);
   }
 
-  /** Notes that somebody gets a message that was ready, and had this link. */
+  /** Records the lease of a message that was ready with this link. */
   lease(offset: number, link: number, nowMs: number): void {
     const hash = this.#table.hashOf(offset);
     const key = this.#keys.find(hash);
@@ -193,13 +197,13 @@ export class KeyedMessages {
     this.#line.use(key, nowMs);
   }
 
-  /** Lets keys go on that had used up their rate. */
+  /** Resumes the throttled keys that are due. */
   passTime(nowMs: number): void {
     this.nowMs = nowMs;
     this.#line.passTime(nowMs);
   }
 
-  /** Tells what holds back the key of a ready message, if anything does. */
+  /** What blocks the key of a ready message, if anything. */
   blockOf(offset: number, nowMs: number): KeyBlock | undefined {
     const table = this.#table;
     const hash = table.hashOf(offset);
@@ -211,7 +215,7 @@ export class KeyedMessages {
     return this.#line.blockOf(this.#keys.find(hash), nowMs);
   }
 
-  /** Tells whether somebody may have a message again that came back, whosever turn it is. */
+  /** Whether a requeued message may be leased again out of turn. */
   mayLeaseAgain(offset: number): boolean {
     const hash = this.#table.hashOf(offset);
     if (hash === NO_KEY) return true;
@@ -219,14 +223,14 @@ export class KeyedMessages {
     return first === undefined ? !this.#line.isFull(this.#keys.find(hash)) : first === offset;
   }
 
-  /** Counts some of the keys, and the ready messages that they hold back. */
+  /** Counts the keys in a range, and their blocked ready messages. */
   counts(nowMs: number, { place, count }: KeyRange): SomeKeyCounts {
     const { ready } = this.#keys;
     const end = Math.min(place + count, ready.length);
     let keys = 0;
     let blocked = 0;
     for (let key = place; key < end; key++) {
-      // A free place has nothing ready.
+      // A free slot has no ready messages.
       if (ready[key] === 0) continue;
       keys++;
       const free = this.#line.blockOf(key, nowMs) === undefined ? this.#freeOf(key) : 0;
@@ -236,8 +240,8 @@ export class KeyedMessages {
   }
 
   /**
-   * Forgets all messages, before the table does. What their keys have used of their rates stays, and so does what is
-   * leased of runs: these messages enter anew.
+   * Removes all messages. Call it before clearing the table. Keeps the keys' rate usage, and the
+   * leased messages of runs, which the caller enters again.
    */
   clear(): void {
     const table = this.#table;
@@ -255,12 +259,11 @@ export class KeyedMessages {
     this.#line.restoreRates(rates);
   }
 
-  /** Takes hold of the keys as they are now. */
   capture(nowMs: number): KeysCapture {
     return { ...this.#line.capture(), rates: this.#line.rates(nowMs), runs: this.#runs.offsets() };
   }
 
-  /** Takes over a part of a snapshot, after the messages. */
+  /** Restores a snapshot part. The messages must be restored first. */
   restore(part: KeysPart): void {
     switch (part.kind) {
       case "keyTurns":
@@ -274,7 +277,6 @@ export class KeyedMessages {
     }
   }
 
-  /** Checks everything that must hold between two commands. */
   checkInvariants(): void {
     const table = this.#table;
     this.#keys.checkInvariants();
@@ -321,14 +323,14 @@ export class KeyedMessages {
     );
   }
 
-  /** How many ready messages of a key nothing holds up, if the key may go. */
+  /** The number of unblocked ready messages of a key that may deliver. */
   #freeOf(key: number): number {
     const hash = this.#keys.hashes[key]!;
     const held = this.#runs.firstHeld(hash);
     return held === undefined ? this.#keys.ready[key]! : this.#runs.countBefore(hash, held);
   }
 
-  /** Takes a ready message out of the line of its key. */
+  /** Removes a ready message from its key's list. */
   #unlink(key: number, link: number): void {
     this.#links.remove(key, link);
     this.#ready--;
@@ -336,7 +338,7 @@ export class KeyedMessages {
   }
 }
 
-/** Messages that were delivered before go first, by offset; then those with the highest priority. */
+/** Redeliveries go first, by offset; then the highest priority. */
 function rankOf(deliveryCount: number, priority: number): number {
   return deliveryCount > 0 ? 0 : 1 + PRIORITY_MAX - priority;
 }

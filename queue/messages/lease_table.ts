@@ -1,14 +1,15 @@
 /**
- * What consumers hold, and for how long.
+ * The leases of a partition: their holders and deadlines.
  *
- * A lease has a slot: the same place in each of a few typed arrays. It is in two lists: the leases
- * of its consumer, and its lane, the leases that last equally long. Time never moves back, so a new
- * or extended lease goes to the end of its lane, and each lane is in the order of the deadlines.
- * Consumers that ask for no time of their own share a lane: most partitions have one.
+ * A lease has a slot, an index into several typed arrays. It is in two lists: the leases of its
+ * consumer, and its **lane**, the leases of the same duration. Time never goes backward, so
+ * appending a new or extended lease keeps a lane sorted by deadline. Consumers without their own
+ * lease duration share a lane, so most partitions have one.
  *
- * A **loose** lease belongs to no session: whoever knows the delivery may settle it. A **shared** one is a loose lease
- * that belongs to everybody who has received the message in this way, ever (`outcomes.ts`). Each lasts as long as
- * somebody has said, so these are in no lane but in a heap.
+ * A **sessionless** lease (`loose` in the code) can be settled by any caller that has the delivery.
+ * A **shared** lease is a sessionless lease that belongs to every caller that has ever received the
+ * message in that mode (`outcomes.ts`). Each has its own duration, so these leases are in a heap
+ * instead of a lane.
  *
  * @module
  */
@@ -23,15 +24,18 @@ import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
 const CAPACITY_MIN = 16;
-/** An empty table keeps its memory up to here, so that a partition without a backlog allocates nothing. */
+/**
+ * An empty table keeps up to this capacity, so that a partition without a backlog does not
+ * allocate.
+ */
 const CAPACITY_KEPT = 65_536;
-/** The heap may always keep this many loose leases that are over. */
+/** The number of stale sessionless leases that the heap may always keep. */
 const STALE_MIN = 4_096;
 
-/** What is captured of the leases. The table of messages has the rest. */
+/** The captured consumer leases. The message table has their other fields. */
 export type LeasesState = Pick<LeaseSnapshot, "offset" | "deadlineMs" | "holder">;
 
-/** The same of loose leases: those that are shared come last. */
+/** The captured sessionless leases. The shared ones come last. */
 export type LooseState = readonly Pick<
   LooseLeaseSnapshot,
   "shared" | "offset" | "deadlineMs" | "leaseMs"
@@ -40,13 +44,12 @@ export type LooseState = readonly Pick<
 const NO_LEASES: LeasesState = { offset: NO_NUMBERS, deadlineMs: NO_NUMBERS, holder: NO_WORDS };
 const NO_LOOSE: LooseState = [];
 
-/** The leases of one partition. */
 export class LeaseTable {
   #offsets = NO_NUMBERS;
   #deadlines = NO_NUMBERS;
-  /** The consumer that holds a message; `undefined` in a free slot. */
+  /** The lease holder; `undefined` in a free slot. */
   #holders: (Consumer | undefined)[] = [];
-  /** The lease before it in the lane. Of a loose lease, which is in no lane: how long it lasts. */
+  /** The previous lease in the lane. For a sessionless lease, which has no lane: its duration. */
   #previous = NO_WORDS;
   /** The next lease of the lane; in a free slot, the next free one. */
   #next = NO_WORDS;
@@ -54,15 +57,15 @@ export class LeaseTable {
   #nextOfHolder = NO_WORDS;
   #free = NO_SLOT;
   #size = 0;
-  /** The lanes in use, the shortest first. */
+  /** The lanes in use, shortest first. */
   readonly #lanes: LeaseLane[] = [];
   #nobody: Consumer | undefined;
   #everybody: Consumer | undefined;
-  /** The offsets of loose leases, by when these end. One that is over stays until it comes up. */
+  /** The offsets of sessionless leases, by deadline. Ended ones are deleted lazily. */
   readonly #loose = new RankHeap();
   readonly #slotOf: (offset: number) => number;
 
-  /** `slotOf` finds the lease of a message, `NO_SLOT` where it has none. */
+  /** `slotOf` returns the lease of a message, or `NO_SLOT`. */
   constructor(slotOf: (offset: number) => number = () => NO_SLOT) {
     this.#slotOf = slotOf;
   }
@@ -71,17 +74,19 @@ export class LeaseTable {
     return this.#size;
   }
 
-  /** Holds the loose leases that are not shared. It gets nothing by itself, and nobody else knows of it. */
+  /**
+   * The placeholder holder of unshared sessionless leases. It is never registered or dispatched to.
+   */
   get nobody(): Consumer {
     return this.#nobody ??= new Consumer(0, 0, 0, 0);
   }
 
-  /** The same for shared leases. */
+  /** The placeholder holder of shared leases. */
   get everybody(): Consumer {
     return this.#everybody ??= new Consumer(0, EVERYBODY, 0, 0);
   }
 
-  /** The lease that ends first, `NO_SLOT` where nothing is leased. */
+  /** The lease that expires first; `NO_SLOT` if there is none. */
   get first(): number {
     let first = NO_SLOT;
     for (const { leases } of this.#lanes) {
@@ -96,7 +101,7 @@ export class LeaseTable {
     return first === NO_SLOT || this.#deadlines[loose]! < this.#deadlines[first]! ? loose : first;
   }
 
-  /** When the first lease ends, `undefined` where nothing is leased. */
+  /** The earliest deadline, if any. */
   get firstDeadlineMs(): number | undefined {
     const { first } = this;
     return first === NO_SLOT ? undefined : this.#deadlines[first];
@@ -114,17 +119,17 @@ export class LeaseTable {
     return this.#deadlines[slot]!;
   }
 
-  /** How long a lease lasts, from its beginning or its last extension. */
+  /** The duration of a lease, from its start or last extension. */
   durationAt(slot: number): number {
     return this.#holders[slot]!.lane?.leaseMs ?? this.#previous[slot]!;
   }
 
-  /** Lists the messages that a consumer holds in the order of their offsets, which is the same on every replica. */
+  /** The offsets that a consumer holds, sorted so that every replica gets the same order. */
   heldBy(consumer: Consumer): number[] {
     return this.#slotsOf(consumer).map((slot) => this.#offsets[slot]!);
   }
 
-  /** Goes over all leased messages, in no order. */
+  /** Yields all leased offsets, unordered. */
   *offsets(): Generator<number> {
     for (const { leases } of this.#lanes) {
       for (const slot of slotsIn(leases, this.#next)) yield this.#offsets[slot]!;
@@ -132,7 +137,7 @@ export class LeaseTable {
     for (const slot of this.#looseSlots()) yield this.#offsets[slot]!;
   }
 
-  /** Sets how long the leases of a consumer last, and gives those that it has all that time. */
+  /** Sets a consumer's lease duration, and restarts its leases with it. */
   setDuration(consumer: Consumer, leaseMs: number, nowMs: number): void {
     const { lane } = consumer;
     if (lane?.leaseMs === leaseMs) return;
@@ -143,7 +148,7 @@ export class LeaseTable {
     for (const slot of slots) this.#append(slot, nowMs + leaseMs);
   }
 
-  /** Takes a consumer that holds nothing out of its lane. */
+  /** Removes a consumer without leases from its lane. */
   forget(consumer: Consumer): void {
     invariant(consumer.held === 0, "A consumer that is forgotten holds nothing");
     this.#leaveLane(consumer.lane!);
@@ -151,8 +156,8 @@ export class LeaseTable {
   }
 
   /**
-   * Leases a message, and gives the slot. `deadlineMs` is not before that of any other lease of the lane.
-   * `looseMs` is how long a loose lease lasts.
+   * Leases a message, and returns the slot. `deadlineMs` must not precede any other deadline in the
+   * lane. `looseMs` is the duration of a sessionless lease.
    */
   lease(offset: number, consumer: Consumer, deadlineMs: number, looseMs = 0): number {
     if (this.#free === NO_SLOT) this.#grow();
@@ -168,7 +173,6 @@ export class LeaseTable {
     return slot;
   }
 
-  /** Ends a lease. */
   release(slot: number): void {
     const consumer = this.#holders[slot];
     invariant(consumer !== undefined, "Only a leased message is released");
@@ -188,7 +192,7 @@ export class LeaseTable {
     if (this.#size === 0 && this.#offsets.length > CAPACITY_KEPT) this.#resize(0);
   }
 
-  /** Gives a lease all its time again; a loose one may have another time from now on. */
+  /** Restarts a lease. A sessionless lease may get a new duration. */
   extend(slot: number, nowMs: number, looseMs = this.#previous[slot]!): void {
     const { lane } = this.#holders[slot]!;
     if (lane === undefined) {
@@ -200,17 +204,14 @@ export class LeaseTable {
     this.#append(slot, nowMs + leaseMs);
   }
 
-  /** Gives every lease of a consumer all its time again. Their order stays. */
+  /** Restarts all consumer leases, keeping their order. */
   extendAll(nowMs: number): void {
     for (const { leaseMs, leases } of this.#lanes) {
       for (const slot of slotsIn(leases, this.#next)) this.#deadlines[slot] = nowMs + leaseMs;
     }
   }
 
-  /**
-   * Copies the leases of consumers, lane by lane in the order of their deadlines, each with the `place` of
-   * its holder.
-   */
+  /** Copies the consumer leases, by lane and then deadline, each with the `place` of its holder. */
   capture(): LeasesState {
     const size = this.#size - this.#looseSize;
     if (size === 0) return NO_LEASES;
@@ -228,7 +229,7 @@ export class LeaseTable {
     return { offset, deadlineMs, holder };
   }
 
-  /** Copies the loose leases, in the order of their offsets. */
+  /** Copies the sessionless leases, sorted by offset. */
   captureLoose(): LooseState {
     if (this.#looseSize === 0) return NO_LOOSE;
     return this.#looseHolders.map((holder) => {
@@ -242,7 +243,6 @@ export class LeaseTable {
     });
   }
 
-  /** Checks lists, links, counts and order. */
   checkInvariants(consumers: Iterable<Consumer>): void {
     let held = this.#checkLoose();
     for (const consumer of consumers) {
@@ -279,7 +279,7 @@ export class LeaseTable {
     invariant(free + leased === this.#offsets.length, "Every slot is used or free");
   }
 
-  /** Checks that the heap has every loose lease, and counts them. */
+  /** Checks that the heap has every sessionless lease, and returns their number. */
   #checkLoose(): number {
     this.#loose.checkInvariants();
     const held = this.#looseSize;
@@ -293,7 +293,7 @@ export class LeaseTable {
     return held;
   }
 
-  /** How many leases are loose. */
+  /** The number of sessionless leases. */
   get #looseSize(): number {
     return (this.#nobody?.held ?? 0) + (this.#everybody?.held ?? 0);
   }
@@ -302,19 +302,19 @@ export class LeaseTable {
     return [this.#nobody, this.#everybody].filter((holder) => holder !== undefined);
   }
 
-  /** Goes over the slots of loose leases, in no order. */
+  /** Yields the slots of sessionless leases, unordered. */
   *#looseSlots(): Generator<number> {
     for (const { leases } of this.#looseHolders) yield* slotsIn(leases, this.#nextOfHolder);
   }
 
-  /** The loose lease that ends first, `NO_SLOT` where there is none. */
+  /** The sessionless lease that expires first; `NO_SLOT` if there is none. */
   get #firstLoose(): number {
     const heap = this.#loose;
     while (heap.size > 0 && !this.#isLoose(heap.firstId, heap.firstRank)) heap.pop();
     return heap.size === 0 ? NO_SLOT : this.#slotOf(heap.firstId);
   }
 
-  /** Whether a message has a loose lease that ends at this time. */
+  /** Whether a message has a sessionless lease with this deadline. */
   #isLoose(offset: number, deadlineMs: number): boolean {
     const slot = this.#slotOf(offset);
     return slot !== NO_SLOT && this.#holders[slot]?.sessionId === 0 &&
@@ -327,7 +327,7 @@ export class LeaseTable {
     this.#loose.push(deadlineMs, this.#offsets[slot]!);
   }
 
-  /** Fills the heap anew where most of it is over. */
+  /** Rebuilds the heap if most of its entries are stale. */
   #tidyLoose(): void {
     const held = this.#looseSize;
     if (held > 0 && this.#loose.size <= 2 * held + STALE_MIN) return;
@@ -337,11 +337,11 @@ export class LeaseTable {
     }
   }
 
-  /** The leases of a consumer in the order of the offsets. */
+  /** The slots of a consumer's leases, sorted by offset. */
   #slotsOf({ leases }: Consumer): number[] {
     const offsets = this.#offsets;
     const slots = [...slotsIn(leases, this.#nextOfHolder)];
-    // Mostly they were leased in that order.
+    // They were usually leased in that order.
     const isSorted = slots.every((slot, at) =>
       at === 0 || offsets[slots[at - 1]!]! < offsets[slot]!
     );
@@ -363,7 +363,7 @@ export class LeaseTable {
     if (--lane.consumers === 0) this.#lanes.splice(this.#lanes.indexOf(lane), 1);
   }
 
-  /** Puts a lease at the end of the lane of its holder. */
+  /** Appends a lease to its holder's lane. */
   #append(slot: number, deadlineMs: number): void {
     const { leases } = this.#holders[slot]!.lane!;
     invariant(
@@ -396,7 +396,7 @@ export class LeaseTable {
   }
 }
 
-/** Puts a slot at the end of a list. */
+/** Appends a slot to a list. */
 function link(list: SlotList, previous: Uint32Array, next: Uint32Array, slot: number): void {
   const { last } = list;
   previous[slot] = last;
@@ -406,7 +406,7 @@ function link(list: SlotList, previous: Uint32Array, next: Uint32Array, slot: nu
   list.last = slot;
 }
 
-/** Takes a slot out of a list, wherever it is. */
+/** Removes a slot from a list. */
 function unlink(list: SlotList, previous: Uint32Array, next: Uint32Array, slot: number): void {
   const before = previous[slot]!;
   const after = next[slot]!;
@@ -416,7 +416,6 @@ function unlink(list: SlotList, previous: Uint32Array, next: Uint32Array, slot: 
   else previous[after] = before;
 }
 
-/** Goes over a list. */
 function* slotsIn({ first }: Pick<SlotList, "first">, next: Uint32Array): Generator<number> {
   for (let slot = first; slot !== NO_SLOT; slot = next[slot]!) yield slot;
 }

@@ -1,9 +1,9 @@
 /**
- * Which entries of the log are still needed: those with a message that waits or is leased, that is
- * on its way to another queue, or that was acked and can be brought back.
+ * Finds the log entries that are still needed: those with a message that is waiting, leased, in
+ * transit to another queue, or retained for replay.
  *
- * The bodies of messages are only in the log. So these entries have to stay, and no other entry is
- * ever read again. They are worked out from the parts of a snapshot, while these go by.
+ * Message bodies exist only in the log, so these entries must be kept; no other entry is ever read
+ * again. They are computed from the stream of snapshot parts.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import type {
 } from "../format/machine_snapshot.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 
-/** What has come of a partition. */
+/** The parts of a partition read so far. */
 interface PartitionSoFar {
   readonly partition: PartitionPart;
   readonly runs: BatchRun[];
@@ -27,22 +27,19 @@ interface PartitionSoFar {
   readonly passed: OffsetSet;
   /** Acked messages that the history keeps. */
   readonly replayable: OffsetSet;
-  /** Acked messages that are being brought back. */
+  /** Acked messages that are being replayed. */
   readonly replaying: OffsetSet;
 }
 
-/**
- * Finds the entries that are needed. Give it all parts by `take`, and call `step` until it gives
- * `false`.
- */
+/** Finds the needed entries. Pass all parts to `take`, and call `step` until it returns `false`. */
 export class LiveEntries {
   readonly #found: (entryIndex: number) => void;
   #current: PartitionSoFar | undefined;
-  /** What is left to do for partitions that have come. */
+  /** The pending scans of completely read partitions. */
   #work: Generator<void>[] = [];
 
   /**
-   * `found` takes the index of each entry that is needed: in no order, and some more than once.
+   * `found` is called with the index of each needed entry, unordered and possibly more than once.
    *
    * @example
    * ```ts
@@ -60,7 +57,6 @@ export class LiveEntries {
     this.#found = found;
   }
 
-  /** Takes the next part. */
   take(part: SnapshotPart): void {
     switch (part.kind) {
       case "partition":
@@ -108,12 +104,12 @@ export class LiveEntries {
     }
   }
 
-  /** Says that no more parts come. */
+  /** Marks the end of the parts. */
   end(): void {
     this.#endPartition();
   }
 
-  /** Does up to a millisecond's work. Gives `false` where there was none. */
+  /** Does up to a millisecond of work. Returns `false` if there was none. */
   step(): boolean {
     const work = this.#work[0];
     if (work === undefined) return false;
@@ -123,21 +119,21 @@ export class LiveEntries {
 
   #endPartition(): void {
     const current = this.#current;
-    // Mostly there is nothing in a partition.
+    // Most partitions are empty.
     if (current !== undefined && current.runs.length > 0) this.#work.push(this.#search(current));
     this.#current = undefined;
   }
 
-  /** Stops after each thousand batches. */
+  /** Yields after every 1,024 batches. */
   *#search(
     { partition, runs, known, passed, replayable, replaying }: PartitionSoFar,
   ): Generator<void> {
     const { freshOffset, nextOffset } = partition;
     let lastOffset = -1;
     let lastIndex = 0;
-    /** Whether a message of the batch before, which ends at an offset, is in a set. */
+    /** Whether the set has a message of the previous batch, which ends at `end`. */
     const has = (set: OffsetSet, end: number) => set.next(lastOffset, end) < end;
-    /** The batch before ends here, and another one may begin. */
+    /** Finishes the previous batch, and starts one at `offset`. */
     const pass = (offset: number, entryIndex: number) => {
       if (lastOffset >= 0) {
         const isFresh = passed.nextGap(Math.max(lastOffset, freshOffset), offset) < offset;
@@ -158,14 +154,14 @@ export class LiveEntries {
   }
 }
 
-/** A message comes once for each partition that its copies go to. */
+/** A message appears once per fan-out target partition. */
 function addRuns(set: OffsetSet, runs: OffsetRuns): void {
   for (const [start, end] of offsetRanges(runs)) {
     for (let offset = start; offset < end; offset++) if (!set.has(offset)) set.add(offset);
   }
 }
 
-/** A message with a key comes twice where it is leased or delayed. */
+/** A keyed message appears twice if it is leased or delayed. */
 function addAll(set: OffsetSet, offsets: Float64Array): void {
   for (const offset of offsets) if (!set.has(offset)) set.add(offset);
 }

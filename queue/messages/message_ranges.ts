@@ -1,6 +1,6 @@
 /**
- * What is known of all messages of a partition that are needed, wherever they are: which entries of the log hold them,
- * when they expire, and how large they are. Neighbours share a row, so that a million messages take little memory.
+ * Attributes of all needed messages of a partition, in any state: log entry, expiry time and size.
+ * Consecutive messages share a row, so a million messages use little memory.
  *
  * @module
  */
@@ -11,38 +11,34 @@ import { HeldBytes } from "./held_bytes.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { RangeCapture } from "../structures/range_index.ts";
 
-/** There may always be this many rows about messages that have ended. */
+/** The number of rows for ended messages that is always tolerated. */
 const GAPS_MIN = 1_024;
 
-/** The parts of a snapshot that are about ranges of messages. */
 export type RangesSnapshot = Extract<SnapshotPart, { kind: "batches" | "expiries" | "sizes" }>;
 
-/** What is captured of the ranges. */
 export interface RangesState {
   readonly batches: RangeCapture;
   readonly expiries: RangeCapture;
   readonly sizes: RangeCapture;
 }
 
-/** Tells whether a message is needed from one offset up to another. It is asked in the order of the offsets. */
+/** Whether any message in `[start, end)` is needed. Called in ascending order. */
 export type IsNeeded = (start: number, end: number) => boolean;
 
-/** The ranges of one partition. */
 export class MessageRanges {
-  /** Where in the log the messages are. */
+  /** The log locations of the messages. */
   readonly batches = new BatchIndex();
   readonly expiries = new ExpiryIndex();
-  /** Bytes of the messages that are alive, where the queue has a limit of bytes. */
+  /** The size of the live messages, if the queue has a byte limit. */
   readonly held = new HeldBytes();
 
-  /** Tells whether a message has outlived its time to live. */
   isExpired(offset: number, nowMs: number): boolean {
     return this.expiries.at(offset) <= nowMs;
   }
 
   /**
-   * Forgets what is known of messages that are no longer needed: all below `low`, except where they
-   * are in the log, which is kept from `kept` on for the history. The newest range ends at `end`.
+   * Drops the rows below `low`. Log locations are kept from `kept` on, for the history. The newest
+   * range ends at `end`.
    */
   dropBelow(low: number, kept: number, end: number): void {
     this.batches.dropBelow(kept, end);
@@ -51,24 +47,22 @@ export class MessageRanges {
   }
 
   /**
-   * Whether to forget what is known of messages that have ended behind one that stays. In a busy
-   * queue there would soon be more of these rows than of anything else. It is done when there are
-   * several rows for each message that is left: so most of them go, and each is looked at a few
-   * times at most.
+   * Whether to compact the rows of ended messages that follow a long-lived one. In a busy queue,
+   * they would soon dominate memory. Compaction waits until there are several rows per remaining
+   * message, so it removes most rows and visits each only a few times.
    */
   hasGaps(liveCount: number): boolean {
     const rows = Math.max(this.batches.size, this.expiries.size, this.held.size);
     return rows > GAPS_MIN + 4 * liveCount;
   }
 
-  /** Forgets it. */
+  /** Drops the rows without a needed message. */
   dropGaps(isNeeded: () => IsNeeded, end: number): void {
     this.batches.dropGaps(isNeeded(), end);
     this.expiries.dropGaps(isNeeded(), end);
     this.held.dropGaps(isNeeded(), end);
   }
 
-  /** Takes hold of the ranges as they are now. */
   capture(): RangesState {
     return {
       batches: this.batches.capture(),
@@ -77,7 +71,7 @@ export class MessageRanges {
     };
   }
 
-  /** Takes over a part of a snapshot, in the order in which a capture gives them. */
+  /** Restores a snapshot part. Parts must come in capture order. */
   restore(part: RangesSnapshot): void {
     switch (part.kind) {
       case "batches":
@@ -89,7 +83,7 @@ export class MessageRanges {
     }
   }
 
-  /** Checks the ranges. `live` gives each message that is alive. */
+  /** `live` returns the live offsets. */
   checkInvariants(live: () => Iterable<number>): void {
     this.batches.checkInvariants();
     this.expiries.checkInvariants();

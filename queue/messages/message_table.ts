@@ -1,5 +1,5 @@
 /**
- * What is known of each message of a partition that is not fresh: one row, which is found by the offset.
+ * The state of each non-fresh message of a partition: one row, looked up by offset.
  *
  * ```text
  *   page of 4,096 offsets                row
@@ -10,8 +10,8 @@
  *                                        when it was requeued       ┘
  * ```
  *
- * So a message that stays behind alone takes little memory, and so does each of a million neighbours.
- * Heaps and lists of messages have offsets, and nothing that is known here.
+ * Both a lone straggler and a million consecutive messages therefore use little memory per message.
+ * Heaps and lists of messages store only offsets, and duplicate nothing from this table.
  *
  * @module
  */
@@ -22,23 +22,26 @@ import { NO_NUMBERS } from "../structures/nothing.ts";
 import { type Page, Pages } from "../structures/pages.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
-/** What a message does. Snapshots have these numbers. */
+/** The state of a message. These numbers are stored in snapshots. */
 export const MessageState = { none: 0, ready: 1, leased: 2, delayed: 3 } as const;
 export type MessageState = (typeof MessageState)[keyof typeof MessageState];
 
 const PAGE_LENGTH = 4_096;
 const ROWS_MIN = 8;
-/** Not -1: V8 would store the field as an integer, and compile its readers anew once a floating-point offset comes. */
+/**
+ * Not -1: V8 would store the field as an integer, and recompile its readers at the first
+ * floating-point offset.
+ */
 const NO_OFFSET = NaN;
 
 /**
- * A row is at home at its place in the page; where that is taken, so many rows further, and so on. On a full page, each
- * row is at home.
+ * The probe step of the open addressing. A row's home is its position in the page. On a full page,
+ * every row is at its home.
  */
 const STEP = 37;
 
-// The word of a row. From its lowest bit on: the state, the priority, whether the message was delivered before,
-// whether it has a key, whether it was requeued, and its place in the page, counted from 1.
+// The bits of a row's word, lowest first: state, priority, whether the message was delivered
+// before, whether it has a key, whether it was requeued, and its 1-based position in the page.
 const STATE = 3;
 const PRIORITY_SHIFT = 2;
 const DELIVERED = 1 << 6;
@@ -46,10 +49,10 @@ const KEYED = 1 << 7;
 const REQUEUED = 1 << 8;
 const PLACE_SHIFT = 9;
 
-/** The columns that a page may have besides the words. */
+/** The optional columns of a page, besides the words. */
 const Column = {
   deliveryCount: 0,
-  /** Where the message is in the list of its state: when it is due, the slot of its lease, or its link. */
+  /** Depends on the state: the due time, the lease slot, or the key link. */
   place: 1,
   hash: 2,
   /** Only metrics read it, so it is not part of snapshots. */
@@ -62,15 +65,15 @@ const NO_COLUMNS: readonly Float64Array[] = Object.values(Column).map(() => NO_N
 interface Rows extends Page {
   /** The first offset. */
   readonly start: number;
-  /** 0 where no row is. */
+  /** 0 for an empty row. */
   words: Uint32Array;
-  /** Those that no row has needed are empty. */
+  /** Columns that no row has needed are empty. */
   readonly columns: Float64Array[];
-  /** One bit for each column that may be changed: it is not empty, and no capture has it. */
+  /** One bit per writable column: allocated, and not shared with a capture. */
   owned: number;
-  /** How many rows there are. */
+  /** The number of rows. */
   size: number;
-  /** How far they may be from their homes. */
+  /** The longest probe sequence. */
   reach: number;
 }
 
@@ -86,21 +89,19 @@ function makeRows(number: number, generation: number, old: Rows | undefined): Ro
   };
 }
 
-/** Nothing is on it. */
+/** An empty placeholder page. */
 const NOWHERE = makeRows(-1, 0, undefined);
 
-/** The messages of one partition that are not fresh. */
 export class MessageTable {
   #pages = new Pages(makeRows);
-  /** The page that was found last, and the message that was looked for there, with its row. */
+  /** Caches the page, offset and row of the last lookup. */
   #page = NOWHERE;
   #offset = NO_OFFSET;
   #row = -1;
-  /** Where the page begins that was made last. It keeps its room, as much comes and goes there. */
+  /** The start of the newest page. It never shrinks, because it has high churn. */
   #newest = -1;
   #size = 0;
 
-  /** How many messages there are. */
   get size(): number {
     return this.#size;
   }
@@ -109,7 +110,7 @@ export class MessageTable {
     return this.#find(offset) >= 0;
   }
 
-  /** What a message does; `none` where it is not here. */
+  /** The state of a message; `none` if it has no row. */
   stateOf(offset: number): MessageState {
     const row = this.#find(offset);
     return row < 0 ? MessageState.none : (this.#page.words[row]! & STATE) as MessageState;
@@ -121,12 +122,12 @@ export class MessageTable {
     return row < 0 ? 0 : this.#page.words[row]! >>> PRIORITY_SHIFT & 15;
   }
 
-  /** How often a message was delivered, without a delivery under way. */
+  /** The number of deliveries, excluding one in progress. */
   deliveryCountOf(offset: number): number {
     return this.#is(offset, DELIVERED, DELIVERED) ? this.#read(Column.deliveryCount) : 0;
   }
 
-  /** When a delayed message is due, `undefined` where it is not delayed. */
+  /** The due time; `undefined` if the message is not delayed. */
   dueMsOf(offset: number): number | undefined {
     return this.#is(offset, STATE, MessageState.delayed) ? this.#read(Column.place) : undefined;
   }
@@ -136,12 +137,12 @@ export class MessageTable {
     return this.#is(offset, REQUEUED, REQUEUED) ? this.#read(Column.requeuedAtMs) : undefined;
   }
 
-  /** The hash of a message's key; `NO_KEY` where it has none that matters. */
+  /** The hash of a message's key; `NO_KEY` if it has none or keys are ignored. */
   hashOf(offset: number): number {
     return this.#is(offset, KEYED, KEYED) ? this.#read(Column.hash) : NO_KEY;
   }
 
-  /** The slot of a lease in the lease table, `NO_SLOT` where the message is not leased. */
+  /** The slot in the lease table; `NO_SLOT` if the message is not leased. */
   leaseOf(offset: number): number {
     return this.#is(offset, STATE, MessageState.leased) ? this.#slot : NO_SLOT;
   }
@@ -151,7 +152,7 @@ export class MessageTable {
     return this.#is(offset, STATE | KEYED, MessageState.ready | KEYED) ? this.#slot : NO_SLOT;
   }
 
-  /** Says what a message does, and how often it was delivered before. */
+  /** Sets a message's state, prior delivery count and priority. */
   set(offset: number, state: MessageState, deliveryCount: number, priority: number): void {
     const row = this.#own(offset);
     const { words } = this.#page;
@@ -161,12 +162,12 @@ export class MessageTable {
     if (deliveryCount > 0) this.#write(row, Column.deliveryCount, deliveryCount);
   }
 
-  /** Says where a message is in the list of its state: when it is due, the slot of its lease, or its link. */
+  /** Sets the state-dependent value: the due time, the lease slot, or the key link. */
   setPlace(offset: number, place: number): void {
     this.#write(this.#own(offset), Column.place, place);
   }
 
-  /** Adds a message that a consumer gets and that was fresh, with the slot of its lease. */
+  /** Adds a formerly fresh message as leased, with its lease slot. */
   addLeased(offset: number, slot: number): void {
     this.#write(this.#add(offset, MessageState.leased), Column.place, slot);
   }
@@ -178,14 +179,13 @@ export class MessageTable {
     this.#write(row, Column.requeuedAtMs, nowMs);
   }
 
-  /** Gives a message a key. */
   setHash(offset: number, hash: number): void {
     const row = this.#own(offset);
     this.#page.words[row]! |= KEYED;
     this.#write(row, Column.hash, hash);
   }
 
-  /** Takes a message out, if it is here. */
+  /** Removes a message, if present. */
   delete(offset: number): void {
     const row = this.#find(offset);
     if (row < 0) return;
@@ -199,7 +199,6 @@ export class MessageTable {
     if (page.start !== this.#newest) this.#tidy(page);
   }
 
-  /** Takes all messages out. */
   clear(): void {
     this.#pages.clear();
     this.#page = NOWHERE;
@@ -208,7 +207,6 @@ export class MessageTable {
     this.#size = 0;
   }
 
-  /** Takes hold of the messages as they are now. */
   capture(): MessageTable {
     const copy = new MessageTable();
     copy.#pages = this.#pages.capture();
@@ -217,15 +215,15 @@ export class MessageTable {
   }
 
   /**
-   * Goes over the offsets from one up to another, ascending: of all messages, or of those that do one thing. The
-   * table must not change meanwhile.
+   * Yields the offsets in `[from, end)`, ascending, optionally only in one state. The table must
+   * not change meanwhile.
    */
   *offsets(from = 0, end = Infinity, state?: MessageState): Generator<number> {
     const pages = this.#pages;
     let number = pages.next(Math.floor(from / PAGE_LENGTH));
     for (; number * PAGE_LENGTH < end; number = pages.next(number + 1)) {
       const page = pages.find(number)!;
-      // A few rows are sorted. Of many, the next one is found sooner by its place.
+      // Sort a sparse page. On a dense one, probing each position is faster.
       const few = page.size < PAGE_LENGTH / 64
         ? page.words.filter((word) => word !== 0).sort()
         : undefined;
@@ -242,7 +240,6 @@ export class MessageTable {
     }
   }
 
-  /** Checks the pages and the counts. */
   checkInvariants(): void {
     let size = 0;
     for (const [, page] of this.#pages) {
@@ -263,7 +260,7 @@ export class MessageTable {
     invariant(size === this.#size, "A table counts its messages");
   }
 
-  /** Finds the row of a message in `#page`, -1 where the message is not here. */
+  /** Returns the row of a message in `#page`, or -1. */
   #find(offset: number): number {
     return offset === this.#offset ? this.#row : this.#search(offset);
   }
@@ -280,7 +277,7 @@ export class MessageTable {
     return this.#row = rowIn(this.#page, place);
   }
 
-  /** Finds the row of a message in `#page`, which may be changed then. Makes one where the message has none. */
+  /** Returns a writable row for a message in `#page`, adding one if needed. */
   #own(offset: number): number {
     const row = this.#find(offset);
     if (row < 0) return this.#add(offset, 0);
@@ -288,7 +285,7 @@ export class MessageTable {
     return row;
   }
 
-  /** Makes a row in `#page` for a message that has none. */
+  /** Adds a row in `#page` for a message that has none. */
   #add(offset: number, bits: number): number {
     this.#ownPage(offset);
     const page = this.#page;
@@ -301,7 +298,7 @@ export class MessageTable {
     return this.#row = addRow(page, (offset - page.start + 1) << PLACE_SHIFT | bits);
   }
 
-  /** Finds or makes the page of an offset, and sees to it that it may be changed. */
+  /** Makes `#page` the writable page of an offset, creating it if needed. */
   #ownPage(offset: number): void {
     const { start, generation } = this.#page;
     const isHere = offset >= start && offset < start + PAGE_LENGTH;
@@ -316,12 +313,12 @@ export class MessageTable {
     const before = this.#newest < 0 ? undefined : this.#pages.find(this.#newest / PAGE_LENGTH);
     this.#newest = this.#page.start;
     if (before === undefined) return;
-    // Where a page was filled, the next one will be: it need not grow step by step.
+    // If the last page filled up, this one probably will, so skip the intermediate sizes.
     if (before.words.length === PAGE_LENGTH) resize(this.#page, PAGE_LENGTH);
     if (before.size === 0) this.#tidy(before);
   }
 
-  /** Takes out a page that is empty, or the room that it does not need any more. */
+  /** Removes an empty page, or shrinks a sparse one. */
   #tidy(page: Rows): void {
     const { size, start, words: { length } } = page;
     if (size === 0) {
@@ -332,18 +329,18 @@ export class MessageTable {
     }
   }
 
-  /** Finds a message, and tells whether some bits of its word are as they should. */
+  /** Looks up a message, and tests bits of its word. */
   #is(offset: number, mask: number, bits: number): boolean {
     const row = this.#find(offset);
     return row >= 0 && (this.#page.words[row]! & mask) === bits;
   }
 
-  /** Reads a number of the message that was found last. */
+  /** Reads a column of the last message looked up. */
   #read(column: Column): number {
     return this.#page.columns[column]![this.#row]!;
   }
 
-  /** Its place, as an integer: lists of slots are slower with floating-point numbers. */
+  /** Its `place` as an integer: slot lists are slower with floating-point numbers. */
   get #slot(): number {
     return this.#read(Column.place) | 0;
   }
@@ -355,7 +352,7 @@ export class MessageTable {
   }
 }
 
-/** Gives a page a column that it may change: a new one, or a copy of one that a capture has, too. */
+/** Makes a column writable: allocates it, or copies it if a capture shares it. */
 function ownColumn(page: Rows, column: Column): void {
   const numbers = page.columns[column]!;
   page.columns[column] = numbers.length === 0
@@ -374,13 +371,13 @@ function rowIn({ words, reach }: Rows, place: number): number {
   return row;
 }
 
-/** The word of a place, 0 where it has no row. */
+/** The word at a position; 0 if it has no row. */
 function wordAt(page: Rows, place: number): number {
   const row = rowIn(page, place);
   return row < 0 ? 0 : page.words[row]!;
 }
 
-/** Puts a word into the first free row from its home on. */
+/** Inserts a word into the first free row of its probe sequence. */
 function addRow(page: Rows, word: number): number {
   const { words } = page;
   const mask = words.length - 1;
@@ -393,7 +390,7 @@ function addRow(page: Rows, word: number): number {
   return row;
 }
 
-/** Makes room for so many rows, a power of two. */
+/** Rehashes a page into `length` rows, a power of two. */
 function resize(page: Rows, length: number): void {
   const { words, columns } = page;
   const before = columns.slice();

@@ -1,5 +1,5 @@
 /**
- * The messages of a partition, and what each of them does.
+ * The messages of a partition and their states.
  *
  * ```text
  *   publish ──▶ fresh ───▶ leased ───▶ end
@@ -8,16 +8,17 @@
  *      └──────▶ delayed ◀──────┘
  * ```
  *
- * A message takes as little memory as it can:
+ * Memory use per message:
  *
- * - fresh (published, never delivered, asks for nothing): none, only the row of its batch. Fresh messages are
- *   delivered in the order of their offsets, from `freshOffset` on;
+ * - fresh (never delivered, no options): none besides the row of its batch. Fresh messages are
+ *   delivered in offset order, from `freshOffset` on;
  * - passed (at or above `freshOffset`, but not fresh): one bit;
- * - ready, delayed or leased: a row in the table, and a place in one list: ready ones in the line of their
- *   priority or their key, delayed ones in the schedule, leased ones in the lease table;
+ * - ready, delayed or leased: a row in the table, and an entry in one list: the list of its
+ *   priority or key if ready, the heap of due times if delayed, the lease table if leased;
  * - ended: none. A message has ended when it is not fresh and has no row.
  *
- * While the queue is growing, messages with a key are held back: they are as they were, and only not delivered.
+ * While the queue is growing, keyed messages are held back: they keep their state, but are not
+ * delivered.
  *
  * @module
  */
@@ -53,10 +54,9 @@ import type { QueueSettings } from "../format/settings.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** At least this many offsets are passed one by one, before the table is asked for the next message. */
+/** The number of offsets to scan linearly before looking up the next message in the table. */
 const STEPS_MIN = 1_000;
 
-/** What is captured of the messages. */
 export interface MessagesState {
   readonly table: MessageTable;
   readonly passed: OffsetSet;
@@ -65,11 +65,11 @@ export interface MessagesState {
   readonly delayed: DelayedState;
   readonly leases: LeasesState;
   readonly loose: LooseState;
-  /** Absent where keys mean nothing. */
+  /** Absent if the queue ignores keys. */
   readonly keys: KeysCapture | undefined;
 }
 
-/** The fields of the messages in the partition's own part of a snapshot. */
+/** The message fields of the partition's snapshot header. */
 export type MessagesPart = Pick<
   PartitionPart,
   | "nextOffset"
@@ -81,45 +81,43 @@ export type MessagesPart = Pick<
   | "expiredToOffset"
 >;
 
-/** What dates are measured by: see `feature_level.ts` and `calendar.ts`. */
+/** The state needed to interpret delivery dates: see `feature_level.ts` and `calendar.ts`. */
 export interface Calendar {
   readonly level: number;
   readonly calendarAheadMs: number;
 }
 
-/** The parts of a snapshot that are about messages, but for leases. */
+/** The snapshot parts for messages, except leases. */
 export type MessagesSnapshot =
   | KeysPart
   | Extract<SnapshotPart, { kind: "passed" | "keyed" | "returned" | "delayed" | "dated" }>;
 
 const NOTHING: MessageDetails = {};
 
-/** The messages of one partition. */
 export class Messages {
-  /** What consumers hold. */
   readonly leases = new LeaseTable((offset) => this.#table.leaseOf(offset));
-  /** The lowest offset that is alive, or the next one where none is. */
+  /** The lowest live offset, or `nextOffset` if there is none. */
   lowOffset = 0;
   readonly #ranges: MessageRanges;
   #bytesPublished = 0;
   readonly #fresh = new FreshMessages();
-  /** What is known of each message that is not fresh. */
+  /** The state of each non-fresh message. */
   readonly #table = new MessageTable();
-  /** The ready ones among these, but for those whose keys take turns. */
+  /** The ready non-fresh messages, except those in `#keyed`. */
   readonly #lines = new ReadyLines();
   readonly #delayed = new DelayedMessages(this.#table);
-  /** The messages with a key, where keys take turns, or did until all of these have ended. */
+  /**
+   * The keyed messages. Set while round-robin by key is on, and afterward until they have all
+   * ended.
+   */
   #keyed: KeyedMessages | undefined;
-  /** Whether newly published messages with a key take turns. */
   #keysMatter = false;
-  /** Whether all messages with a key have to wait, as the queue is growing. */
   #isHolding = false;
 
   constructor(ranges: MessageRanges) {
     this.#ranges = ranges;
   }
 
-  /** The offset that the next message gets. */
   get nextOffset(): number {
     return this.#fresh.nextOffset;
   }
@@ -129,13 +127,13 @@ export class Messages {
     return this.#bytesPublished;
   }
 
-  /** How many messages could be delivered now. */
+  /** The number of ready messages. */
   get ready(): number {
     const others = this.#readyOthers;
     return this.#keyed === undefined ? others : others + this.#keyed.ready;
   }
 
-  /** The oldest message that could be delivered now; there must be one. */
+  /** The oldest ready message, which must exist. */
   get oldestReady(): number {
     return Math.min(this.#fresh.oldest, this.#lines.oldest, this.#keyed?.oldest ?? Infinity);
   }
@@ -146,17 +144,18 @@ export class Messages {
     return heads.filter((offset) => offset < Infinity);
   }
 
-  /** How many messages wait for a time. */
   get delayed(): number {
     return this.#delayed.size;
   }
 
-  /** How many are alive. */
+  /** The number of live messages. */
   get count(): number {
     return this.#fresh.size + this.#table.size;
   }
 
-  /** When time brings something: a lease ends, a message is due or expires, or a key may go on. */
+  /**
+   * The next deadline: a lease expires, a message is due or expires, or a throttled key resumes.
+   */
   get firstDeadlineMs(): number {
     return Math.min(
       this.leases.firstDeadlineMs ?? Infinity,
@@ -166,17 +165,17 @@ export class Messages {
     );
   }
 
-  /** Whether newly published messages with a key take turns. */
+  /** Whether new keyed messages are delivered round-robin by key. */
   get keysMatter(): boolean {
     return this.#keysMatter;
   }
 
-  /** The messages with a key, where keys take turns. */
+  /** The keyed messages, with round-robin by key. */
   get keyed(): VisibleKeys | undefined {
     return this.#keyed;
   }
 
-  /** What is known of messages that are not fresh. */
+  /** The state of non-fresh messages. */
   get table(): Pick<
     MessageTable,
     | "deliveryCountOf"
@@ -191,35 +190,34 @@ export class Messages {
     return this.#table;
   }
 
-  /** Whether messages with a key are held back. */
+  /** Whether keyed messages are held back because the queue is growing. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
-  /** Whether `next` would find a message, apart from those whose keys have to wait. */
+  /** Whether `next` would return a message, unless the queued keys turn out to be blocked. */
   get hasTurns(): boolean {
     if (this.#isHolding) return this.#lines.size > 0;
     return this.ready > 0 && this.#keyed?.hasTurns !== false;
   }
 
-  /** How many may go now, at most: keys may be over their rates. */
+  /** An upper bound for the messages deliverable now, because keys may be rate-limited. */
   get available(): number {
     if (this.#isHolding) return this.#lines.size;
     return this.#readyOthers + (this.#keyed?.available ?? 0);
   }
 
   /**
-   * Holds back messages with a key, or lets them go. Where keys do not take turns, messages with a
-   * delay or a priority are not held back: they have no place in the order of their key. It begins
-   * before anything is published.
+   * Starts or stops holding back keyed messages. Without round-robin by key, messages with a delay
+   * or priority are exempt, because they have no position in their key's order. Holding starts
+   * before the first publish.
    */
   hold(isHolding: boolean): void {
     this.#isHolding = isHolding;
   }
 
   /**
-   * Follows the settings of the queue. Messages that were published while keys meant nothing count
-   * as having none.
+   * Applies the queue's key settings. Messages published while keys were ignored count as unkeyed.
    */
   limitKeys(settings: QueueSettings, level: number): void {
     const limits = keyLimits(settings, level);
@@ -230,35 +228,35 @@ export class Messages {
     this.#keyed?.limit(limits ?? NO_LIMITS);
   }
 
-  /** Tells whether a message is alive. */
+  /** Whether a message is live. */
   has(offset: number): boolean {
     return this.#fresh.has(offset) || this.#table.has(offset);
   }
 
-  /** Tells whether a message is alive, and with no consumer. */
+  /** Whether a message is live and not leased. */
   isWaiting(offset: number): boolean {
     return this.has(offset) && this.#table.stateOf(offset) !== MessageState.leased;
   }
 
-  /** Tells whether there was a message, whatever number a client has sent, and it has ended. */
+  /** Whether a message existed and has ended. Accepts any number from a client. */
   hasEnded(offset: number): boolean {
     return Number.isSafeInteger(offset) && offset >= 0 && offset < this.nextOffset &&
       !this.has(offset);
   }
 
-  /** Finds the lease of a message, whatever number a client has sent; `NO_SLOT` where it has none. */
+  /** The lease slot of a message, or `NO_SLOT`. Accepts any number from a client. */
   leaseOf(offset: number): number {
     return offset >= 0 && offset < this.nextOffset ? this.#table.leaseOf(offset) : NO_SLOT;
   }
 
-  /** How often a message was delivered, including a delivery under way. */
+  /** The number of deliveries, including one in progress. */
   deliveryCountOf(offset: number): number {
     const table = this.#table;
     const before = table.deliveryCountOf(offset);
     return table.stateOf(offset) === MessageState.leased ? before + 1 : before;
   }
 
-  /** Tells whether a message is held back as the queue is growing. */
+  /** Whether a message is held back because the queue is growing. */
   isHeldBack(offset: number): boolean {
     return this.#isHolding && (this.#fresh.has(offset) || this.#table.hashOf(offset) !== NO_KEY);
   }
@@ -278,12 +276,12 @@ export class Messages {
     );
   }
 
-  /** Finds the oldest fresh message from one offset up to another; `Infinity` where there is none. */
+  /** The oldest fresh message in `[from, end)`; `Infinity` if there is none. */
   nextFresh(from: number, end: number): number {
     return this.#fresh.next(from, end);
   }
 
-  /** Goes over the messages that are alive, ascending: all, or those in a state. */
+  /** Yields the live offsets, ascending, optionally only in one state. */
   *offsets(from = 0, end = Infinity, state?: MessageState): Generator<number> {
     const hasFresh = state === undefined || state === MessageState.ready;
     let fresh = hasFresh ? this.#fresh.next(from, end) : Infinity;
@@ -304,15 +302,14 @@ export class Messages {
     return firstOffset;
   }
 
-  /** Notes when the newest messages expire, where they ask for nothing themselves; never if `ttlMs` is 0. */
+  /** Sets the expiry of the newest messages from a TTL; 0 for never. */
   expireAfter(firstOffset: number, ttlMs: number, nowMs: number): void {
     this.#ranges.expiries.append(firstOffset, ttlMs > 0 ? nowMs + ttlMs : 0);
   }
 
   /**
-   * Gives each of the newest messages what it asks for: a delay, a priority, a time to live, a turn
-   * of its key. `isRepeat` tells whether a message is not to be stored, as another one with its
-   * unique text counts.
+   * Applies the delay, priority, TTL and key of each new message. `isRepeat` returns whether
+   * deduplication discards a message.
    */
   applyDetails(
     firstOffset: number,
@@ -351,8 +348,9 @@ export class Messages {
   }
 
   /**
-   * Finds the message that a consumer gets next; `undefined` where all that are ready have to wait for their keys.
-   * After `starvationLimit` deliveries in a row that passed over an older message, that one is next; 0 is no limit.
+   * The next message to deliver; `undefined` if all ready messages are blocked by their keys. After
+   * `starvationLimit` consecutive deliveries that skipped an older message, that message is next; 0
+   * is no limit.
    */
   next(starvationLimit: number, nowMs: number): number | undefined {
     const lines = this.#lines;
@@ -367,8 +365,8 @@ export class Messages {
   }
 
   /**
-   * Gives a ready message to a consumer, and tells how often it was delivered by now. `looseMs` is how long
-   * a loose lease lasts.
+   * Leases a ready message, and returns its delivery count. `looseMs` is the duration of a
+   * sessionless lease.
    */
   lease(offset: number, consumer: Consumer, nowMs: number, looseMs = 0): number {
     const endsAtMs = nowMs + (consumer.lane?.leaseMs ?? looseMs);
@@ -388,7 +386,7 @@ export class Messages {
     return before + 1;
   }
 
-  /** Makes a message ready, whatever it does. */
+  /** Makes a message ready, from any state. */
   makeReady(
     offset: number,
     deliveryCount: number,
@@ -406,7 +404,7 @@ export class Messages {
     this.#table.setRequeued(offset, nowMs);
   }
 
-  /** Makes a message wait for a time, whatever it does. */
+  /** Delays a message, from any state. */
   delay(
     offset: number,
     dueMs: number,
@@ -419,14 +417,14 @@ export class Messages {
     if (this.#table.hashOf(offset) !== NO_KEY) this.#keyed!.enter(offset);
   }
 
-  /** Ends a message, whatever it does. */
+  /** Ends a message, from any state. */
   end(offset: number): void {
     this.#leave(offset);
     this.#table.delete(offset);
     this.#ranges.held.forget(offset);
   }
 
-  /** Ends all messages that wait, and counts them. */
+  /** Ends all waiting messages, and returns their number. */
   endWaiting(): number {
     const count = this.ready + this.delayed;
     const before = this.#table.capture();
@@ -447,12 +445,12 @@ export class Messages {
     return count;
   }
 
-  /** Moves the messages that wait for a date, after the calendar was set. */
+  /** Reschedules messages with a delivery date after the wall clock was adjusted. */
   moveDates(laterMs: number): boolean {
     return this.#delayed.moveDates(laterMs);
   }
 
-  /** Applies a change of the queue's TTL to the messages that it has. */
+  /** Applies a change of the queue's TTL to existing messages. */
   changeTtl(change: SettingChange, nowMs: number): void {
     const nextAlive = (from: number): number => this.offsets(from).next().value ?? Infinity;
     this.#ranges.expiries.changeTtl(change, nowMs, this.nextOffset, nextAlive);
@@ -463,19 +461,19 @@ export class Messages {
     this.#delayed.moveFirstDeliveries(toMs - fromMs);
   }
 
-  /** Lets keys go on that had used up their rate. */
+  /** Resumes the throttled keys that are due. */
   passKeyTime(nowMs: number): void {
     this.#keyed?.passTime(nowMs);
   }
 
-  /** Finds the delayed message that is due first, if one is due. It is the first until it does something else. */
+  /** The first due message, if any. It stays first until its state changes. */
   due(nowMs: number): number | undefined {
     return this.#delayed.due(nowMs);
   }
 
   /**
-   * Lists the waiting messages of the next range that has expired; `undefined` when there is no
-   * such range. Messages that consumers hold are looked at when they come back.
+   * The waiting messages of the next expired range; `undefined` if there is no such range. Leased
+   * messages are checked when they are released.
    */
   expired(nowMs: number): number[] | undefined {
     const range = this.#ranges.expiries.due(nowMs, this.nextOffset);
@@ -488,8 +486,9 @@ export class Messages {
   }
 
   /**
-   * Moves `lowOffset` on, and says whether it has. Each offset is passed once in the life of the
-   * partition. Behind a message that stays for long, very many have ended: then the table is asked.
+   * Advances `lowOffset`, and returns whether it changed. Each offset is visited once in the
+   * partition's lifetime. The long gap that can follow a long-lived message is skipped with a table
+   * lookup.
    */
   moveOn(): boolean {
     const before = this.lowOffset;
@@ -504,7 +503,7 @@ export class Messages {
     return this.lowOffset > before;
   }
 
-  /** Its fields in the partition's own part of a snapshot. */
+  /** Its fields in the partition's snapshot header. */
   get part(): MessagesPart {
     const { expiries, held: { bytes: bytesHeld } } = this.#ranges;
     const { expiresAtMs, offset } = expiries.passed;
@@ -519,7 +518,6 @@ export class Messages {
     };
   }
 
-  /** Takes hold of the messages as they are now. */
   capture(nowMs: number): MessagesState {
     const areKeysOver = !this.#keysMatter && this.#keyed?.size === 0;
     return {
@@ -533,7 +531,9 @@ export class Messages {
     };
   }
 
-  /** Takes over the fields of the partition's own part of a snapshot, before any other part. */
+  /**
+   * Restores the fields of the partition's snapshot header. Must be called before `restorePart`.
+   */
   restore(part: MessagesPart): void {
     this.#fresh.nextOffset = part.nextOffset;
     this.#fresh.firstOffset = this.lowOffset = part.freshOffset;
@@ -543,7 +543,7 @@ export class Messages {
     this.#ranges.expiries.restorePassed(part.expiredToMs ?? 0, part.expiredToOffset ?? 0);
   }
 
-  /** Takes over another part of a snapshot, in the order in which a capture gives them. */
+  /** Restores another snapshot part. Parts must come in capture order. */
   restorePart(part: MessagesSnapshot): void {
     switch (part.kind) {
       case "passed":
@@ -574,7 +574,10 @@ export class Messages {
     }
   }
 
-  /** Takes over leases of a snapshot, after the messages with a key. `holderOf` tells who has the one at a place. */
+  /**
+   * Restores leases, after the keyed messages. `holderOf` returns the holder for a position in the
+   * part.
+   */
   restoreLeases(
     part: LeaseSnapshot | LooseLeaseSnapshot,
     holderOf: (at: number) => Consumer,
@@ -588,7 +591,6 @@ export class Messages {
     }
   }
 
-  /** Checks what must hold between two commands. */
   checkInvariants(consumers: ReadonlySet<Consumer>): void {
     const table = this.#table;
     this.#fresh.checkInvariants();
@@ -625,12 +627,12 @@ export class Messages {
     );
   }
 
-  /** Ready messages, without those whose keys take turns. */
+  /** The number of ready messages that are not in `#keyed`. */
   get #readyOthers(): number {
     return this.#fresh.size + this.#lines.size;
   }
 
-  /** Takes a message out of its list. What follows says what it does now. */
+  /** Removes a message from its list. The caller must then set its new state. */
   #leave(offset: number): void {
     const table = this.#table;
     const state = table.stateOf(offset);
@@ -642,7 +644,7 @@ export class Messages {
     if (isKeyed) this.#keyed!.leave(offset);
   }
 
-  /** Takes over what a snapshot knows of one message, and gives its offset. */
+  /** Restores the table row of one message, and returns its offset. */
   #restoreRow(rows: WaitingSnapshot, at: number, state: MessageState): number {
     const offset = rows.offset[at]!;
     this.#table.set(offset, state, rows.deliveryCount[at]!, rows.priority?.[at] ?? 0);

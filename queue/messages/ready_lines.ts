@@ -1,6 +1,6 @@
 /**
- * Messages that are ready and not fresh, as they came back or have a priority: a line for each priority, in
- * the order of the offsets.
+ * The ready messages that are not fresh, because they were requeued or have a priority. There is
+ * one list per priority, sorted by offset.
  *
  * @module
  */
@@ -9,18 +9,16 @@ import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
 
-/** The highest priority. The lowest, and what a message has that asks for none, is 0. */
+/** The highest priority. The lowest is 0, the default. */
 export const PRIORITY_MAX: number = COMMAND_BOUNDS.priorityMax;
 
-/** The ready messages of one partition that stand in lines. */
 export class ReadyLines {
-  /** How many deliveries in a row have passed over an older message. */
+  /** The number of consecutive deliveries that skipped an older message. */
   passedOver = 0;
-  /** As far up as there have been any. */
+  /** Indexed by priority, up to the highest one seen. */
   #lines: readonly OffsetSet[] = NO_LINES;
   #size = 0;
 
-  /** How many messages there are. */
   get size(): number {
     return this.#size;
   }
@@ -43,9 +41,9 @@ export class ReadyLines {
   }
 
   /**
-   * Finds the next message: the first of the highest priority, or the oldest one when older messages have been
-   * passed over `starvationLimit` times in a row (0 is no limit). Fresh messages have no priority; `freshOffset`
-   * is the oldest one, `Infinity` where there is none.
+   * Returns the first message of the highest priority, or the oldest one after `starvationLimit`
+   * consecutive skips (0 is no limit). Fresh messages have priority 0; `freshOffset` is the oldest
+   * one, or `Infinity`.
    */
   next(freshOffset: number, starvationLimit: number): number {
     let oldest = freshOffset;
@@ -61,17 +59,16 @@ export class ReadyLines {
     return next;
   }
 
-  /** The oldest message, whatever its priority; `Infinity` where there is none. */
+  /** The oldest message of any priority; `Infinity` if there is none. */
   get oldest(): number {
     return this.#lines.reduce((oldest, { lowest }) => Math.min(oldest, lowest), Infinity);
   }
 
-  /** Takes hold of the lines as they are now. */
   capture(): readonly OffsetSet[] {
     return this.#size === 0 ? NO_LINES : this.#lines.map((line) => line.capture());
   }
 
-  /** Checks that each message is in the line of its priority. */
+  /** Checks that each message is in the list of its priority. */
   checkInvariants(isReady: (offset: number, priority: number) => boolean): void {
     let size = 0;
     for (const [priority, line] of this.#lines.entries()) {
@@ -85,5 +82,5 @@ export class ReadyLines {
   }
 }
 
-// Shared, as there may be very many partitions without such messages.
+// Shared, because many partitions may have no such messages.
 const NO_LINES: readonly OffsetSet[] = [];

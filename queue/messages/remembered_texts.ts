@@ -1,9 +1,10 @@
 /**
- * The texts of a partition that are unique for a time, each with the first message that had it.
+ * The deduplication windows of a partition: each deduplication key (`text`) with the first message
+ * that had it.
  *
- * The time counts from that message, whatever becomes of it. A repeat prolongs nothing. So an entry never changes, and
- * those that end in the same ten seconds are one list, which is only appended to, and goes as a whole. A snapshot
- * shares the lists.
+ * A window starts at that message and outlives it. Duplicates do not extend it. Entries are
+ * therefore immutable, and those that expire within the same ten seconds form one append-only list
+ * that is dropped as a whole. Snapshots share the lists.
  *
  * ```text
  *   ends by …:10  …:20  …:30        …:10 of next week
@@ -12,8 +13,9 @@
  *          └────┘└────┘└────┘      └────┘
  * ```
  *
- * The order of the lists, and in each of them, follows from the log, and is part of the state. Whoever looks a text up
- * also looks at its time: it ends at its very millisecond, and only its memory is given back later.
+ * The order of the lists and their entries is determined by the log, and is part of the state.
+ * Lookups check the expiry time, so a window ends at its exact millisecond; only its memory is
+ * freed later.
  *
  * @module
  */
@@ -22,32 +24,34 @@ import { invariant } from "../structures/invariant.ts";
 import { hashKey } from "../keys/key_hash.ts";
 import { PART_ITEMS_MAX, type RememberedSnapshot } from "../format/machine_snapshot.ts";
 
-/** The lists end at multiples of this, in milliseconds. */
+/** Lists expire at multiples of this. */
 const STEP_MS = 10_000;
 
-/** About how much memory an entry takes besides the characters of its text and digest. */
+/** The approximate memory use of an entry, excluding the characters of its key and digest. */
 const ENTRY_BYTES = 180;
 
-/** A table that doubles stops the shard for as long as it is large: so there are several. */
+/**
+ * Resizing a map blocks the shard in proportion to its size, so the keys are split across several.
+ */
 const TABLES = 16;
 
-/** A text, and the first message that had it. */
+/** A deduplication key, and the first message that had it. */
 export interface RememberedText {
   readonly text: string;
   /** Empty for none. */
   readonly digest: string;
-  /** From then on, the text is free again. */
+  /** When the window ends. */
   readonly endsMs: number;
-  /** Tells to which partition the text belongs, however many there are. */
+  /** Maps the key to a partition, for any partition count. */
   readonly placeHash: number;
-  /** The partition that has got the message. */
+  /** The partition that stored the message. */
   readonly partition: number;
   readonly offset: number;
   readonly index: number;
   readonly term: number;
 }
 
-/** The memory for the texts of a shard. */
+/** The memory budget for a shard's deduplication windows. */
 export class TextRoom {
   readonly #bytesMax: number;
   bytes = 0;
@@ -56,37 +60,35 @@ export class TextRoom {
     this.#bytesMax = bytesMax;
   }
 
-  /** Whether one more fits in. */
+  /** Whether another entry fits. */
   has(one: Pick<RememberedText, "text" | "digest">): boolean {
     return this.bytes + bytesOf(one) <= this.#bytesMax;
   }
 }
 
-/** Texts that end at about the same time. */
+/** Entries that expire at about the same time. */
 interface Span {
-  /** They are dropped from here on. */
+  /** When the entries can be dropped. */
   readonly dueMs: number;
   readonly entries: RememberedText[];
-  /** How many are dropped. */
+  /** The number already dropped. */
   start: number;
 }
 
-/** The texts at one moment. */
+/** A point-in-time capture of the entries. */
 export interface RememberedCapture {
-  /** Makes the parts of a snapshot. */
   parts(): Iterable<RememberedSnapshot>;
-  /** Goes over all of them. */
   entries(): Iterable<RememberedText>;
 }
 
-/** The texts of one partition. */
+/** The deduplication windows of one partition. */
 export class RememberedTexts {
   readonly #room: TextRoom;
-  /** The newest entry of each text. */
+  /** The newest entry for each key. */
   readonly #tables: Map<string, RememberedText>[] = [];
-  /** In the order of their times. */
+  /** Sorted by `dueMs`. */
   readonly #spans: Span[] = [];
-  /** What it takes of the room. */
+  /** Its usage of the memory budget. */
   #bytes = 0;
 
   constructor(room: TextRoom) {
@@ -97,18 +99,18 @@ export class RememberedTexts {
     return this.#spans.length === 0;
   }
 
-  /** When something can be dropped, `Infinity` where there is nothing. */
+  /** When the next entries can be dropped; `Infinity` if there are none. */
   get firstDeadlineMs(): number {
     return this.#spans[0]?.dueMs ?? Infinity;
   }
 
-  /** Finds the first message with a text, unless its time is over. */
+  /** The entry for a key, unless its window has ended. */
   find(text: string, nowMs: number): RememberedText | undefined {
     const found = this.#tableOf(text).get(text);
     return found !== undefined && found.endsMs > nowMs ? found : undefined;
   }
 
-  /** Remembers a text that is free. */
+  /** Starts a window for a key that has none. */
   add(one: RememberedText): void {
     const dueMs = Math.ceil(one.endsMs / STEP_MS) * STEP_MS;
     const at = this.#placeOf(dueMs);
@@ -120,14 +122,14 @@ export class RememberedTexts {
     this.#take(bytesOf(one));
   }
 
-  /** Drops what is over, so many texts at most. Gives their number. */
+  /** Drops up to `countMax` expired entries, and returns their number. */
   passTime(nowMs: number, countMax: number): number {
     let count = 0;
     for (; count < countMax && this.firstDeadlineMs <= nowMs; count++) {
       const span = this.#spans[0]!;
       const one = span.entries[span.start++]!;
       const table = this.#tableOf(one.text);
-      // A newer message may have the text by now.
+      // A newer message may have the key by now.
       if (table.get(one.text) === one) table.delete(one.text);
       this.#take(-bytesOf(one));
       if (span.start === span.entries.length) this.#spans.shift();
@@ -135,12 +137,11 @@ export class RememberedTexts {
     return count;
   }
 
-  /** Gives its room back: the partition leaves the shard. */
+  /** Releases its memory budget when the partition leaves the shard. */
   leave(): void {
     this.#take(-this.#bytes);
   }
 
-  /** Takes hold of the texts as they are now. */
   capture(): RememberedCapture {
     const lists = this.#spans.map(({ entries, start }) => ({
       entries,
@@ -155,12 +156,12 @@ export class RememberedTexts {
     return { entries, parts: () => partsOf(entries()) };
   }
 
-  /** Adds the texts of a snapshot behind all others. */
+  /** Appends the entries of a snapshot part. */
   restore(part: RememberedSnapshot): void {
     for (const one of entriesOf(part)) this.add(one);
   }
 
-  /** Checks the lists, and that every text is found. */
+  /** Checks the lists, and that every key is indexed. */
   checkInvariants(): void {
     let bytes = 0;
     let dueMs = -1;
@@ -184,7 +185,7 @@ export class RememberedTexts {
     return this.#tables[hashKey(text) % TABLES] ??= new Map();
   }
 
-  /** The first list that does not end before this time. */
+  /** The index of the first list that does not expire before this time. */
   #placeOf(dueMs: number): number {
     let low = 0;
     let high = this.#spans.length;
@@ -216,7 +217,7 @@ function* partsOf(entries: Iterable<RememberedText>): Generator<RememberedSnapsh
   if (group.length > 0) yield columnsOf(group);
 }
 
-/** Lays texts out for a snapshot, or for another partition. */
+/** Converts entries to columns, for a snapshot or another partition. */
 export function columnsOf(entries: readonly RememberedText[]): RememberedSnapshot {
   return {
     texts: entries.map(({ text }) => text),
@@ -230,7 +231,7 @@ export function columnsOf(entries: readonly RememberedText[]): RememberedSnapsho
   };
 }
 
-/** Reads what {@linkcode columnsOf} gives. */
+/** The inverse of {@linkcode columnsOf}. */
 export function entriesOf(part: RememberedSnapshot): RememberedText[] {
   return part.texts.map((text, at) => ({
     text,

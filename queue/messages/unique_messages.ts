@@ -1,8 +1,10 @@
 /**
- * Which messages of a partition are not stored, as one with their unique text counts already.
+ * Deduplication within a partition: a message is not stored while its deduplication key (`text`) is
+ * in effect for another message.
  *
- * A text counts for as long as its message is alive, or until that is first delivered (`unique_table.ts`), or for a
- * time that the message asks for (`remembered_texts.ts`). The two tables know nothing of each other.
+ * A key applies while its message is live, or until its first delivery (both in `unique_table.ts`),
+ * or for a window that the message specifies (`remembered_texts.ts`). The two tables are
+ * independent.
  *
  * @module
  */
@@ -30,22 +32,24 @@ export interface NewestBatch {
   readonly nowMs: number;
 }
 
-/** For how long a text counts, as a message asks for it; without a word, as long as the message is alive. */
+/**
+ * How long a deduplication key applies. With no field set, it applies while the message is live.
+ */
 export type TextTime = Pick<MessageDetails, "uniqueForMs" | "uniqueUntil" | "uniqueDigest">;
 
-/** What is captured of the texts. */
+/** The captured deduplication state. */
 export interface UniquesState {
-  /** Absent where there are none. */
+  /** Absent if empty. */
   readonly alive: UniqueCapture | undefined;
   readonly remembered: RememberedCapture | undefined;
 }
 
-/** The unique texts of one partition. */
+/** The deduplication state of one partition. */
 export class UniqueMessages {
   readonly #ranges: MessageRanges;
   readonly #messages: Messages;
   readonly #room: TextRoom;
-  /** Made for the first message that needs it. */
+  /** Created on first use. */
   #alive: UniqueTable | undefined;
   #remembered: RememberedTexts | undefined;
 
@@ -55,27 +59,27 @@ export class UniqueMessages {
     this.#room = room;
   }
 
-  /** The texts of messages that are alive. */
+  /** The deduplication keys of live messages. */
   get alive(): UniqueTable {
     return this.#alive ??= new UniqueTable();
   }
 
-  /** The texts that count for a time. */
+  /** The deduplication windows. */
   get remembered(): RememberedTexts {
     return this.#remembered ??= new RememberedTexts(this.#room);
   }
 
-  /** Whether a text counts, or did until lately, whatever has become of its message. */
+  /** Whether any deduplication window is open, or ended but is not yet freed. */
   get isRemembering(): boolean {
     return this.#remembered !== undefined;
   }
 
-  /** When the time of some texts is over, `Infinity` for never. */
+  /** When the next windows can be freed; `Infinity` for never. */
   get firstDeadlineMs(): number {
     return this.#remembered?.firstDeadlineMs ?? Infinity;
   }
 
-  /** Says why a message of the newest batch is not to be stored; `undefined` if it is. */
+  /** Why a message of the newest batch must not be stored; `undefined` if it may be. */
   repeatOf(
     offset: number,
     text: string,
@@ -87,7 +91,7 @@ export class UniqueMessages {
       : this.#findRemembered(offset, text, asked, batch);
   }
 
-  /** For how long the text of a message counts from now on; `undefined` if it does not any more. */
+  /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */
   timeOf(offset: number, text: string, partition: number, nowMs: number): TextTime | undefined {
     const first = this.#remembered?.find(text, nowMs);
     if (first?.offset === offset && first.partition === partition) {
@@ -99,12 +103,15 @@ export class UniqueMessages {
     return last.endsAtDelivery ? { uniqueUntil: "delivery" } : {};
   }
 
-  /** Whether the text of one of the messages below an offset counts while it is alive. Goes over all texts. */
+  /**
+   * Whether a live message below an offset has a deduplication key in effect, ignoring windows.
+   * Scans all keys.
+   */
   areAliveBelow(end: number, nowMs: number): boolean {
     return this.#alive?.some((one) => one.offset < end && this.#counts(one, nowMs)) ?? false;
   }
 
-  /** Forgets the texts that only count while a message is alive: none is. */
+  /** Drops the keys tied to live messages. Called when there are none. */
   forgetAlive(): void {
     this.#alive = undefined;
   }
@@ -115,7 +122,7 @@ export class UniqueMessages {
     this.#remembered = undefined;
   }
 
-  /** Forgets texts whose time is over, so many at most. Gives their number. */
+  /** Frees up to `countMax` ended windows, and returns their number. */
   passTime(nowMs: number, countMax: number): number {
     const count = this.#remembered?.passTime(nowMs, countMax) ?? 0;
     if (this.#remembered?.isEmpty) this.#remembered = undefined;
@@ -123,8 +130,9 @@ export class UniqueMessages {
   }
 
   /**
-   * Merges the deduplication windows of another partition. Two partitions can have the same text under different
-   * keys: from feature level 3 on, the window that ends last applies, and before that the one that arrived first.
+   * Merges the deduplication windows of another partition. Two partitions can have the same
+   * deduplication key under different message keys: from feature level 3 on, the window that ends
+   * last applies, and before that the one that arrived first.
    */
   inherit(texts: Iterable<RememberedText>, nowMs: number, level: number): void {
     for (const one of texts) {
@@ -137,7 +145,7 @@ export class UniqueMessages {
     }
   }
 
-  /** The partition leaves the shard. */
+  /** Releases its memory budget when the partition leaves the shard. */
   leave(): void {
     this.#remembered?.leave();
   }
@@ -160,7 +168,7 @@ export class UniqueMessages {
     const earlier = this.alive.find(text);
     if (earlier === undefined || !this.#counts(earlier, nowMs)) {
       const message = { offset, term, ...(uniqueUntil && { endsAtDelivery: true as const }) };
-      // When the new message expires is not noted yet.
+      // The new message's expiry is not recorded yet.
       this.alive.add(text, message, (one) => one === message || this.#counts(one, nowMs));
       return undefined;
     }
@@ -170,7 +178,10 @@ export class UniqueMessages {
     return { position, offset: earlier.offset, index: batches.entryIndex, term: earlier.term };
   }
 
-  /** Whether another message with the same text is a repeat. What has expired will not be delivered any more. */
+  /**
+   * Whether a message's deduplication key is still in effect. An expired message will never be
+   * delivered.
+   */
   #counts({ offset, endsAtDelivery }: UniqueMessage, nowMs: number): boolean {
     const messages = this.#messages;
     if (!endsAtDelivery) return messages.has(offset);

@@ -1,10 +1,10 @@
 /**
- * The messages of a partition that were published with a text by which they are unique.
+ * The deduplication keys (`text`) of a partition's messages that have no deduplication window.
  *
- * Nobody tells the table that a message has ended: whoever finds one asks whether its text still counts. So
- * acks cost nothing here. Ended messages are swept out little by little: for each new text, the two oldest
- * are looked at, and dropped or moved to the end of the line. So there are never many more texts than live
- * messages with one.
+ * The table is not notified when a message ends: lookups check whether the key still applies, so
+ * acks cost nothing here. Ended messages are swept incrementally: each new key examines the two
+ * oldest entries, and drops them or moves them to the end of the list. There are therefore never
+ * many more entries than live messages with a key.
  *
  * ```text
  *          start                                        end
@@ -12,7 +12,7 @@
  *          └──── places, in chunks that are only appended to ────┘
  * ```
  *
- * The order of the line follows from the log, and is part of the state.
+ * The order of the list is determined by the log, and is part of the state.
  *
  * @module
  */
@@ -23,49 +23,47 @@ import type { UniqueSnapshot } from "../format/machine_snapshot.ts";
 const CHUNK = 256;
 const SWEPT_AT_ONCE = 2;
 
-/** A message with a text. */
+/** A message with a deduplication key. */
 export interface UniqueMessage {
   readonly offset: number;
   /** The term of the entry that holds it. */
   readonly term: number;
-  /** Whether its text counts only until it is first delivered. */
+  /** Whether its key applies only until its first delivery. */
   readonly endsAtDelivery?: true;
 }
 
-/** Neighbours in the line. Messages are added to the last chunk. */
+/** Consecutive entries of the list. New ones are appended to the last chunk. */
 interface Chunk {
   readonly texts: string[];
   readonly messages: UniqueMessage[];
 }
 
-/** The line at one moment. */
+/** A point-in-time capture of the list. */
 export interface UniqueCapture {
-  /** Makes the parts of a snapshot. */
   parts(): Iterable<UniqueSnapshot>;
 }
 
-/** The texts of one partition. */
 export class UniqueTable {
-  /** The place of each text in the line. */
+  /** The position of each key in the list. */
   readonly #places = new Map<string, number>();
   readonly #chunks: Chunk[] = [];
-  /** The place that the first chunk begins with. */
+  /** The position of the first chunk's first entry. */
   #base = 0;
   #start = 0;
   #end = 0;
 
-  /** How many places the line has. */
+  /** The length of the list. */
   get size(): number {
     return this.#end - this.#start;
   }
 
-  /** Finds the message that had a text last. It may have ended. */
+  /** The last message that had a key. It may have ended. */
   find(text: string): UniqueMessage | undefined {
     const place = this.#places.get(text);
     return place === undefined ? undefined : this.#messageAt(place);
   }
 
-  /** Adds a new message, the only one whose text counts. */
+  /** Makes a new message the owner of a key. */
   add(text: string, message: UniqueMessage, counts: (message: UniqueMessage) => boolean): void {
     this.#append(text, message);
     for (let swept = 0; swept < SWEPT_AT_ONCE && this.#start < this.#end - 1; swept++) {
@@ -73,12 +71,11 @@ export class UniqueTable {
     }
   }
 
-  /** Tells whether any message is wanted. Goes over all of them. */
+  /** Whether any message matches. Scans all of them. */
   some(isWanted: (message: UniqueMessage) => boolean): boolean {
     return this.#places.values().some((place) => isWanted(this.#messageAt(place)));
   }
 
-  /** Takes hold of the line as it is now. */
   capture(): UniqueCapture {
     const chunks = this.#chunks.slice();
     const start = this.#start - this.#base;
@@ -86,7 +83,7 @@ export class UniqueTable {
     return { parts: () => partsOf(chunks, start, end) };
   }
 
-  /** Adds the places of a snapshot behind all others. */
+  /** Appends the entries of a snapshot part. */
   restore({ texts, offset, term, untilDelivery }: UniqueSnapshot): void {
     for (let at = 0; at < texts.length; at++) {
       const message = { offset: offset[at]!, term: term[at]! };
@@ -95,7 +92,7 @@ export class UniqueTable {
     }
   }
 
-  /** Checks that every text is found in the line. */
+  /** Checks that every key is at its position in the list. */
   checkInvariants(): void {
     invariant(this.#places.size <= this.size, "A text has a place of its own");
     for (const [text, place] of this.#places) {
@@ -119,14 +116,14 @@ export class UniqueTable {
     this.#places.set(text, this.#end++);
   }
 
-  /** Looks at the oldest place. */
+  /** Drops or requeues the oldest entry. */
   #sweep(counts: (message: UniqueMessage) => boolean): void {
     const place = this.#start++;
     const { texts, messages } = this.#chunks[0]!;
     const at = place - this.#base;
     const text = texts[at]!;
     const message = messages[at]!;
-    // If the message had ended before, another place may have the text by now.
+    // If the message had ended, a newer entry may own the key.
     const isCurrent = this.#places.get(text) === place;
     if (isCurrent && counts(message)) this.#append(text, message);
     else if (isCurrent) this.#places.delete(text);
@@ -137,7 +134,10 @@ export class UniqueTable {
   }
 }
 
-/** Makes parts of the same size wherever the chunks begin, so that they are the same on every replica. */
+/**
+ * Generates equally sized parts regardless of chunk boundaries, so that they match on every
+ * replica.
+ */
 function* partsOf(
   chunks: readonly Chunk[],
   start: number,

@@ -6,7 +6,7 @@
  * partition, until earlier copies have arrived. Their entries stay in the log.
  *
  * ```text
- *   published ──▶ outbox ──────────────▶ a new message in the queue that is fed
+ *   published ──▶ outbox ──────────────▶ a new message in the target queue
  *       └──▶ waiting ──▶ outbox ──▶ …
  * ```
  *

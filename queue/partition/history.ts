@@ -8,7 +8,7 @@
  *
  * ```text
  *   acked ──▶ replayable ── replay ──▶ replaying ── outbox ──▶ a new message in the same partition
- *                 └── the window has passed: forgotten
+ *                 └── the window has passed: evicted
  * ```
  *
  * A replay selects all messages acked since a given time, up to a given log entry. A retry
