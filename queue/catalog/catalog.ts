@@ -1,22 +1,22 @@
 /**
- * The catalog: which queues there are, with what settings, and where their partitions live. Shard 0 has it.
+ * The catalog, stored in shard 0: all queues, their settings, and the shard of each partition.
  *
- * The catalog decides, the shards carry out, and a keeper beside the leader of shard 0 runs between them
- * (`broker/keepers/catalog_keeper.ts`). It takes a task from the catalog, proposes `createPartition`,
- * `updatePartition` or `deletePartition` in the shard concerned, and then `partitionDone` here. Every step
- * may be repeated. So when a keeper is replaced in the middle, the next one finds all that is left to do in
- * the list of tasks.
+ * The catalog holds the desired state, and a keeper on the leader of shard 0 reconciles the shards
+ * with it (`broker/keepers/catalog_keeper.ts`). The keeper takes a task from the catalog, proposes
+ * `createPartition`, `updatePartition` or `deletePartition` in the affected shard, and then
+ * `partitionDone` here. Every step is idempotent, so after a failover the next keeper resumes from
+ * the task list.
  *
  * ```text
  *   createQueue ─▶ creating ── all partitions created ─▶ ready
  *                     └──────────── deleteQueue ───────────┴─▶ deleting ── all deleted ─▶ (none)
  * ```
  *
- * `editQueue` changes the info of a queue that is creating or ready, and raises its revision. The state
- * stays. Partitions that exist learn of it by an update, others by their creation. A partition has no task
- * once it knows the newest revision.
+ * `editQueue` changes a creating or ready queue and increments its revision, without changing its
+ * state. Existing partitions get the change through an update, others at their creation. A
+ * partition has no task once it has the latest revision.
  *
- * `growing_queues.ts` tells how a queue gets more partitions, and `restorations.ts` how queues are restored.
+ * See `growing_queues.ts` for adding partitions, and `restorations.ts` for restores.
  *
  * @module
  */
@@ -61,7 +61,7 @@ export class Catalog {
   /** By name. */
   readonly #queues = new Map<string, CatalogQueue>();
   readonly #restorations = new Restorations();
-  /** The queue of each partition that a shard has to do something about. */
+  /** The queue of each partition that has a pending task. */
   readonly #tasks = new Map<number, CatalogQueue>();
   readonly #growing = new GrowingQueues({
     place: (...wanted) => this.#place(...wanted),
@@ -73,7 +73,7 @@ export class Catalog {
   readonly #links: QueueLinks;
   #nextQueueId = 1;
   #nextPartitionId = 1;
-  /** The info of all queues, sorted by name, from when somebody first asks for them. */
+  /** All queues sorted by name. Built on first use. */
   #sorted: QueueInfo[] | undefined;
 
   constructor(limits: MachineLimits, shard: { readonly level: number } = { level: 0 }) {
@@ -87,7 +87,7 @@ export class Catalog {
     return this.#queues.get(name)?.info;
   }
 
-  /** Lists the info of all queues, sorted by name. */
+  /** All queues, sorted by name. */
   list(): readonly QueueInfo[] {
     this.#sorted ??= Array.from(this.#queues.values(), (queue) => queue.info)
       .sort((a, b) => a.name < b.name ? -1 : 1);
@@ -99,7 +99,7 @@ export class Catalog {
     return this.#restorations.open;
   }
 
-  /** Lists what the shards have to do, in the order of the partitions' ids. */
+  /** The pending tasks, sorted by partition id. */
   tasks(countMax = Infinity): PartitionTask[] {
     const tasks: PartitionTask[] = [];
     for (const [partitionId, queue] of this.#tasks) {
@@ -126,7 +126,7 @@ export class Catalog {
     return tasks.sort((a, b) => a.partitionId - b.partitionId);
   }
 
-  /** Makes a queue. One that exists with the same settings is fine. */
+  /** Creates a queue. Succeeds if it exists with the same settings. */
   create(command: CommandOf<"createQueue">): Reply {
     const { name, settings, shardCount } = command;
     const nameProblem = queueNameProblem(name);
@@ -159,8 +159,8 @@ export class Catalog {
   }
 
   /**
-   * Makes a queue for dead letters, or has one that exists be for them. If there is no room for it now, it is made when
-   * the first message has died.
+   * Creates a dead-letter queue, or marks an existing queue as one. If a limit prevents that now,
+   * it is created for the first dead letter.
    */
   #prepareForDead(name: string, shardCount: number): void {
     if (name === "") return;
@@ -177,12 +177,12 @@ export class Catalog {
     }
   }
 
-  /** Changes a queue. A change that is made already is fine. */
+  /** Updates a queue. Idempotent. */
   edit({ name, settings, paused, shardCount = 0 }: CommandOf<"editQueue">): Reply {
     const queue = this.#queueInUse(name);
     if ("kind" in queue) return queue;
     const { info } = queue;
-    // Partitions that are being created count: it is fine to ask for them again.
+    // Count the partitions being created, so that a retry succeeds.
     const is = { ...info.settings, partitions: countOf(queue) };
     const wanted = sharedSettings(this.#links.edited(name, is, settings));
     const problem = queueSettingsProblem(settings) ?? editProblem(is, wanted) ??
@@ -234,7 +234,7 @@ export class Catalog {
       return refused("invalidArgument", `Queue "${name}" cannot be restored with these numbers`);
     }
     const from = growingFrom === undefined ? {} : { growingFrom };
-    // In this order, as in snapshots.
+    // The field order must match snapshots.
     const queue = this.#make(name, wanted, shardCount, { paused, ...from, restoration });
     if ("kind" in queue) return queue;
     this.#restorations.addStaged(queue, isLeased);
@@ -242,7 +242,10 @@ export class Catalog {
     return created(queue.info);
   }
 
-  /** Commits a restore below feature level 3, where its partitions are active already and it replaces nothing. */
+  /**
+   * Commits a restore below feature level 3, where its partitions are already active and it
+   * replaces nothing.
+   */
   endRestoration({ restoration, shardCount }: CommandOf<"endRestoration">): void {
     for (const queue of this.#stagedBy(restoration)) {
       this.#restorations.removeStaged(queue);
@@ -306,7 +309,10 @@ export class Catalog {
     this.#tellFeeding(name);
   }
 
-  /** Has the partitions of a queue move to other shards. It is fine if they live there, or are on their way. */
+  /**
+   * Starts moving a queue's partitions to other shards. Succeeds if they are already there or
+   * moving there.
+   */
   move({ name, shards, shardCount }: CommandOf<"moveQueue">): Reply {
     const queue = this.#queueInUse(name);
     if ("kind" in queue) return queue;
@@ -320,8 +326,8 @@ export class Catalog {
   }
 
   /**
-   * Has the partitions of a queue stay that are to move. Their shards are told first, as some may be closed by now: these
-   * go on. Then the shards where they were to live forget what has arrived.
+   * Cancels the move of a queue. The source shards are updated first, because partitions that are
+   * already closed continue to move. The target shards then discard what has arrived.
    */
   cancelMove(name: string): Reply {
     const queue = this.#queueInUse(name);
@@ -336,27 +342,30 @@ export class Catalog {
     return found(queue.info);
   }
 
-  /** Notes that a partition lives in the shard that it was to move to. It may be old news. */
+  /** Records that a partition arrived in its target shard. Ignores stale reports. */
   moved({ queueName, partitionId, revision, shard }: CommandOf<"partitionMoved">): void {
     const queue = this.#queues.get(queueName);
     const partition = queue?.info.partitions.find(({ id }) => id === partitionId);
     if (queue === undefined || partition?.movingTo !== shard) return;
     if (revision < partition.movingSince!) return;
-    // What is being deleted has to go from both shards.
+    // A partition that is being deleted must be removed from both shards.
     if (queue.info.state !== "deleting") this.#putInto(shard, queue, partition);
   }
 
-  /** Notes that a partition stays, and that the shard where it was to live has forgotten it. It may be old news. */
+  /**
+   * Records that a move is canceled and the target shard has discarded the partition. Ignores stale
+   * reports.
+   */
   #stay(queue: CatalogQueue, partition: PartitionInfo, revision: number): void {
     if (revision < partition.movingSince!) return;
     const { id, number, shard } = partition;
     const staying = { id, number, shard };
     this.#replace(queue, partition, staying);
-    // The info may have changed meanwhile.
+    // The queue may have changed meanwhile.
     this.#await(queue, staying, "update");
   }
 
-  /** Notes that a partition has ceased to live in its shard, and lives in the one that it was to move to. */
+  /** Reassigns a partition from its source shard to its target shard. */
   #putInto(shard: number, queue: CatalogQueue, partition: PartitionInfo): PartitionInfo {
     const { id, number } = partition;
     const moved = { id, number, shard };
@@ -366,14 +375,13 @@ export class Catalog {
     return moved;
   }
 
-  /** Tells whether no shard has to do anything about a queue. */
+  /** Whether a queue has no pending tasks. */
   isUpToDate(name: string): boolean {
     return (this.#queues.get(name)?.tasks.size ?? 0) === 0;
   }
 
   /**
-   * Deletes a queue: its shards have to delete its partitions. It is fine to say so again. `only` may say which id and
-   * revision it must have.
+   * Starts deleting a queue and its partitions. Idempotent. `only` can require an id and revision.
    */
   delete(name: string, only: Partial<CommandOf<"deleteQueue">> = {}): Reply {
     const queue = this.#queues.get(name);
@@ -391,7 +399,7 @@ export class Catalog {
     if (queue.info.state === "deleting") return;
     this.#restorations.removeStaged(queue);
     const { growingFrom: _, restoration: __, ...info } = queue.info;
-    // Whether a partition comes or stays, it has to go from both shards.
+    // Whether or not its move completes, a partition must be removed from both shards.
     const known = info.partitions.map(({ isCancelled: _, ...partition }) => partition);
     const partitions = [...known, ...queue.growth?.added ?? NONE];
     const settings = { ...info.settings, partitions: partitions.length };
@@ -399,11 +407,11 @@ export class Catalog {
     if (!this.#restorations.isShadow(queue)) this.#tellFeeding(info.name);
     this.#growing.forget(queue);
     this.#relist(queue.info.name);
-    // Also partitions that do not exist yet: their deletion forbids a creation that is under way.
+    // Include partitions that do not exist yet: the tombstone blocks a creation in flight.
     for (const partition of partitions) this.#await(queue, partition, "delete");
   }
 
-  /** Notes what a shard has done. It may be old news, of something that nobody waits for any more. */
+  /** Records that a shard completed a task. Ignores stale reports. */
   done(partitionId: number, action: PartitionAction, revision = 0, shard?: number): void {
     const queue = this.#tasks.get(partitionId);
     const task = queue?.tasks.get(partitionId);
@@ -411,7 +419,7 @@ export class Catalog {
     const { partition } = task;
     if (shard !== undefined && shard !== partition.shard) return;
     if (action === "delete" && partition.movingTo !== undefined) {
-      // It was on its way, and may live in the other shard.
+      // It was moving, and may exist in the other shard.
       this.#putInto(partition.movingTo, queue, partition);
       return;
     }
@@ -444,19 +452,19 @@ export class Catalog {
     }
   }
 
-  /** Notes that all messages have ended that were in a partition before its queue grew. */
+  /** Records that a partition's messages from before its queue grew have all ended. */
   drained(partitionId: number, revision: number): void {
     this.#growing.drained(partitionId, revision);
   }
 
-  /** The ids that come next. */
+  /** The next ids to assign. */
   get numbers(): CatalogNumbers {
     return { nextQueueId: this.#nextQueueId, nextPartitionId: this.#nextPartitionId };
   }
 
   /**
-   * Takes hold of the queues, in the order of their ids. A queue for which nobody has to do anything is
-   * only its info, as there may be very many: see `snapshotOfQueue`.
+   * Captures the queues, sorted by id. There may be many, so a queue without pending work is
+   * captured as just its info: see `snapshotOfQueue`.
    */
   capture(): (QueueInfo | QueueSnapshot)[] {
     return this.#all().map((queue) => {
@@ -476,19 +484,18 @@ export class Catalog {
     });
   }
 
-  /** All queues and shadows, in the order of their ids. They are nearly sorted already. */
+  /** All queues and shadows, sorted by id. They are nearly sorted already. */
   #all(): CatalogQueue[] {
     return [...this.#queues.values(), ...this.#restorations.shadows.values()]
       .sort((a, b) => a.info.id - b.info.id);
   }
 
-  /** Takes over from a snapshot which ids come next. */
   restoreNumbers({ nextQueueId, nextPartitionId }: CatalogNumbers): void {
     this.#nextQueueId = nextQueueId;
     this.#nextPartitionId = nextPartitionId;
   }
 
-  /** Adds a queue of a snapshot. They come in the order of their ids. */
+  /** Restores a queue from a snapshot. Queues come sorted by id. */
   restore({ unsettled, updating = NONE, growth, ...saved }: QueueSnapshot): void {
     const { id, name, partitions: known, state, paused = false, revision = 0 } = saved;
     const { growingFrom, restoration } = saved;
@@ -563,7 +570,7 @@ export class Catalog {
     this.#growing.checkInvariants(all);
   }
 
-  /** Finds a queue that is to change, or refuses. */
+  /** Returns a queue that may be changed, or the rejection. */
   #queueInUse(name: string): CatalogQueue | Reply {
     const queue = this.#queues.get(name);
     if (queue === undefined) return refused("queueNotFound", `There is no queue "${name}"`);
@@ -606,7 +613,7 @@ export class Catalog {
     return queue;
   }
 
-  /** Takes ids and room for partitions, or refuses. */
+  /** Allocates ids and shard capacity for partitions, or returns the rejection. */
   #place(firstNumber: number, count: number, shardCount: number): PartitionInfo[] | Reply {
     if (this.#nextPartitionId + count - 1 > COMMAND_BOUNDS.u32Max) {
       return refused("limitReached", "All partition ids have been used");
@@ -630,17 +637,17 @@ export class Catalog {
     return partitions;
   }
 
-  /** Changes the info of a queue, and has its partitions told. */
+  /** Changes a queue, and adds update tasks for its partitions. */
   #revise(queue: CatalogQueue, change: Partial<QueueInfo>): void {
     this.#change(queue, { ...change, revision: queue.info.revision + 1 });
-    // Its partitions may not be there yet, and are told at the end.
+    // Its partitions may not exist yet, and are updated at the commit.
     if (isStaged(queue)) return;
     for (const partition of queue.info.partitions) {
       if (!queue.tasks.has(partition.id)) this.#await(queue, partition, "update");
     }
   }
 
-  /** Has the queues learn that feed this one how many partitions it has now. */
+  /** Sends this queue's partition count to the queues that fan out to it. */
   #tellFeeding(name: string): void {
     for (const other of this.#links.feeding(name)) {
       const queue = this.#queues.get(other)!;
@@ -657,14 +664,14 @@ export class Catalog {
     this.#relist(queue.info.name);
   }
 
-  /** Puts a partition into the catalog as it is now. */
+  /** Replaces a partition's catalog entry. */
   #replace(queue: CatalogQueue, before: PartitionInfo, now: PartitionInfo): void {
     this.#counts.remove(before);
     this.#counts.add(now);
     this.#change(queue, { partitions: queue.info.partitions.with(now.number, now) });
   }
 
-  /** Brings the sorted list up to date with a queue that is new, changed or gone. */
+  /** Updates the sorted list after a queue was created, changed or deleted. */
   #relist(name: string): void {
     const sorted = this.#sorted;
     if (sorted === undefined) return;
@@ -675,7 +682,7 @@ export class Catalog {
     else sorted.splice(at, wasListed, info);
   }
 
-  /** Adds a task, in place of an earlier one for the same partition. */
+  /** Adds a task, replacing any earlier one for the same partition. */
   #await(queue: CatalogQueue, partition: PartitionInfo, action: PartitionAction): void {
     if (queue.tasks === NO_MAP) queue.tasks = new Map();
     queue.tasks.set(partition.id, { action, partition });
@@ -683,12 +690,12 @@ export class Catalog {
   }
 }
 
-/** The snapshot of a queue, as far as it is not made yet. */
+/** Completes a captured queue into its snapshot form. */
 export function snapshotOfQueue(queue: QueueInfo | QueueSnapshot): QueueSnapshot {
   return "unsettled" in queue ? queue : { ...queue, unsettled: NONE, updating: NONE };
 }
 
-/** The partitions that have a task of some kind, ascending. */
+/** The ids of the partitions with a matching task, ascending. */
 function idsOf(
   tasks: ReadonlyMap<number, Task>,
   isWanted: (action: PartitionAction) => boolean,

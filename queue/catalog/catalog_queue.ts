@@ -1,6 +1,5 @@
 /**
- * What the catalog knows of one queue: its info, and what its shards still have to do so that the
- * info is true.
+ * The catalog's record of one queue: its info, and the tasks that bring the shards in line with it.
  *
  * @module
  */
@@ -10,28 +9,27 @@ import { extrasOf, type PartitionExtras } from "./extras.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 import { partitionSettings, type QueueSettings } from "../format/settings.ts";
 
-/** A queue in the catalog. */
 export interface CatalogQueue {
   info: QueueInfo;
-  /** What its shards still have to do, by partition. */
+  /** The pending tasks, by partition id. */
   tasks: Map<number, Task>;
-  /** While it is getting more partitions. */
+  /** Set while partitions are being added. */
   growth: Growth | undefined;
 }
 
-/** Something that a shard has to do about a partition. */
+/** A pending action of a shard on a partition. */
 export interface Task {
   readonly action: PartitionAction;
   readonly partition: PartitionInfo;
 }
 
-/** How far a queue has come that is getting more partitions. */
+/** The progress of adding partitions to a queue. */
 export interface Growth {
-  /** Partitions that are being created; none when all are in the info. */
+  /** Partitions that are being created; empty once all are in the info. */
   readonly added: readonly PartitionInfo[];
-  /** Ids of the partitions that may still have messages from before. */
+  /** Ids of the partitions that may still have messages from before the growth. */
   readonly draining: Set<number>;
-  /** The revision of the info since which it has all partitions, 0 before that. */
+  /** The revision that added the new partitions to the info; 0 until then. */
   readonly revision: number;
 }
 
@@ -40,7 +38,7 @@ export function countOf({ info, growth }: CatalogQueue): number {
   return info.partitions.length + (growth?.added.length ?? 0);
 }
 
-/** Finds where a queue of that name is in a list that is sorted by name, or would be. */
+/** The index of a name in a list sorted by name, or its insertion point. */
 export function placeByName(sorted: readonly { readonly name: string }[], name: string): number {
   let low = 0;
   let high = sorted.length;
@@ -52,12 +50,15 @@ export function placeByName(sorted: readonly { readonly name: string }[], name: 
   return low;
 }
 
-/** Tells whether no partition of a queue still has to be created. */
+/** Whether all partitions of a queue have been created. */
 export function isCreated({ tasks }: CatalogQueue): boolean {
   return tasks.values().every(({ action }) => action !== "create");
 }
 
-/** What a partition has to know of its queue. A new partition knows all partitions before the others do. */
+/**
+ * The queue data to send to a partition. New partitions get the new partition count before the old
+ * ones do.
+ */
 export function infoFor(
   queue: CatalogQueue,
   partitionNumber: number,

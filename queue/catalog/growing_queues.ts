@@ -1,13 +1,13 @@
 /**
- * How a queue gets more partitions (`docs/design/growing.md`):
+ * Adding partitions to a queue (`docs/design/growing.md`):
  *
  * ```text
  *   editQueue ─▶ added: created, in no info ── all created ─▶ known ── all old ones drained ─▶ over
  *                                                              (growingFrom)
  * ```
  *
- * The messages of a key stay in order. A key may belong to another partition when there are more. So the
- * new partitions hold back messages with a key until the old ones have nothing left from before.
+ * The messages of a key stay in order. With more partitions, a key may map to another one, so the
+ * new partitions hold back keyed messages until the old ones have drained.
  *
  * @module
  */
@@ -20,19 +20,19 @@ import type { QueueSnapshot } from "../format/machine_snapshot.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 import { refused, type Reply } from "../format/replies.ts";
 
-/** What growing queues ask of the catalog. */
+/** The catalog operations that growth depends on. */
 export interface GrowthHost {
-  /** Takes ids and room for partitions, or refuses. */
+  /** Allocates ids and shard capacity for partitions, or returns the rejection. */
   place(firstNumber: number, count: number, shardCount: number): PartitionInfo[] | Reply;
-  /** Has a shard do something about a partition. */
+  /** Adds a task for a partition. */
   ask(queue: CatalogQueue, partition: PartitionInfo, action: PartitionAction): void;
-  /** Changes the info of a queue, and has its partitions told. */
+  /** Changes a queue, and adds update tasks for its partitions. */
   revise(queue: CatalogQueue, change: Partial<QueueInfo>): void;
 }
 
 const NONE: readonly never[] = [];
 
-/** The queues that are getting more partitions. */
+/** The queues to which partitions are being added. */
 export class GrowingQueues {
   readonly #host: GrowthHost;
   /** The queue of each partition that is being drained. */
@@ -42,7 +42,7 @@ export class GrowingQueues {
     this.#host = host;
   }
 
-  /** Has more partitions created for a queue, or refuses. */
+  /** Starts adding partitions to a queue, or returns the rejection. */
   begin(queue: CatalogQueue, more: number, shardCount: number): Reply | undefined {
     const { name, state } = queue.info;
     if (state === "creating") {
@@ -72,10 +72,7 @@ export class GrowingQueues {
     return undefined;
   }
 
-  /**
-   * Puts the new partitions of a queue into its info, as all are created: clients see them from
-   * now on.
-   */
+  /** Makes the new partitions visible to clients, once all are created. */
   makeKnown(queue: CatalogQueue, { added }: Growth): void {
     const { partitions: old, settings } = queue.info;
     const partitions = [...old, ...added];
@@ -89,16 +86,16 @@ export class GrowingQueues {
     for (const id of draining) this.#draining.set(id, queue);
   }
 
-  /** Goes on with the growth of a queue that comes back from a backup. */
+  /** Resumes the growth of a queue that is restored from a backup. */
   goOn(queue: CatalogQueue, growingFrom: number): void {
     const draining = queue.info.partitions.slice(0, growingFrom).map(({ id }) => id);
     this.restore(queue, { added: NONE, draining, revision: 0 });
   }
 
-  /** Notes that all messages have ended that were in a partition before its queue grew. */
+  /** Records that a partition's messages from before its queue grew have all ended. */
   drained(partitionId: number, revision: number): void {
     const queue = this.#draining.get(partitionId);
-    // It may come late, and be about an earlier growth.
+    // The report may be a late one about an earlier growth.
     if (queue?.growth === undefined || revision < queue.growth.revision) return;
     queue.growth.draining.delete(partitionId);
     this.#draining.delete(partitionId);
@@ -115,7 +112,7 @@ export class GrowingQueues {
     queue.growth = undefined;
   }
 
-  /** Goes on with the growth of a queue in a snapshot. */
+  /** Resumes the growth of a queue from a snapshot. */
   restore(queue: CatalogQueue, saved: NonNullable<QueueSnapshot["growth"]>): void {
     queue.growth = { ...saved, draining: new Set(saved.draining) };
     for (const id of saved.draining) this.#draining.set(id, queue);

@@ -1,5 +1,6 @@
 /**
- * Which partitions of a queue move, and where to (`docs/design/moving.md`). Each goes by itself:
+ * Plans which partitions of a queue move, and to which shards (`docs/design/moving.md`). Each moves
+ * independently:
  *
  * ```text
  *   moveQueue ─▶ in the catalog: `movingTo` ── the keeper of its shard brings it there ─▶ `shard` is the new one
@@ -16,9 +17,9 @@ import type { PartitionInfo } from "../format/queue_info.ts";
 import { refused, type Reply } from "../format/replies.ts";
 
 /**
- * Gives the new info of all partitions of a queue, an empty one where nothing has to change, or refuses.
+ * Returns the new info of all partitions, an empty array if nothing changes, or the rejection.
  *
- * @param shards Where they should live: see `moveQueue` in `command_table.ts`.
+ * @param shards The target shards: see `moveQueue` in `command_table.ts`.
  */
 export function planMoves(
   { info: { name, state, partitions, revision }, growth }: CatalogQueue,
@@ -43,7 +44,7 @@ export function planMoves(
     );
   }
   const isMoving = partitions.some(({ movingTo }) => movingTo !== undefined);
-  // Asked again, the queue goes on as it was told.
+  // A retry continues the current move.
   if (isMoving && shards === undefined) return [];
   const goals = shards === undefined
     ? leastLoaded(partitions, counts, shardCount)
@@ -88,8 +89,8 @@ function shardsProblem(
 }
 
 /**
- * Chooses shards so that all have about as many partitions when everybody has arrived: one partition after the other
- * moves to the shard with the fewest, if its own has at least two more.
+ * Balances the partition counts that the shards will have after all moves. Each partition in turn
+ * moves to the least loaded shard, if its own has at least two more.
  */
 function leastLoaded(
   partitions: readonly PartitionInfo[],

@@ -1,17 +1,16 @@
 /**
- * How many partitions each shard has, or will have. One that moves counts in both of its shards until it is there.
+ * The number of partitions per shard. A moving partition counts in both shards until it arrives.
  *
  * @module
  */
 
 import type { PartitionInfo } from "../format/queue_info.ts";
 
-/** Counts partitions by shard. */
 export class PartitionCounts {
-  /** The most that one shard may have. */
+  /** The limit per shard. */
   readonly countMax: number;
   readonly #counts = new Map<number, number>();
-  /** Those of them that are on their way to another shard. */
+  /** The partitions that are moving away, by shard. */
   readonly #leaving = new Map<number, number>();
 
   constructor(countMax: number) {
@@ -26,12 +25,11 @@ export class PartitionCounts {
     this.#count(partition, -1);
   }
 
-  /** Counts those of a shard. */
   of(shard: number): number {
     return this.#counts.get(shard) ?? 0;
   }
 
-  /** Counts those that a shard will have when everybody has arrived. */
+  /** The count that a shard will have after all moves. */
   stayingIn(shard: number): number {
     return this.of(shard) - (this.#leaving.get(shard) ?? 0);
   }

@@ -1,5 +1,5 @@
 /**
- * What a shard has to do about a partition, so that the catalog is true, and the command by which it does it.
+ * A task that brings a shard in line with the catalog, and the command that performs it.
  *
  * @module
  */
@@ -9,24 +9,23 @@ import { unreachable } from "../structures/invariant.ts";
 import { extrasOf, type PartitionExtras } from "./extras.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
-/** What a shard has to do about a partition. */
 export interface PartitionTask extends PartitionExtras {
   readonly action: PartitionAction;
   readonly partitionId: number;
-  /** Which shard has to do it. */
+  /** The shard that must perform it. */
   readonly shard: number;
-  /** Where the partition lives. */
+  /** The shard that hosts the partition. */
   readonly home: number;
   readonly queueId: number;
   readonly queueName: string;
   readonly partitionNumber: number;
   readonly settings: QueueSettings;
   readonly paused: boolean;
-  /** The revision of the queue's info that this is. */
+  /** The queue revision that this task carries. */
   readonly revision: number;
 }
 
-/** Makes the command by which a shard carries out a task. */
+/** The command that performs a task. */
 export function taskCommand(
   task: PartitionTask,
 ): CommandOf<"createPartition" | "updatePartition" | "deletePartition" | "leavePartition"> {

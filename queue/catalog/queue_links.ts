@@ -1,10 +1,11 @@
 /**
- * Which queues send messages to which others, by their settings: dead letters (`deadLetterQueue`), and copies of what is
- * published (`feeds`).
+ * The links between queues that their settings define: dead-lettering (`deadLetterQueue`) and
+ * fan-out (`feeds`).
  *
- * A queue that receives dead letters is marked `forDeadLetters`, and nothing is dead-lettered there, unless it names a
- * dead-letter queue of its own. Then it stays an ordinary queue, so dead letters can form chains and retry loops. A loop
- * must not contain a feed, because every round would add a copy.
+ * A queue that receives dead letters is marked `forDeadLetters`, and nothing is dead-lettered
+ * there, unless it names a dead-letter queue of its own. Then it stays an ordinary queue, so dead
+ * letters can form chains and retry loops. A loop must not contain a fan-out link, because every
+ * round would add a copy.
  *
  * @module
  */
@@ -14,12 +15,12 @@ import type { QueueInfo } from "../format/queue_info.ts";
 import { deadLetterQueueOf, isDeadLetterQueue } from "../format/queue_name.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 
-/** Of a queue for the dead letters of those that name it in their settings. */
+/** The settings of an automatically created shared dead-letter queue. */
 export const SHARED_DEAD_SETTINGS: QueueSettings = queueSettings({ forDeadLetters: true });
 
 const USUAL = queueSettings();
 
-/** By the name of a queue, which need not exist: those that send messages there. */
+/** The senders to each queue name. The queue need not exist. */
 class Senders {
   readonly #senders = new Map<string, Set<string>>();
 
@@ -43,7 +44,7 @@ class Senders {
 
 const NOBODY: ReadonlySet<string> = new Set();
 
-/** The queues that name others in their settings. */
+/** An index of the queues that name others in their settings. */
 export class QueueLinks {
   readonly #find: (queue: string) => QueueInfo | undefined;
   readonly #shard: { readonly level: number };
@@ -59,12 +60,12 @@ export class QueueLinks {
     return hasFeature(this.#shard.level, "deadLetterChains");
   }
 
-  /** Whether a queue with these settings passes dead letters on, rather than keeps them. */
+  /** Whether a queue with these settings forwards dead letters instead of keeping them. */
   passesOn({ deadLetterQueue }: QueueSettings): boolean {
     return deadLetterQueue !== "" && this.#allowsChains;
   }
 
-  /** Whether some queue names this one as that for its dead letters. */
+  /** Whether any queue names this one as its dead-letter queue. */
   takesDeadLetters(queue: string): boolean {
     return this.#dying.to(queue).size > 0;
   }
@@ -83,13 +84,16 @@ export class QueueLinks {
     return follows ? this.asTarget(queue, { ...settings, forDeadLetters: false }) : settings;
   }
 
-  /** The queues that feed this one, by name. */
+  /** The queues that fan out to this one, sorted by name. */
   feeding(queue: string): readonly string[] {
     const { size } = this.#feeding.to(queue);
     return size === 0 ? NONE : [...this.#feeding.to(queue)].sort();
   }
 
-  /** How many partitions each queue has that these settings feed, 0 where there is none; `undefined` if they feed none. */
+  /**
+   * The partition count of each fan-out target, or 0 for a missing one; `undefined` without
+   * targets.
+   */
   feedPartitions({ feeds }: QueueSettings): readonly number[] | undefined {
     if (feeds.length === 0) return undefined;
     return feeds.map(({ queue }) => {
@@ -98,7 +102,7 @@ export class QueueLinks {
     });
   }
 
-  /** Follows a change of the settings of a queue, its making and its end. */
+  /** Updates the index when a queue is created, changed or deleted. */
   follow(queue: string, before = USUAL, now = USUAL): void {
     if (before.deadLetterQueue !== now.deadLetterQueue) {
       this.#dying.change(queue, diedTo(before), diedTo(now));
@@ -106,7 +110,9 @@ export class QueueLinks {
     if (before.feeds !== now.feeds) this.#feeding.change(queue, fedBy(before), fedBy(now));
   }
 
-  /** Says why a queue cannot have these settings beside the others; `undefined` if it can. */
+  /**
+   * Validates a queue's links against the other queues. Returns an error message, or `undefined`.
+   */
   problem(queue: string, settings: QueueSettings): string | undefined {
     const { deadLetterQueue: target } = settings;
     const name = JSON.stringify(queue);
@@ -135,7 +141,10 @@ export class QueueLinks {
       "come back to it";
   }
 
-  /** Whether messages of a queue get to `end`: by any path, or with `needsFeed` by one that contains a feed. */
+  /**
+   * Whether messages of a queue can reach `end`: by any path or, with `needsFeed`, by one with a
+   * fan-out link.
+   */
   #leadsTo(end: string, queue: string, needsFeed: boolean): boolean {
     const unfed = new Set(needsFeed ? [queue] : []);
     const reached = new Set(needsFeed ? [] : [queue]);
@@ -183,7 +192,7 @@ function fedBy({ feeds }: QueueSettings): readonly string[] {
   return feeds.map(({ queue }) => queue);
 }
 
-/** The queues that messages get to from one with these settings. */
+/** The queues that receive messages from a queue with these settings. */
 function receiversOf(queue: string, settings: QueueSettings): readonly string[] {
   const fed = fedBy(settings);
   return isDeadLetterQueue(queue, settings) ? fed : [...fed, deadLetterQueueOf(queue, settings)];

@@ -20,7 +20,7 @@ import type { CatalogQueue } from "./catalog_queue.ts";
 
 /** A restore that is neither committed nor aborted. */
 export interface OpenRestoration {
-  /** In the order of their ids. */
+  /** Sorted by id. */
   readonly queues: ReadonlySet<CatalogQueue>;
   /** The leader aborts it unless its client renews a lease. Clients of 0.3.0 have no lease. */
   readonly isLeased: boolean;
@@ -36,7 +36,7 @@ export class Restorations {
   /** By name. */
   readonly shadows = new Map<string, CatalogQueue>();
   readonly #open = new Map<string, { queues: Set<CatalogQueue>; isLeased: boolean }>();
-  /** By restoration: the number of replaced queues that still have partitions. */
+  /** By restore id: the number of replaced queues that still have partitions. */
   readonly #replaced = new Map<string, number>();
 
   /** By id. */

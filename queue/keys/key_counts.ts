@@ -4,24 +4,24 @@
  * @module
  */
 
-/** Counts of keys that take turns. */
+/** Key counts of a queue that delivers round-robin by key. */
 export interface KeyCounts {
-  /** How many keys the ready messages have. */
+  /** The number of distinct keys among the ready messages. */
   readonly keys: number;
-  /** How many ready messages wait for others of their key, or for its rate. */
+  /** The number of ready messages blocked by another message of their key, or by its rate limit. */
   readonly blocked: number;
 }
 
-/** Some keys of a partition. */
+/** A page of a partition's keys. */
 export interface KeyRange {
-  /** Where to begin: 0, or the last `nextPlace`. */
+  /** The cursor: 0, or the last `nextPlace`. */
   readonly place: number;
-  /** How many to look at. */
+  /** The number of slots to scan. */
   readonly count: number;
 }
 
-/** Counts of some keys. */
+/** The counts for one page of keys. */
 export interface SomeKeyCounts extends KeyCounts {
-  /** Where to go on, absent where there are no more keys. */
+  /** The next cursor; absent at the end. */
   readonly nextPlace?: number;
 }

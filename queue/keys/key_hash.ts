@@ -1,9 +1,9 @@
 /**
- * The number by which a partition knows a key, as the machine keeps no texts.
+ * The hash that identifies a message key. The machine does not store the keys themselves.
  *
- * Among a million keys, the chance that two have the same number is 1 in 18,000. Such keys share
- * their turns and limits, and where the order is by key, their messages come one after the other:
- * slower, but never wrong.
+ * Among a million keys, the chance of a collision is 1 in 18,000. Colliding keys share their turns
+ * and limits, and with key order their messages are serialized. That is slower, but never
+ * incorrect.
  *
  * @module
  */

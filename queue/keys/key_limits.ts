@@ -1,5 +1,5 @@
 /**
- * What the settings of a queue allow its keys.
+ * Per-key limits, derived from a queue's settings.
  *
  * @module
  */
@@ -7,18 +7,17 @@
 import { hasFeature } from "../format/feature_level.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
-/** What a key may do. */
 export interface KeyLimits {
-  /** How many messages of a key may be with consumers at a time. */
+  /** The maximum number of leased messages per key. */
   readonly concurrency: number;
-  /** Whether a message that came back and is delayed holds up the others of its key. */
+  /** Whether a message that awaits its retry blocks the others of its key. */
   readonly holds: boolean;
-  /** How many messages of a key may be delivered in a second, perhaps less than one; 0 for any. */
+  /** The rate limit per key, possibly fractional; 0 for none. */
   readonly ratePerSecond: number;
   readonly rate: Rate;
 }
 
-/** Reads the limits out of the settings; `undefined` where keys mean nothing. */
+/** Derives the limits from the settings; `undefined` if the queue ignores keys. */
 export function keyLimits(settings: QueueSettings, level: number): KeyLimits | undefined {
   const { order, fairKeys, keyConcurrency, keyRatePerSecond: ratePerSecond } = settings;
   const holds = order === "key";
@@ -33,15 +32,16 @@ const SECOND_MS = 1_000;
 const SLACK_MS = 25;
 
 /**
- * A token bucket, of a key or of a partition: each delivery takes a token. Its whole state is when it will be full again.
+ * A token bucket for a key or a partition: each delivery takes a token. Its only state is the time
+ * at which it will be full again.
  *
  * Without a burst, n deliveries are spaced over a second plus the slack, and each may use up that slack. So no second has
  * more than n, and about 97% of the rate is reached.
  */
 export class Rate {
-  /** How long it takes until one more token comes; 0 without a limit. */
+  /** The time to refill one token; 0 without a limit. */
   readonly #tokenMs: number;
-  /** How long it takes until an empty bucket is full. */
+  /** The time to refill an empty bucket. */
   readonly #fillMs: number;
 
   /** @param burst How many deliveries may happen at once, on top of the rate; 0 for none. */
@@ -59,20 +59,19 @@ export class Rate {
   }
 
   /**
-   * When a bucket that will be full at some time has a token, to the nearest millisecond. That may
-   * have been long ago.
+   * When a bucket that is full at `fullAtMs` has a token, to the nearest millisecond. May be in the
+   * past.
    */
   freeAtMs(fullAtMs: number): number {
     return this.#tokenMs === 0 ? 0 : Math.round(fullAtMs - this.#fillMs + this.#tokenMs);
   }
 
-  /** Takes a token out of a bucket, and tells when it will be full again. */
+  /** Takes a token, and returns when the bucket will be full again. */
   use(fullAtMs: number, nowMs: number): number {
     return this.#tokenMs === 0 ? 0 : Math.max(fullAtMs, nowMs) + this.#tokenMs;
   }
 }
 
-/** What a key may do that nothing holds back. */
 export const NO_LIMITS: KeyLimits = {
   concurrency: Infinity,
   holds: false,

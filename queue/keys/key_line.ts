@@ -1,18 +1,18 @@
 /**
- * Which key's turn it is, and which keys have to wait.
+ * The round-robin order of keys, and which keys are blocked.
  *
- * A key that may go is in line. When its turn comes, one of its messages is delivered, and the key
- * joins the end of the line again if more of its messages may go.
+ * A deliverable key is in the **line**. On its turn, one of its messages is delivered, and the key
+ * rejoins the end of the line if it has more deliverable messages.
  *
- * A key that may not go is not in line. When a message of it comes, is settled or comes back,
- * `wake` looks whether the key may go now. A key that was in line already when it had to stop is
- * passed over when it comes up. So nobody looks at a blocked key twice. `key_runs.ts` says which keys
- * may go on although messages of theirs are held.
+ * A blocked key is not in the line. When one of its messages is published, settled or requeued,
+ * `wake` checks whether the key is deliverable again. A key that became blocked while in the line
+ * is skipped on its turn, so a blocked key is never visited twice. `key_runs.ts` determines which
+ * keys may deliver although some of their messages are leased.
  *
- * The rate of a key is looked at when its turn comes: if it is used up, the key rests until it may
- * go on.
+ * A key's rate limit is checked on its turn: if it is exhausted, the key is throttled until it
+ * refills.
  *
- * All messages without a key have one turn together.
+ * All unkeyed messages share one turn.
  *
  * @module
  */
@@ -26,10 +26,10 @@ import type { KeyTimes } from "../format/machine_snapshot.ts";
 import { RankHeap } from "../structures/rank_heap.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
-/** What `next` gives when it is the turn of messages without a key. */
+/** The result of `next` on the turn of the unkeyed messages. */
 export const OTHERS = -1;
 
-/** What holds a key back, and until when where that is known. */
+/** What blocks a key, and until when if that is known. */
 export type KeyBlock =
   | { readonly by: "leased" }
   | { readonly by: "returned" }
@@ -37,15 +37,15 @@ export type KeyBlock =
   | { readonly by: "message"; readonly offset: number }
   | { readonly by: "rate"; readonly untilMs: number };
 
-/** The keys of a partition that are in line, or rest. */
+/** The keys of a partition that are in the line or throttled. */
 export class KeyLine {
   readonly #keys: KeyTable;
   readonly #runs: KeyRuns;
-  /** Hashes of keys, by the number of their turn. */
+  /** Key hashes, by turn number. */
   readonly #turns = new RankHeap();
   #turnNumber = 0;
   #othersHaveTurn = false;
-  /** Hashes of keys that have used up their rate, by when they may go on. */
+  /** The hashes of throttled keys, by the time at which they resume. */
   readonly #rests = new RankHeap();
   #limits = NO_LIMITS;
   #rate = NO_LIMITS.rate;
@@ -55,27 +55,27 @@ export class KeyLine {
     this.#runs = runs;
   }
 
-  /** Whether the messages of a key go one after the other. */
+  /** Whether the messages of a key are delivered one at a time, in order. */
   get isInOrder(): boolean {
     return this.#limits.holds;
   }
 
-  /** Whether a key is in line, or the messages without a key are. */
+  /** Whether any key, or the group of unkeyed messages, is in the line. */
   get hasTurns(): boolean {
     return this.#turns.size > 0;
   }
 
-  /** How many messages the limits of keys let go at most, with all that stand in line now. */
+  /** An upper bound for the deliveries that the keys in the line allow. */
   get roomMax(): number {
     return this.#turns.size === 0 ? 0 : this.#turns.size * this.#limits.concurrency;
   }
 
-  /** When the first key that rests may go on, `undefined` where none rests. */
+  /** When the first throttled key may resume, if there is one. */
   get firstDueMs(): number | undefined {
     return this.#rests.size === 0 ? undefined : this.#rests.firstRank;
   }
 
-  /** Sets what keys are allowed. All keys follow it from now on. */
+  /** Applies new limits to all keys. */
   limit(limits: KeyLimits): void {
     const { concurrency, holds, ratePerSecond } = this.#limits;
     this.#rate = limits.rate;
@@ -83,7 +83,7 @@ export class KeyLine {
       limits.concurrency === concurrency && limits.holds === holds &&
       limits.ratePerSecond === ratePerSecond
     ) return;
-    // What a key has used of less than one a second could hold it up for long.
+    // Usage recorded at a rate below one per second could block a key for a long time.
     const isRateNew = limits.ratePerSecond === 0 ||
       ratePerSecond < 1 && limits.ratePerSecond !== ratePerSecond;
     this.#limits = limits;
@@ -101,14 +101,15 @@ export class KeyLine {
   }
 
   /**
-   * Finds the key whose turn it is, and ends that turn. Gives `OTHERS` for the messages without a
-   * key, of which there are so many, and `NO_SLOT` where nobody may go.
+   * Returns the next key, and advances the round-robin. `others` is the number of ready unkeyed
+   * messages. Returns `OTHERS` on their turn, and `NO_SLOT` if nothing is deliverable.
    */
   next(others: number, nowMs: number): number {
     if (others > 0 && !this.#othersHaveTurn) this.#enqueueOthers();
     while (this.#turns.size > 0) {
       const hash = this.#turns.firstId;
-      // They are alone in line, and stay there: there may be no keys at all.
+      // Fast path: the unkeyed messages are alone in the line and stay in it. There may be no keys
+      // at all.
       if (hash === NO_KEY && others > 1 && this.#turns.size === 1) return OTHERS;
       this.#turns.pop();
       if (hash === NO_KEY) {
@@ -125,19 +126,19 @@ export class KeyLine {
     return NO_SLOT;
   }
 
-  /** Notes that a message of a key was given to a consumer. */
+  /** Records a delivery for a key. */
   use(key: number, nowMs: number): void {
     const { restedAtMs } = this.#keys;
     restedAtMs[key] = this.#rate.use(restedAtMs[key]!, nowMs);
     this.wake(key);
   }
 
-  /** Puts a key into line if it may go, unless it is there, or rests. */
+  /** Adds a deliverable key to the line, unless it is there already or throttled. */
   wake(key: number): void {
     if (this.#keys.places[key] === Place.none && this.#mayGo(key)) this.#enqueue(key);
   }
 
-  /** Lets keys go on that had used up their rate. */
+  /** Resumes the throttled keys that are due. */
   passTime(nowMs: number): void {
     const rests = this.#rests;
     while (rests.size > 0 && rests.firstRank <= nowMs) {
@@ -149,34 +150,31 @@ export class KeyLine {
     }
   }
 
-  /** Tells what holds a key back, if anything does. */
+  /** What blocks a key, if anything. */
   blockOf(key: number, nowMs: number): KeyBlock | undefined {
     if (this.#isHeld(key)) return { by: this.isFull(key) ? "leased" : "returned" };
     const untilMs = this.freeAtMs(key);
     return untilMs > nowMs ? { by: "rate", untilMs } : undefined;
   }
 
-  /** Whether as many messages of a key are leased as may be. */
+  /** Whether a key is at its concurrency limit. */
   isFull(key: number): boolean {
     return this.#keys.leased[key]! >= this.#limits.concurrency;
   }
 
-  /** When the rate of a key lets it go on, which may have been long ago. */
+  /** When a key's rate limit allows the next delivery. May be in the past. */
   freeAtMs(key: number): number {
     return this.#rate.freeAtMs(this.#keys.restedAtMs[key]!);
   }
 
-  /** Takes all keys out of the line, also those that rest. */
+  /** Removes all keys, including throttled ones. */
   clear(): void {
     this.#turns.clear();
     this.#rests.clear();
     this.#othersHaveTurn = false;
   }
 
-  /**
-   * Lists the keys that have used some of their rate, by hash, each with the time when its rate is
-   * unused again.
-   */
+  /** The keys with rate usage, sorted by hash, and when each is fully replenished. */
   rates(nowMs: number): KeyTimes {
     const { hashes, restedAtMs } = this.#keys;
     const found: number[] = [];
@@ -190,12 +188,11 @@ export class KeyLine {
     };
   }
 
-  /** Takes hold of the line and of the keys that rest. */
   capture(): { readonly turns: RankHeap; readonly rests: RankHeap } {
     return { turns: this.#turns.capture(), rests: this.#rests.capture() };
   }
 
-  /** Puts keys into line in the order of a snapshot. */
+  /** Restores the line in snapshot order. */
   restoreTurns(hashes: Float64Array): void {
     for (const hash of hashes) {
       if (hash === NO_KEY) this.#enqueueOthers();
@@ -203,12 +200,12 @@ export class KeyLine {
     }
   }
 
-  /** Lets keys rest until the times of a snapshot. */
+  /** Restores the throttled keys. */
   restoreRests({ hash, atMs }: KeyTimes): void {
     for (let at = 0; at < hash.length; at++) this.#rest(this.#keys.at(hash[at]!), atMs[at]!);
   }
 
-  /** Takes over from a snapshot what keys had used of their rates. */
+  /** Restores the keys' rate usage. */
   restoreRates({ hash, atMs }: KeyTimes): void {
     for (let at = 0; at < hash.length; at++) {
       const key = this.#keys.at(hash[at]!);
@@ -216,7 +213,7 @@ export class KeyLine {
     }
   }
 
-  /** Checks that each key is in its place, once. */
+  /** Checks that each key is in the right heap, exactly once. */
   checkInvariants(): void {
     const { places } = this.#keys;
     for (const key of this.#keys.slots()) {
@@ -246,14 +243,14 @@ export class KeyLine {
     return this.#keys.ready[key]! > 0 && !this.#isHeld(key);
   }
 
-  /** Whether messages of a key that are leased or came back hold up all others. */
+  /** Whether a key's leased or retrying messages block all its others. */
   #isHeld(key: number): boolean {
     const { returned, hashes } = this.#keys;
     if (!this.isFull(key) && !(this.#limits.holds && returned[key]! > 0)) return false;
     return this.#runs.size === 0 || !this.#runs.isFree(hashes[key]!);
   }
 
-  /** Whether a key whose turn it is may go. If it is only over its rate, it rests. */
+  /** Whether a key may deliver on its turn. Throttles it if only its rate limit prevents that. */
   #isReady(key: number, nowMs: number): boolean {
     if (!this.#mayGo(key)) return false;
     const freeAtMs = this.freeAtMs(key);

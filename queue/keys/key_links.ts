@@ -1,11 +1,11 @@
 /**
- * The ready messages of each key in the order in which they go: by rank, then by offset. They are linked in typed
- * arrays.
+ * The ready messages of each key in delivery order: by rank, then by offset. The links are stored
+ * in typed arrays.
  *
- * Nearly every message comes behind all others of its key when it is published: it is added to the end of a line.
- * The others came back, were delayed or have a priority. They are in a pairing heap: linked in at once, and put in
- * order little by little as the first one is taken out. The next message of a key is the first of its line or the root
- * of its heap.
+ * Almost every new message sorts after all others of its key, and is appended to a linked list. The
+ * rest were requeued or delayed, or have a priority. They go into a pairing heap, which inserts in
+ * constant time and sorts lazily on removal. A key's next message is the head of its list or the
+ * root of its heap.
  *
  * @module
  */
@@ -16,31 +16,30 @@ import { NO_BYTES, NO_NUMBERS, NO_WORDS } from "../structures/nothing.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
 const CAPACITY_MIN = 16;
-/** Without messages, the arrays keep their memory up to here. */
+/** When empty, the arrays keep up to this capacity. */
 const CAPACITY_KEPT = 65_536;
 
-/** The ready messages of one partition that have a key. */
 export class KeyLinks {
   readonly #keys: KeyTable;
   #offsets = NO_NUMBERS;
   #ranks = NO_BYTES;
-  /** 1 for a message in a heap, 0 for one in a line. */
+  /** 1 for a message in a heap, 0 for one in a list. */
   #inHeap = NO_BYTES;
-  /** The next in a line, or among the children of one parent; or the next free link. */
+  /** The next link in a list, the next sibling in a heap, or the next free link. */
   #next = NO_WORDS;
-  /** The one before; of a first child, the parent. */
+  /** The previous link; for a first child, the parent. */
   #previous = NO_WORDS;
   /** In a heap, the first child. */
   #child = NO_WORDS;
   #free = NO_SLOT;
   #size = 0;
 
-  /** The table of keys says where the links of each key begin. */
+  /** The key table stores the head, tail and root of each key. */
   constructor(keys: KeyTable) {
     this.#keys = keys;
   }
 
-  /** Adds a message, and gives its link. */
+  /** Adds a message, and returns its link. */
   add(key: number, offset: number, rank: number): number {
     if (this.#free === NO_SLOT) this.#grow();
     const link = this.#free;
@@ -64,7 +63,7 @@ export class KeyLinks {
     return link;
   }
 
-  /** Finds the message of a key that goes first. */
+  /** The next message of a key. */
   first(key: number): number {
     const head = this.#keys.heads[key]!;
     const root = this.#keys.roots[key]!;
@@ -72,7 +71,6 @@ export class KeyLinks {
     return this.#offsets[isHead ? head : root]!;
   }
 
-  /** Takes a message of a key out, wherever it is. */
   remove(key: number, link: number): void {
     if (this.#inHeap[link] === 1) this.#removeFromHeap(key, link);
     else this.#removeFromLine(key, link);
@@ -82,14 +80,14 @@ export class KeyLinks {
     this.#free = link;
   }
 
-  /** Takes all messages out. The table of keys is left as it is. */
+  /** Removes all messages, without updating the key table. */
   clear(): void {
     this.#resize(0);
     this.#free = NO_SLOT;
     this.#size = 0;
   }
 
-  /** Checks the messages of a key, and gives their offsets, in no order. */
+  /** Checks the messages of a key, and returns their offsets, unordered. */
   check(key: number): number[] {
     const { heads, tails, roots } = this.#keys;
     const offsets: number[] = [];
@@ -154,7 +152,7 @@ export class KeyLinks {
     return rank < otherRank || (rank === otherRank && this.#offsets[one]! < this.#offsets[other]!);
   }
 
-  /** Makes one heap of two, of which either may be empty; their roots have no siblings. */
+  /** Melds two heaps, either of which may be empty. Their roots must have no siblings. */
   #meld(one: number, other: number): number {
     if (one === NO_SLOT) return other;
     if (other === NO_SLOT) return one;
@@ -167,7 +165,7 @@ export class KeyLinks {
     return parent;
   }
 
-  /** Makes one heap of siblings: first of each two neighbours, then of these pairs, from the last one on. */
+  /** Melds siblings in two passes: adjacent pairs first, then the pairs from last to first. */
   #meldAll(first: number): number {
     let pairs = NO_SLOT;
     for (let one = first; one !== NO_SLOT;) {

@@ -1,9 +1,9 @@
 /**
- * Keys of which somebody has received several messages at once, where the order is by key.
+ * Key runs: several messages of one key that were received together, in a queue with key order.
  *
- * Otherwise one message of a key is under way at a time, and all others wait for it. Of a run, several are under
- * way, and each of them may come back or be held for longer. A held message blocks those behind it, and never those
- * before it. So the messages that are under way are noted here, from their delivery until they end.
+ * Normally a key has one message in flight, which blocks all others. A run has several, and each
+ * may be requeued or extended independently. A held message blocks those after it, never those
+ * before it. This table therefore tracks the messages of a run from their delivery until they end.
  *
  * @module
  */
@@ -11,30 +11,29 @@
 import { invariant } from "../structures/invariant.ts";
 import { NO_MAP, NO_NUMBERS } from "../structures/nothing.ts";
 
-/** The runs of one partition. */
 export class KeyRuns {
-  /** By the hashes of keys: messages that were delivered and have not ended, ascending. */
+  /** By key hash: the delivered messages that have not ended, ascending. */
   #begun: Map<number, number[]> = NO_MAP;
   readonly #isReady: (offset: number) => boolean;
 
-  /** `isReady` tells whether a message has come back and may go again. */
+  /** `isReady` returns whether a message was requeued and is ready again. */
   constructor(isReady: (offset: number) => boolean) {
     this.#isReady = isReady;
   }
 
-  /** How many keys there are. */
+  /** The number of keys with a run. */
   get size(): number {
     return this.#begun.size;
   }
 
-  /** Notes a message of a run. */
+  /** Adds a message, starting a run for its key if needed. */
   begin(hash: number, offset: number): void {
     if (this.#begun === NO_MAP) this.#begun = new Map();
     if (!this.#begun.has(hash)) this.#begun.set(hash, []);
     this.add(hash, offset);
   }
 
-  /** Notes a message that was delivered, if its key has a run. */
+  /** Adds a delivered message, if its key has a run. */
   add(hash: number, offset: number): void {
     const begun = this.#begun.get(hash);
     if (begun === undefined) return;
@@ -42,7 +41,7 @@ export class KeyRuns {
     if (begun[last] !== offset) begun.splice(last + 1, 0, offset);
   }
 
-  /** Forgets a message, if it is here. */
+  /** Removes a message, if present. */
   delete(hash: number, offset: number): void {
     const begun = this.#begun.get(hash);
     const at = begun?.indexOf(offset) ?? -1;
@@ -51,23 +50,26 @@ export class KeyRuns {
     if (begun!.length === 0) this.#begun.delete(hash);
   }
 
-  /** Finds the first message of a key that has not ended; `undefined` where the key has no run. */
+  /** The first message of a key's run; `undefined` if the key has no run. */
   first(hash: number): number | undefined {
     return this.#begun.get(hash)?.[0];
   }
 
-  /** Tells whether a key may go on although some of its messages are held, as the first one came back. */
+  /**
+   * Whether a key may deliver although some of its messages are held, because the first one is
+   * ready again.
+   */
   isFree(hash: number): boolean {
     const first = this.first(hash);
     return first !== undefined && this.#isReady(first);
   }
 
-  /** Finds the first message of a key that is held; `undefined` where none is, or the key has no run. */
+  /** The first leased or delayed message of a key's run, if any. */
   firstHeld(hash: number): number | undefined {
     return this.#begun.get(hash)?.find((offset) => !this.#isReady(offset));
   }
 
-  /** Counts the messages of a run that go before one of them. */
+  /** The number of messages before `offset` in its run. */
   countBefore(hash: number, offset: number): number {
     return this.#begun.get(hash)!.indexOf(offset);
   }
@@ -76,13 +78,13 @@ export class KeyRuns {
     this.#begun = NO_MAP;
   }
 
-  /** Lists the messages of all runs, ascending. */
+  /** The messages of all runs, ascending. */
   offsets(): Float64Array {
     if (this.#begun.size === 0) return NO_NUMBERS;
     return Float64Array.from(this.#begun.values().flatMap((begun) => begun)).sort();
   }
 
-  /** Checks that runs are in order, and have messages. */
+  /** Checks that runs are sorted and not empty. */
   checkInvariants(hasBegun: (hash: number, offset: number) => boolean): void {
     for (const [hash, begun] of this.#begun) {
       invariant(begun.length > 0, "A run has messages");

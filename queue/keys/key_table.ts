@@ -1,9 +1,9 @@
 /**
- * The keys of a partition that a live message has, or that have used some of their rate.
+ * The keys of a partition that have live messages or rate usage.
  *
- * A key has a slot: the same place in each of a few typed arrays. `KeyedMessages`, `KeyLinks` and
- * `KeyLine` read and write these; here slots are found, made and freed. There are many small
- * indexes instead of one, as a large one would stop everything for long whenever it grows.
+ * A key has a slot, an index into several typed arrays. `KeyedMessages`, `KeyLinks` and `KeyLine`
+ * read and write the arrays; this table looks up, allocates and frees slots. It uses many small
+ * indexes, because resizing one large index would block the shard for a long time.
  *
  * @module
  */
@@ -15,36 +15,35 @@ import { NO_SLOT, SlotIndex } from "../structures/slot_index.ts";
 /** A power of two. */
 const INDEXES = 64;
 const CAPACITY_MIN = 16;
-/** An empty table keeps its memory up to here. */
+/** An empty table keeps up to this capacity. */
 const CAPACITY_KEPT = 4_096;
 
-// Shared, as there may be very many partitions without a key.
+// Shared, because many partitions may have no keys.
 const NO_INDEXES: readonly SlotIndex[] = makeIndexes();
 
 function makeIndexes(): readonly SlotIndex[] {
   return Array.from({ length: INDEXES }, () => new SlotIndex());
 }
 
-/** Whether a key is in line, or rests. */
+/** Whether a key is in the round-robin line, throttled, or neither. */
 export const Place = { none: 0, turns: 1, rest: 2 } as const;
 
-/** Slots of keys. */
 export class KeyTable {
-  /** The time of the log, as of the last command that came here. */
+  /** Log time, as of the last command that used this table. */
   nowMs = 0;
   hashes = NO_NUMBERS;
-  /** How many of its messages wait for nothing but their turn. */
+  /** The number of ready messages. */
   ready = NO_WORDS;
-  /** How many of its messages consumers hold. */
+  /** The number of leased messages. */
   leased = NO_WORDS;
-  /** How many of its messages wait for a time. */
+  /** The number of delayed messages. */
   delayed = NO_WORDS;
-  /** How many of the delayed ones were delivered before. */
+  /** The number of delayed messages that were delivered before. */
   returned = NO_WORDS;
   places = NO_BYTES;
-  /** When its rate is unused again; 0 where it is. */
+  /** When its rate limit is fully replenished; 0 if it is unused. */
   restedAtMs = NO_NUMBERS;
-  /** The ends of its line of ready messages, and the root of its heap: see `KeyLinks`. */
+  /** The ends of its list of ready messages, and the root of its heap: see `KeyLinks`. */
   heads = NO_WORDS;
   tails = NO_WORDS;
   roots = NO_WORDS;
@@ -53,24 +52,23 @@ export class KeyTable {
   /** The first free slot. In a free slot, the head is the next free one. */
   #free = NO_SLOT;
   #size = 0;
-  /** Where the next sweep looks for a key that nothing needs any more. */
+  /** The slot that the sweep for unused keys visited last. */
   #hand = 0;
 
-  /** How many keys there are. */
   get size(): number {
     return this.#size;
   }
 
-  /** Finds a key. */
+  /** The slot of a key, or `NO_SLOT`. */
   find(hash: number): number {
     return this.#indexes[hash & INDEXES - 1]!.find(hash);
   }
 
-  /** Finds a key, or makes it. */
+  /** The slot of a key, allocated if needed. */
   at(hash: number): number {
     const found = this.find(hash);
     if (found !== NO_SLOT) return found;
-    // Two for each new key: so keys that nothing needs any more do not add up.
+    // Sweep two slots per new key, so that unused keys do not accumulate.
     this.#sweep();
     this.#sweep();
     if (this.#indexes === NO_INDEXES) this.#indexes = makeIndexes();
@@ -84,7 +82,7 @@ export class KeyTable {
     return key;
   }
 
-  /** Frees a key that nothing needs any more. */
+  /** Frees a key if it is unused. */
   tidy(key: number): void {
     const isUsed = this.ready[key]! + this.leased[key]! + this.delayed[key]! > 0;
     if (isUsed || this.places[key] !== Place.none || this.restedAtMs[key]! > this.nowMs) return;
@@ -98,7 +96,6 @@ export class KeyTable {
     this.#free = key;
   }
 
-  /** Takes all keys out. */
   clear(): void {
     this.#indexes = NO_INDEXES;
     this.#resize(0);
@@ -107,12 +104,11 @@ export class KeyTable {
     this.#hand = 0;
   }
 
-  /** Goes over the slots of all keys, in no order. */
+  /** Yields the slots of all keys, unordered. */
   *slots(): Generator<number> {
     for (let key = 0; key < this.hashes.length; key++) if (this.hashes[key] !== 0) yield key;
   }
 
-  /** Checks index, free list and count. */
   checkInvariants(): void {
     let used = 0;
     for (const key of this.slots()) {
@@ -154,7 +150,7 @@ export class KeyTable {
   }
 }
 
-/** Copies an array into another one, as much as there is room for. */
+/** Copies as much of an array as fits into another. */
 export function resized<T extends Float64Array | Uint32Array | Uint8Array>(from: T, to: T): T {
   to.set(from.subarray(0, to.length));
   return to;
