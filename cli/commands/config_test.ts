@@ -333,8 +333,8 @@ Deno.test("flowmq serve --config starts a node with the settings of the file", a
 });
 
 Deno.test("the files that the docs show have no mistakes", async () => {
-  const guide = await Deno.readTextFile(new URL("../../docs/GUIDE.md", import.meta.url));
-  const files = [...guide.matchAll(/```toml\n(.*?)```/gs)].map(([, text]) => text!);
+  const page = await Deno.readTextFile(new URL("../../docs/CONFIGURATION.md", import.meta.url));
+  const files = [...page.matchAll(/```toml\n(.*?)```/gs)].map(([, text]) => text!);
   assert(files.length > 0);
   for (const file of files) {
     await withFile(file, async (path) => {
