@@ -1,4 +1,4 @@
-/** The commands as processes: what only a process can show, such as signals, pipes and kills. */
+/** Runs commands as real processes, to test signals, pipes and kills. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect } from "../mod.ts";
@@ -23,7 +23,7 @@ function command(args: readonly string[], stdin: "null" | "piped" = "null"): Den
   });
 }
 
-/** The first line of a stream; the rest stays to be read. */
+/** Reads the first line of a stream, and leaves the rest unread. */
 async function firstLine(reader: ReadableStreamDefaultReader<Uint8Array>): Promise<string> {
   let text = "";
   while (!text.includes("\n")) {
@@ -57,7 +57,7 @@ Deno.test("flowmq serve prints one line and stops cleanly on SIGTERM and SIGINT"
   });
 });
 
-Deno.test("a command that Deno does not let connect says so at once", async () => {
+Deno.test("a command without Deno's network permission fails immediately", async () => {
   const main = new URL("../main.ts", import.meta.url).href;
   const rights = ["--no-prompt", "--allow-read", "--allow-env"];
   const { code, stderr } = await new Deno.Command(Deno.execPath(), {
@@ -72,7 +72,7 @@ Deno.test("a command that Deno does not let connect says so at once", async () =
   );
 });
 
-Deno.test("flowmq serve says why it cannot start, in one line, with its exit code", async () => {
+Deno.test("flowmq serve reports a startup failure in one line, with its exit code", async () => {
   await withDirectory(async (directory) => {
     const data = `--data=${directory}/data`;
     const child = command(["serve", ...anyPorts, data]).spawn();
@@ -106,11 +106,12 @@ Deno.test("flowmq serve says why it cannot start, in one line, with its exit cod
 });
 
 Deno.test({
-  name: "flowmq log ends at once on Ctrl-C, though it reads without a pause",
+  name: "flowmq log exits immediately on Ctrl-C, even in a blocking read",
   ignore: Deno.build.os === "windows",
   async fn() {
     await withDirectory(async (directory) => {
-      // Opening a pipe for reading takes until somebody writes to it: the second one holds the thread.
+      // Opening a FIFO for reading blocks until there is a writer, so the second one blocks the
+      // thread.
       const pipes = [`${directory}/1`, `${directory}/2`];
       await new Deno.Command("mkfifo", { args: pipes }).output();
       for (const name of ["verify", "inspect", "dump"]) {
@@ -126,7 +127,7 @@ Deno.test({
   },
 });
 
-Deno.test("flowmq serve --stop-with-stdin stops when whoever started it is gone", async () => {
+Deno.test("flowmq serve --stop-with-stdin stops when its parent is gone", async () => {
   await withDirectory(async (directory) => {
     const args = ["serve", ...anyPorts, `--data=${directory}`, "--stop-with-stdin"];
     const child = command(args, "piped").spawn();
@@ -171,7 +172,7 @@ Deno.test("LocalCluster kills, pauses and restarts real nodes", async () => {
   assertEquals(cluster.nodes.map((node) => node.running), [false, false, false]);
 });
 
-Deno.test("LocalCluster removes its directory, unless it is to be kept", async () => {
+Deno.test("LocalCluster removes its directory unless keep() was called", async () => {
   for (const isKept of [false, true]) {
     const cluster = await LocalCluster.start({ nodes: 1 });
     if (isKept) assertEquals(cluster.keep(), cluster.directory);
@@ -183,7 +184,7 @@ Deno.test("LocalCluster removes its directory, unless it is to be kept", async (
   }
 });
 
-Deno.test("LocalCluster says which node does not start, though the others wait for it", async () => {
+Deno.test("LocalCluster reports the node that fails to start, although the others wait for it", async () => {
   await withDirectory(async (directory) => {
     await Deno.writeTextFile(`${directory}/node-2`, "no directory");
     const error = await assertRejects(() => LocalCluster.start({ directory }), CommandError);
@@ -193,7 +194,7 @@ Deno.test("LocalCluster says which node does not start, though the others wait f
 });
 
 Deno.test({
-  name: "a node of a LocalCluster works on when its log finds no room",
+  name: "a LocalCluster node keeps running when the disk for its log is full",
   ignore: Deno.build.os !== "linux",
   async fn() {
     await withDirectory(async (directory) => {
@@ -205,7 +206,7 @@ Deno.test({
   },
 });
 
-Deno.test("flowmq sub ends quietly when the pipe behind it closes, and returns the rest", async () => {
+Deno.test("flowmq sub exits quietly when its output pipe closes, and requeues the rest", async () => {
   await using cluster = await LocalCluster.start({ nodes: 1 });
   await using client = await connect(cluster.servers);
   const queue = client.queue("pipe");
@@ -244,7 +245,7 @@ Deno.test("flowmq dev --data keeps its ports for the next start", async () => {
   });
 });
 
-Deno.test("flowmq dev --config gives its nodes the settings of the file, and addresses of their own", async () => {
+Deno.test("flowmq dev --config applies the file's settings, but assigns its own addresses", async () => {
   await withDirectory(async (directory) => {
     const path = `${directory}/flowmq.toml`;
     await Deno.writeTextFile(
@@ -265,7 +266,7 @@ Deno.test("flowmq dev --config gives its nodes the settings of the file, and add
   });
 });
 
-Deno.test("the demo kills a leader and finds nothing lost and nothing twice", async () => {
+Deno.test("the demo kills a leader and finds no lost or duplicated messages", async () => {
   const bodies = Array.from({ length: 3_000 }, (_, i) => new TextEncoder().encode(`line ${i}`));
   const events: string[] = [];
   const { signal } = new AbortController();
@@ -306,7 +307,7 @@ Deno.test("the demo kills a leader and finds nothing lost and nothing twice", as
   ]);
 });
 
-Deno.test("the demo has messages left for the new leader, however fast it publishes", async () => {
+Deno.test("the demo holds back messages for the new leader at any publish rate", async () => {
   const bodies = Array.from({ length: 400 }, (_, i) => new TextEncoder().encode(`line ${i}`));
   let confirmedBefore = 0;
   const { signal } = new AbortController();

@@ -13,7 +13,7 @@ import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { textsIn } from "./_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-Deno.test("flowmq backup writes a whole cluster while it works, and backup check shows it", () =>
+Deno.test("flowmq backup captures a running cluster, and backup check summarizes it", () =>
   withNode(async (call, server) =>
     await withDirectory(async (directory) => {
       await using client = await connect(server);
@@ -46,7 +46,7 @@ Deno.test("flowmq backup writes a whole cluster while it works, and backup check
       assertEquals(await textsIn(Deno.readFileSync(some)), ["hello"]);
     }), { shards: 4, threads: 2 }));
 
-Deno.test("flowmq backup - writes to stdout, and says on stderr what it was", () =>
+Deno.test("flowmq backup - writes to stdout, and prints its summary on stderr", () =>
   withNode(async (call) => {
     await call("pub jobs", "one\ntwo\n");
     const terminal = new MemoryTerminal();
@@ -64,8 +64,8 @@ Deno.test("flowmq backup - writes to stdout, and says on stderr what it was", ()
     assertMatch(seen.stderr[0]!, /a backup is not for a terminal: name a file, or send stdout/);
   }));
 
-Deno.test("messages that go from queue to queue are in each backup once", async () => {
-  // The marks come into the logs of the shards long after each other.
+Deno.test("a message in transfer between queues is in each backup exactly once", async () => {
+  // Spread the marks in the shards' logs far apart in time.
   using _ = before(Shards.prototype, "ask", (kind) => {
     return kind === "holdShard" ? sleep(Math.random() * 200) : undefined;
   });
@@ -100,7 +100,7 @@ Deno.test("messages that go from queue to queue are in each backup once", async 
   await Promise.allSettled(rounds);
 });
 
-Deno.test("what a backup needs stays in the log until it has been read, and no longer", async () => {
+Deno.test("log entries that a backup needs are retained until they are read, and no longer", async () => {
   await using cluster = await TestCluster.start(1, {
     limits: { snapshotBytes: 50_000 },
     storage: { segmentBytesMax: 20_000 },
@@ -131,7 +131,7 @@ Deno.test("what a backup needs stays in the log until it has been read, and no l
   await until("the log is given back", async () => await logBytes() < 4 * 50_000);
 });
 
-Deno.test("flowmq backup begins anew when its node dies, and leaves nothing behind if it cannot", async () => {
+Deno.test("flowmq backup restarts when its source node dies, and leaves no file if it cannot", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
   await using client = await cluster.connect(3);
   await client.queue("jobs").publish("one");
@@ -157,7 +157,7 @@ Deno.test("flowmq backup begins anew when its node dies, and leaves nothing behi
   });
 });
 
-Deno.test("flowmq backup leaves nothing behind after Ctrl-C, and names nodes that are too old", () =>
+Deno.test("flowmq backup leaves no file after Ctrl-C, and reports nodes that are too old", () =>
   withNode(async (call) =>
     await withDirectory(async (directory) => {
       await call("pub jobs one");
@@ -181,7 +181,7 @@ Deno.test("flowmq backup leaves nothing behind after Ctrl-C, and names nodes tha
     })
   ));
 
-Deno.test("flowmq backup waits for a queue that changes over to another shard, and then says so", () =>
+Deno.test("flowmq backup waits for a queue that is switching shards, and reports it on timeout", () =>
   withNode(async (call) =>
     await withDirectory(async (directory) => {
       await call("pub jobs one");
@@ -201,12 +201,12 @@ Deno.test("flowmq backup waits for a queue that changes over to another shard, a
     })
   ));
 
-Deno.test("flowmq backup has a queue that gets more partitions", () =>
+Deno.test("flowmq backup includes a queue that is adding partitions", () =>
   withNode(async (call, server) =>
     await withDirectory(async (directory) => {
       await using client = await connect(server);
       await client.createQueue("jobs", { partitions: 1 });
-      // This message keeps it from having grown.
+      // This message keeps the growth from completing.
       await client.queue("jobs").publish("one", { key: "k" });
       await client.editQueue("jobs", { partitions: 2 });
       const path = `${directory}/x.backup`;
@@ -215,7 +215,7 @@ Deno.test("flowmq backup has a queue that gets more partitions", () =>
     })
   ));
 
-Deno.test("a queue that was about to move comes back whole", () =>
+Deno.test("a queue that was about to move is restored completely", () =>
   withNode(async (call) =>
     await withDirectory(async (directory) => {
       const shards = sampleShards();
@@ -229,7 +229,7 @@ Deno.test("a queue that was about to move comes back whole", () =>
     })
   ));
 
-/** Does something before each call of a method that asks the cluster, and perhaps with the reply. */
+/** Runs a hook before each call of a request method, and optionally on its response. */
 function before<Name extends "ask" | "request">(
   target: { [N in Name]: (...args: never[]) => Promise<unknown> },
   name: Name,

@@ -14,7 +14,7 @@ import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 const texts = ["four", "one", "three", "two"];
 const adminToken = "fmq_of_ann";
 
-/** A backup of the queue `jobs`, which has {@linkcode texts}, and of two users. */
+/** A backup with two users and the queue `jobs`, which contains {@linkcode texts}. */
 async function sample(): Promise<Uint8Array> {
   const shards = sampleShards();
   const [first] = shards;
@@ -26,7 +26,7 @@ async function sample(): Promise<Uint8Array> {
   return await backupOf(shards);
 }
 
-/** Runs a test with a node, a client of it, and the file of a backup. */
+/** Runs a test with a node, a client and a backup file. */
 function withBackup(
   test: (call: Call, client: Client, path: string, bytes: Uint8Array) => Promise<void>,
 ): Promise<void> {
@@ -45,13 +45,13 @@ async function textsIn(client: Client, queue: string): Promise<string[]> {
   return (await Array.fromAsync(client.queue(queue).peek(), (one) => one.text())).sort();
 }
 
-Deno.test("flowmq restore brings back queues, and users only where there is nothing else", () =>
+Deno.test("flowmq restore restores queues, and users only into an empty cluster", () =>
   withBackup(async (call, open, path) => {
     const { code, stdout, stderr } = await call(["restore", path, "--json"]);
     assertEquals([code, stderr], [ExitCode.ok, []]);
     const { ms: _, ...done } = JSON.parse(stdout);
     assertEquals(done, { queues: ["jobs"], messages: 4, users: 2 });
-    // From now on, everybody has to log in.
+    // Authentication is required from now on.
     const [server] = (await open.metadata()).nodes.map(({ address }) => address!);
     await using client = await connect(server, { token: adminToken });
     assertEquals(await textsIn(client, "jobs"), texts);
@@ -63,7 +63,7 @@ Deno.test("flowmq restore brings back queues, and users only where there is noth
     assertEquals((await client.users.list()).length, 2);
   }));
 
-Deno.test("flowmq restore touches no queue that is there, unless it is told to", () =>
+Deno.test("flowmq restore leaves existing queues alone unless --replace is given", () =>
   withBackup(async (call, client, path, bytes) => {
     await client.queue("jobs").publish("of today");
     const refused = await call(["restore", path]);
@@ -76,7 +76,7 @@ Deno.test("flowmq restore touches no queue that is there, unless it is told to",
     assertEquals((await client.queue("copy").info()).paused, true);
     assertEquals(await textsIn(client, "copy"), texts);
 
-    // A damaged file costs nothing.
+    // A damaged backup must not affect the existing queue.
     const broken = `${path}.broken`;
     const cutOff = bytes.subarray(0, -10);
     Deno.writeFileSync(broken, cutOff);
@@ -97,7 +97,7 @@ Deno.test("flowmq restore touches no queue that is there, unless it is told to",
     );
   }));
 
-Deno.test("what an interrupted restoration has left is gone with the next one", () =>
+Deno.test("a restore cleans up the leftovers of an interrupted one", () =>
   withBackup(async (call, client, path) => {
     const queue = { name: "jobs", settings: queueSettings(), paused: false };
     await new Restoration(coreOf(client)).restoreQueue({ ...queue, restoration: "r1" });
@@ -105,7 +105,7 @@ Deno.test("what an interrupted restoration has left is gone with the next one", 
     assertEquals(await textsIn(client, "jobs"), texts);
   }));
 
-Deno.test("Ctrl-C leaves nothing of a restoration", () =>
+Deno.test("Ctrl-C rolls back a restore", () =>
   withBackup(async (call, client, path) => {
     const shard = new ShardOfOne(0);
     const [partition] = createQueue([shard], "jobs");
@@ -135,7 +135,7 @@ Deno.test("restore --dry-run changes nothing, and skipped users can be restored 
     assertMatch((await call(["restore", path, "--users-only"])).stdout, /^restored 2 users/);
   }));
 
-Deno.test("a second restore does not end one that is running", () =>
+Deno.test("a second restore does not abort a running one", () =>
   withBackup(async (call, client, path) => {
     const first = new Restoration(coreOf(client));
     const queue = { name: "jobs", settings: queueSettings(), paused: false, replace: false };
@@ -173,7 +173,7 @@ Deno.test("import --producer does not skip the lines of another file", () =>
     assertEquals((await call("sub jobs --no-wait")).stdout, "a\nb\n");
   }));
 
-Deno.test("export after a restore writes the TTL that is left in the restored queue", () =>
+Deno.test("export after a restore writes the remaining TTL in the restored queue", () =>
   withBackup(async (call, client, path) => {
     await client.queue("offers").publish("one", { ttlMs: 60_000 });
     await call(["backup", `${path}.2`]);
@@ -264,7 +264,7 @@ Deno.test("a paused restore warns of a queue that is deleted when unused", () =>
     })
   ));
 
-Deno.test("replacing a queue warns of fan-out copies that are still on their way to it", () =>
+Deno.test("replacing a queue warns of pending fan-out copies", () =>
   withDirectory((directory) =>
     withNode(async (call) => {
       await call("queue add sink --max-messages 1");

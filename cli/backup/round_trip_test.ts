@@ -6,7 +6,10 @@ import { until } from "../../tests/waiting.ts";
 
 const QUEUES = ["orders", "mails"];
 
-/** What must be the same of a message before and after. Its place in the log is another one, and delays go on later. */
+/**
+ * The fields that a restore must preserve. Log positions change, and delays resume from the time of
+ * the restore.
+ */
 function factsOf(message: PeekedMessage): unknown {
   const { id, state, deliveryCount, publishedAtMs, key, headers, options, body } = message;
   return { id, state, deliveryCount, publishedAtMs, key, headers, options, body };
@@ -18,7 +21,7 @@ async function messagesIn(client: Client, queue: string): Promise<Map<number, Pe
   return Map.groupBy(all, ({ partition }) => partition);
 }
 
-Deno.test("a backup of a cluster at work is restored message by message, into other numbers of shards", async () => {
+Deno.test("a backup of a busy cluster restores every message, into different shard counts", async () => {
   await using old = await TestCluster.start(3, { shards: 3 });
   await using client = await old.connect();
   await client.createQueue("orders", { partitions: 4, order: "key" });
@@ -56,7 +59,7 @@ Deno.test("a backup of a cluster at work is restored message by message, into ot
       for (const name of QUEUES) {
         const before = await messagesIn(client, name);
         for (const [partition, after] of await messagesIn(there, name)) {
-          // Nobody has consumed: the backup has all messages up to its moment.
+          // Nothing was consumed, so the backup has every message published before it.
           const same = before.get(partition)!.slice(0, after.length);
           for (const [at, message] of after.entries()) {
             assertEquals(factsOf(message), factsOf(same[at]!));

@@ -1,13 +1,13 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Chaos } from "./chaos.ts";
 
-Deno.test("Chaos does nothing where the work is over before the first fault", async () => {
+Deno.test("Chaos injects nothing if the work ends before the first fault", async () => {
   const chaos = new Chaos(["pause"], () => Promise.reject(new Error("harmed")));
   await chaos.stop();
   assertEquals(chaos.counts, {});
 });
 
-Deno.test("Chaos.stop() ends a fault that is under way, waits until it is healed and counts it", async () => {
+Deno.test("Chaos.stop() ends the active fault, waits for it to heal and counts it", async () => {
   const began = Promise.withResolvers<void>();
   const events: string[] = [];
   const chaos = new Chaos(["kill-leader", "pause"], async (kind, meanwhile) => {
@@ -23,7 +23,7 @@ Deno.test("Chaos.stop() ends a fault that is under way, waits until it is healed
   assertEquals(chaos.counts, { "kill-leader": 1 });
 });
 
-Deno.test("Chaos.stop() tells that a fault could not be healed", async () => {
+Deno.test("Chaos.stop() throws if a fault could not be healed", async () => {
   const began = Promise.withResolvers<void>();
   const chaos = new Chaos(["pause"], () => {
     began.resolve();

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { Checker, type CheckVerdict, type ConsumerOrder } from "./checker.ts";
 import type { MessageName } from "./bodies.ts";
 
-/** One publisher or more, one consumer, and a queue that does as it is told. */
+/** One or more publishers, one consumer and a scripted queue. */
 class Scene {
   readonly checker: Checker;
   readonly order: ConsumerOrder = new Map();
@@ -34,7 +34,7 @@ function wrong({ lost, duplicated, reordered, corrupted, ok }: CheckVerdict): un
   return { ...Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0)), ok };
 }
 
-Deno.test("Checker finds nothing wrong with several publishers on several partitions", () => {
+Deno.test("Checker accepts several publishers on several partitions", () => {
   const scene = new Scene(2);
   const names = [[0, 0], [1, 0], [0, 1], [1, 1], [0, 0], [1, 1]].map(([publisher, partition], i) =>
     [scene.publish(publisher!, i, partition), i, partition!] as const
@@ -43,7 +43,7 @@ Deno.test("Checker finds nothing wrong with several publishers on several partit
   assertEquals(wrong(scene.checker.verdict()), { ok: true });
 });
 
-Deno.test("Checker sees a lost message", () => {
+Deno.test("Checker detects a lost message", () => {
   const scene = new Scene();
   scene.deliverAndAck(scene.publish(0, 0), 0);
   scene.publish(0, 1);
@@ -51,7 +51,7 @@ Deno.test("Checker sees a lost message", () => {
   assertEquals(wrong(scene.checker.verdict()), { lost: 1, ok: false });
 });
 
-Deno.test("Checker sees a message that comes again after its ack was confirmed", () => {
+Deno.test("Checker detects a redelivery after a confirmed ack", () => {
   const scene = new Scene();
   const name = scene.publish(0, 0);
   scene.deliver(name, 0);
@@ -63,7 +63,7 @@ Deno.test("Checker sees a message that comes again after its ack was confirmed",
   assertEquals(wrong(scene.checker.verdict()), { duplicated: 1, ok: false });
 });
 
-Deno.test("Checker sees a message that was stored twice, though it was not acked in between", () => {
+Deno.test("Checker detects a message that was stored twice, even without an ack in between", () => {
   const scene = new Scene();
   const name = scene.publish(0, 0);
   scene.deliver(name, 0);
@@ -72,7 +72,7 @@ Deno.test("Checker sees a message that was stored twice, though it was not acked
   assertEquals(wrong(scene.checker.verdict()), { duplicated: 1, ok: false });
 });
 
-Deno.test("Checker sees that a consumer gets a publisher's messages out of order", () => {
+Deno.test("Checker detects out-of-order delivery to one consumer", () => {
   const scene = new Scene();
   const first = scene.publish(0, 0);
   const second = scene.publish(0, 1);
@@ -81,7 +81,7 @@ Deno.test("Checker sees that a consumer gets a publisher's messages out of order
   assertEquals(wrong(scene.checker.verdict()), { reordered: 1, ok: false });
 });
 
-Deno.test("Checker sees that a publisher's messages are stored out of order, whoever gets them", () => {
+Deno.test("Checker detects out-of-order storage, regardless of the consumer", () => {
   const scene = new Scene();
   const first = scene.publish(0, 8);
   const second = scene.publish(0, 7);
@@ -92,7 +92,7 @@ Deno.test("Checker sees that a publisher's messages are stored out of order, who
   assertEquals(wrong(scene.checker.verdict()), { reordered: 1, ok: false });
 });
 
-Deno.test("Checker counts a message once that is stored and delivered out of order", () => {
+Deno.test("Checker counts a message once if it is both stored and delivered out of order", () => {
   const scene = new Scene();
   const first = scene.publish(0, 1);
   const second = scene.publish(0, 0);
@@ -101,7 +101,7 @@ Deno.test("Checker counts a message once that is stored and delivered out of ord
   assertEquals(scene.checker.verdict().reordered, 1);
 });
 
-Deno.test("Checker lets redeliveries, other publishers and other partitions overtake", () => {
+Deno.test("Checker allows reordering by redeliveries, other publishers and other partitions", () => {
   const scene = new Scene(2);
   const [a, b] = [scene.publish(0, 0), scene.publish(0, 1)];
   const other = scene.publish(1, 2);
@@ -114,7 +114,7 @@ Deno.test("Checker lets redeliveries, other publishers and other partitions over
   assertEquals(wrong(scene.checker.verdict()), { ok: true });
 });
 
-Deno.test("Checker sees a damaged body and a message that nobody published", () => {
+Deno.test("Checker detects a corrupted body and a message that was never published", () => {
   const scene = new Scene();
   scene.deliverAndAck(scene.publish(0, 0), 0);
   scene.deliver(undefined, 1);
@@ -123,7 +123,7 @@ Deno.test("Checker sees a damaged body and a message that nobody published", () 
   assertEquals(wrong(scene.checker.verdict()), { corrupted: 3, ok: false });
 });
 
-Deno.test("Checker keeps the books of more messages than it began with", () => {
+Deno.test("Checker grows beyond its initial capacity", () => {
   const scene = new Scene(3);
   for (let i = 0; i < 9_000; i++) scene.deliverAndAck(scene.publish(i % 3, i), i);
   assertEquals(wrong(scene.checker.verdict()), { ok: true });

@@ -3,7 +3,7 @@ import { keepUnderWay } from "./closed_loop.ts";
 
 const never = new AbortController().signal;
 
-Deno.test("keepUnderWay() has as many calls under way as it may, and no more", async () => {
+Deno.test("keepUnderWay() keeps exactly the maximum number of calls in flight", async () => {
   let underWay = 0;
   let most = 0;
   const made = await keepUnderWay(
@@ -21,7 +21,7 @@ Deno.test("keepUnderWay() has as many calls under way as it may, and no more", a
   assertEquals([made, most, underWay], [10, 3, 0]);
 });
 
-Deno.test("keepUnderWay() waits for what is under way when the time is over", async () => {
+Deno.test("keepUnderWay() waits for in-flight calls after the deadline", async () => {
   let calls = 0;
   let ended = 0;
   const made = await keepUnderWay(
@@ -36,12 +36,12 @@ Deno.test("keepUnderWay() waits for what is under way when the time is over", as
   assertEquals([made, calls, ended], [8, 8, 8]);
 });
 
-Deno.test("keepUnderWay() makes no call where the time was over before it began", async () => {
+Deno.test("keepUnderWay() makes no call if the deadline has already passed", async () => {
   const end = { calls: Infinity, over: () => true };
   assertEquals(await keepUnderWay(() => assert(false), 4, end, never), 0);
 });
 
-Deno.test("keepUnderWay() fails with the first call that fails, and when it is stopped", async () => {
+Deno.test("keepUnderWay() rejects on the first failed call, and on abort", async () => {
   const end = { calls: 5, over: () => false };
   await assertRejects(
     () => keepUnderWay((_, failed) => failed(new Error("refused")), 2, end, never),

@@ -11,7 +11,7 @@ function carry(ledger: DeliveryLedger, ...numbers: number[]): void {
   }
 }
 
-Deno.test("DeliveryLedger finds nothing wrong where every message came once", () => {
+Deno.test("DeliveryLedger accepts a run that delivers every message once", () => {
   const ledger = new DeliveryLedger(3);
   carry(ledger, 2, 0, 1);
   assertEquals(ledger.complete, true);
@@ -28,7 +28,7 @@ Deno.test("DeliveryLedger finds nothing wrong where every message came once", ()
   });
 });
 
-Deno.test("DeliveryLedger calls a confirmed message that never came lost", () => {
+Deno.test("DeliveryLedger counts a confirmed but undelivered message as lost", () => {
   const ledger = new DeliveryLedger(2);
   carry(ledger, 0);
   ledger.publish(1);
@@ -38,7 +38,7 @@ Deno.test("DeliveryLedger calls a confirmed message that never came lost", () =>
   assertEquals(ledger.verdict().ok, false);
 });
 
-Deno.test("DeliveryLedger tells a redelivery from a duplicate by the ack", () => {
+Deno.test("DeliveryLedger distinguishes a redelivery from a duplicate by the ack", () => {
   const ledger = new DeliveryLedger(1);
   ledger.publish(0);
   ledger.confirm(0);
@@ -50,7 +50,7 @@ Deno.test("DeliveryLedger tells a redelivery from a duplicate by the ack", () =>
   assertEquals([ledger.verdict().duplicated, ledger.verdict().ok], [1, false]);
 });
 
-Deno.test("DeliveryLedger finds bodies that changed and messages nobody published", () => {
+Deno.test("DeliveryLedger detects corrupted bodies and messages that were never published", () => {
   const ledger = new DeliveryLedger(3);
   carry(ledger, 0, 1);
   ledger.publish(2);
@@ -63,7 +63,7 @@ Deno.test("DeliveryLedger finds bodies that changed and messages nobody publishe
   assertEquals(ledger.verdict().ok, false);
 });
 
-Deno.test("DeliveryLedger counts a message that came before its confirmation", () => {
+Deno.test("DeliveryLedger counts a message that is delivered before its confirmation", () => {
   const ledger = new DeliveryLedger(1);
   ledger.publish(0);
   ledger.deliver(0, true);
@@ -72,19 +72,19 @@ Deno.test("DeliveryLedger counts a message that came before its confirmation", (
   assertEquals(ledger.verdict().ok, true);
 });
 
-Deno.test("DeliveryLedger.verdict() is not ok before the work is done", () => {
+Deno.test("DeliveryLedger.verdict() is not ok before the run is complete", () => {
   const ledger = new DeliveryLedger(2);
   carry(ledger, 0);
   assertEquals(ledger.verdict().ok, false);
 });
 
-Deno.test("DeliveryLedger.publish() refuses a number that was used", () => {
+Deno.test("DeliveryLedger.publish() rejects a reused number", () => {
   const ledger = new DeliveryLedger(1);
   ledger.publish(0);
   assertThrows(() => ledger.publish(0), TypeError, "published before");
 });
 
-Deno.test("DeliveryLedger grows where nobody said how many messages there will be", () => {
+Deno.test("DeliveryLedger grows if no message count was given", () => {
   const ledger = new DeliveryLedger();
   for (let number = 0; number < 5_000; number++) carry(ledger, number);
   assertEquals([ledger.complete, ledger.verdict().ok, ledger.verdict().acked], [true, true, 5_000]);

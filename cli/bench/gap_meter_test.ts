@@ -12,7 +12,7 @@ Deno.test("GapMeter finds the longest gap since its restart", () => {
   assertEquals(meter.longestMs(), 150);
 });
 
-Deno.test("GapMeter counts an open gap when it is told the time", () => {
+Deno.test("GapMeter includes the open gap if given the current time", () => {
   const meter = new GapMeter();
   assertEquals(meter.longestMs(100), 0);
   meter.event(100);

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { Histogram } from "./histogram.ts";
 
-Deno.test("Histogram.percentileMs() is at most one part in 64 and a microsecond too large", () => {
+Deno.test("Histogram.percentileMs() overestimates by at most 1/64 plus a microsecond", () => {
   fc.assert(fc.property(
     fc.array(fc.double({ min: 0, max: 1e7, noNaN: true }), { minLength: 1 }),
     fc.constantFrom(0.01, 0.5, 0.9, 0.99, 0.999, 1),
@@ -18,12 +18,12 @@ Deno.test("Histogram.percentileMs() is at most one part in 64 and a microsecond 
   ));
 });
 
-Deno.test("Histogram holds nothing at first", () => {
+Deno.test("Histogram starts empty", () => {
   const empty = new Histogram();
   assertEquals([empty.count, empty.maxMs, empty.percentileMs(0.5)], [0, 0, 0]);
 });
 
-Deno.test("Histogram.percentileMs() finds the one slow value in a thousand, and not one more", () => {
+Deno.test("Histogram.percentileMs() resolves exactly one slow value in a thousand", () => {
   const histogram = new Histogram();
   for (let i = 0; i < 9_990; i++) histogram.record(1);
   for (let i = 0; i < 10; i++) histogram.record(500);

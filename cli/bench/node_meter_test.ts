@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { ProcessUsage } from "../local_cluster/local_processes.ts";
 import { NodeMeter } from "./node_meter.ts";
 
-Deno.test("NodeMeter adds up what nodes used since it began, also one that was killed and restarted", () => {
+Deno.test("NodeMeter sums the nodes' usage since its start, across a kill and restart", () => {
   const usages = new Map<number, ProcessUsage>([
     [11, { cpuSeconds: 5, memoryBytes: 100, memoryPeakBytes: 150 }],
     [12, { cpuSeconds: 7, memoryBytes: 200, memoryPeakBytes: 200 }],
@@ -24,7 +24,7 @@ Deno.test("NodeMeter adds up what nodes used since it began, also one that was k
   });
 });
 
-Deno.test("NodeMeter tells nothing where no process can be seen", () => {
+Deno.test("NodeMeter reports no usage if no process is visible", () => {
   using meter = new NodeMeter(() => [undefined, 3], () => undefined);
   assertEquals(meter.usage(), undefined);
 });

@@ -27,8 +27,8 @@ const verdict: CheckVerdict = {
 };
 
 /**
- * A run of 1,000 messages in so many seconds; the bare pipeline needs one. Latencies this short are
- * exact in a histogram.
+ * A run of 1,000 messages in `seconds`, for which the bare pipeline takes one second. Latencies
+ * this short are exact in a histogram.
  */
 function runOf(seconds: number, check: Partial<CheckVerdict> = {}): RunResult {
   return {
@@ -47,7 +47,7 @@ function runOf(seconds: number, check: Partial<CheckVerdict> = {}): RunResult {
 
 const load = workloadNamed("publish").defaults;
 
-Deno.test("benchJson() has one shape, with ratios to the bare pipeline", () => {
+Deno.test("benchJson() has a stable shape, with ratios to the bare pipeline", () => {
   const record = benchJson(reportOf(load, [runOf(2)]));
   assertEquals(JSON.parse(JSON.stringify(record)), {
     ...load,
@@ -94,7 +94,7 @@ Deno.test("benchJson() has one shape, with ratios to the bare pipeline", () => {
   assertEquals(Object.keys(record)[0], "workload");
 });
 
-Deno.test("without processor time of the bare pipeline there is no ratio to it", () => {
+Deno.test("the CPU ratio is omitted if the bare pipeline reports no CPU time", () => {
   const run = runOf(2);
   for (const usage of [undefined, { ...run.usage!, cpuSeconds: 0 }]) {
     const limit = { ...run.limit!, usage };
@@ -104,7 +104,7 @@ Deno.test("without processor time of the bare pipeline there is no ratio to it",
   }
 });
 
-Deno.test("several runs give the median of each figure, and the ratios one by one", () => {
+Deno.test("several runs report the median of each figure, and the ratios of each run", () => {
   const record = benchJson(reportOf(load, [runOf(4), runOf(1), runOf(2)]));
   assertEquals(record.runs, 3);
   assertEquals(record.messagesPerSecond, 500);
@@ -117,7 +117,7 @@ Deno.test("several runs give the median of each figure, and the ratios one by on
   assertEquals(record.p50Ms, 0.02);
 });
 
-Deno.test("a check that failed in one of several runs has failed", () => {
+Deno.test("a check fails if it failed in any run", () => {
   const { check } = reportOf(load, [runOf(1), runOf(1, { lost: 3, ok: false }), runOf(1)]);
   assertEquals(check, { ...verdictTimes(3), lost: 3, ok: false });
 });
@@ -128,13 +128,13 @@ function verdictTimes(times: number): CheckVerdict {
   ) as unknown as CheckVerdict;
 }
 
-Deno.test("median() takes the middle, or the mean of the two in the middle", () => {
+Deno.test("median() returns the middle value, or the mean of the two middle values", () => {
   assertEquals(median([5]), 5);
   assertEquals(median([9, 1, 5]), 5);
   assertEquals(median([4, 1, 2, 100]), 3);
 });
 
-Deno.test("gaps are reported by the kind of fault, with the nearest rank", () => {
+Deno.test("gaps are reported by fault kind, with nearest-rank percentiles", () => {
   const ms = Array.from({ length: 150 }, (_, i) => i + 1);
   const failover = workloadNamed("failover").defaults;
   const gaps = new Map([["kill-leader", ms], ["pause", []]] as const);
@@ -147,7 +147,7 @@ Deno.test("gaps are reported by the kind of fault, with the nearest rank", () =>
   });
 });
 
-Deno.test("benchTables() shows rates, latencies and what the check found", () => {
+Deno.test("benchTables() shows rates, latencies and check results", () => {
   const paint = paintFor(false);
   const text = benchTables([reportOf(load, [runOf(2), runOf(2)])], paint).join("\n");
   assertMatch(
@@ -161,7 +161,7 @@ Deno.test("benchTables() shows rates, latencies and what the check found", () =>
   assertMatch(bad.at(-1)!, /^FAILED .* 1 reordered/);
 });
 
-Deno.test("every workload says what it sends, in a load that carries its name", () => {
+Deno.test("every workload has a default load with its own name", () => {
   for (const { name, defaults } of workloads) {
     assertEquals(defaults.workload, name);
     const { messages, durationMs, faults } = defaults;
@@ -169,7 +169,7 @@ Deno.test("every workload says what it sends, in a load that carries its name", 
   }
 });
 
-Deno.test("encryptedReport() compares each run with the one before it, without encryption", () => {
+Deno.test("encryptedReport() compares each TLS run with the preceding plaintext run", () => {
   const plain = reportOf(load, [runOf(1), runOf(2), runOf(4)]);
   const report = encryptedReport(plain, [runOf(2), runOf(2), runOf(5)]);
   assertEquals(benchJson(report).tlsRatio, 0.8);

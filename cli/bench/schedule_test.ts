@@ -3,7 +3,7 @@ import { keepUnderWay } from "./closed_loop.ts";
 import { Histogram } from "./histogram.ts";
 import { type ScheduleClock, sendOnSchedule } from "./schedule.ts";
 
-/** A clock that stands still unless somebody waits, and may oversleep. */
+/** A clock that advances only during sleeps, and may oversleep. */
 class FakeClock implements ScheduleClock {
   timeMs = 1_000;
   readonly #oversleepMs: number;
@@ -48,7 +48,7 @@ Deno.test("sendOnSchedule() keeps the rate on a clock that oversleeps", async ()
   assertAlmostEquals(clock.now(), 1_499, 31);
 });
 
-Deno.test("sendOnSchedule() sends no more once it is stopped", async () => {
+Deno.test("sendOnSchedule() stops sending when aborted", async () => {
   const clock = new FakeClock();
   let sent = 0;
   const stop = new AbortController();
@@ -60,36 +60,36 @@ Deno.test("sendOnSchedule() sends no more once it is stopped", async () => {
   assertEquals(sent, 10);
 });
 
-/** A server that answers after 1 ms, except that it stands still from 2,000 to 3,000. */
+/** A server that responds after 1 ms, but stalls from 2,000 to 3,000 ms. */
 function answeredAt(sentAt: number): number {
   return sentAt >= 2_000 && sentAt < 3_000 ? 3_001 : sentAt + 1;
 }
 
-Deno.test("an open loop counts the wait of every message that a stall of the server holds up", async () => {
+Deno.test("an open loop records the latency of every message that a server stall delays", async () => {
   const clock = new FakeClock();
   const latency = new Histogram();
   await sendOnSchedule({ ratePerSecond: 1_000, messages: 3_000, clock }, (_, dueAt) => {
     latency.record(answeredAt(clock.now()) - dueAt);
   });
-  // 1,000 of 3,000 were due in the stall, and waited 500 ms in the middle.
+  // 1,000 of the 3,000 messages were due during the stall, with a median wait of 500 ms.
   assertAlmostEquals(latency.percentileMs(1 - 500 / 3_000), 501, 10);
   assertAlmostEquals(latency.percentileMs(0.6), 1, 0.1);
   assertAlmostEquals(latency.maxMs, 1_001, 0.001);
 });
 
-Deno.test("an open loop counts from the due time where the bench itself was held up", async () => {
+Deno.test("an open loop measures from the due time if the benchmark itself stalls", async () => {
   const clock = new FakeClock();
   const latency = new Histogram();
   await sendOnSchedule({ ratePerSecond: 1_000, messages: 2_000, clock }, (number, dueAt) => {
     if (number === 500) clock.timeMs += 1_000; // nothing is sent for a second
     latency.record(clock.now() + 1 - dueAt);
   });
-  // From due times 1,500 to 2,500 everything was sent at 2,500: half of all, 500 ms on average.
+  // Messages due from 1,500 to 2,500 were sent at 2,500: half of all, 500 ms late on average.
   assertAlmostEquals(latency.percentileMs(0.75), 501, 10);
   assertAlmostEquals(latency.maxMs, 1_001, 0.001);
 });
 
-Deno.test("a closed loop sees the same stall once: that is why there is an open one", async () => {
+Deno.test("a closed loop records the same stall only once (coordinated omission)", async () => {
   const clock = new FakeClock();
   const latency = new Histogram();
   const end = { calls: 3_000, over: () => false };

@@ -20,7 +20,7 @@ Deno.test("flags change the load of a workload", () => {
   assertEquals(window, 1_000);
 });
 
-Deno.test("--messages stands instead of a time and --duration instead of a count; both may be given", () => {
+Deno.test("--messages or --duration replaces the default limit, and both can be combined", () => {
   const amount = (line: string) => {
     const [load] = loads(line);
     return [load!.messages, load!.durationMs];
@@ -32,13 +32,13 @@ Deno.test("--messages stands instead of a time and --duration instead of a count
   assertEquals(amount("--workload publish --chaos pause --messages 7"), [7, 0]);
 });
 
-Deno.test("without a workload all are measured; failover only on a cluster of its own", () => {
+Deno.test("all workloads run by default, but failover only on a temporary cluster", () => {
   assertEquals(loads("").at(-1)!.workload, "failover");
   assertEquals(loads("-s 10.0.0.1").some(({ workload }) => workload === "failover"), false);
   assertEquals(loads("--nodes 1").some(({ workload }) => workload === "failover"), false);
 });
 
-Deno.test("flags that do not go together are refused, with what to do", () => {
+Deno.test("incompatible flags are rejected with advice", () => {
   for (
     const [line, message] of [
       ["--rate 5", "--rate needs a workload: --workload latency-at-rate"],
@@ -62,14 +62,14 @@ Deno.test("flags that do not go together are refused, with what to do", () => {
   }
 });
 
-Deno.test("a warm-up is the load itself, for three seconds at most", () => {
+Deno.test("a warm-up runs the same load for at most three seconds", () => {
   const [load] = loads("--workload publish --messages 1000000 --duration 60s");
   assertEquals(warmUpLoad(load!), { ...load!, durationMs: 3_000 });
   assertEquals(warmUpLoad({ ...load!, durationMs: 0 }), { ...load!, durationMs: 3_000 });
   assertEquals(warmUpLoad({ ...load!, durationMs: 500 }), { ...load!, durationMs: 500 });
 });
 
-Deno.test("describeLoad() says what matters of a load", () => {
+Deno.test("describeLoad() summarizes the relevant parameters", () => {
   const [batches] = loads("--workload publish --clients 4 --batch 32");
   assertEquals(describeLoad(batches!), "publish, 256 B, 4 clients, batches of 32");
   const [rate] = loads("--workload latency-at-rate --rate 5000");

@@ -6,7 +6,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { freePort } from "../local_cluster/ports.ts";
 
-Deno.test("flowmq without a command, and --help, show all commands", async () => {
+Deno.test("flowmq without a command, and --help, list all commands", async () => {
   for (const words of [[], ["--help"], ["-h"], ["help"]]) {
     const { code, stdout } = await flowmq(words);
     assertEquals(code, ExitCode.ok);
@@ -42,14 +42,14 @@ Deno.test("every command's help explains its arguments and flags, and has an exa
   }
 });
 
-Deno.test("flowmq help knows groups and exit codes", async () => {
+Deno.test("flowmq help covers command groups and exit codes", async () => {
   assertMatch((await flowmq(["queue"])).stdout, /queue rm/);
   assertMatch((await flowmq(["queue", "--help"])).stdout, /queue rm/);
   assertMatch((await flowmq(["help", "queue", "add"])).stdout, /--partitions/);
   assertMatch((await flowmq(["help", "exit-codes"])).stdout, /^ {2}6 {4}The data directory/m);
 });
 
-Deno.test("a command line that is wrong gets one line and exit code 2", async () => {
+Deno.test("an invalid command line prints one line and exits with 2", async () => {
   for (
     const [words, line] of [
       ["pbu x", 'unknown command "pbu"; did you mean flowmq pub?'],
@@ -87,20 +87,20 @@ Deno.test("a command line that is wrong gets one line and exit code 2", async ()
   }
 });
 
-Deno.test("flowmq version says the version", async () => {
+Deno.test("flowmq version prints the version", async () => {
   assertMatch((await flowmq(["--version"])).stdout, /^flowmq \d+\.\d+\.\d+ \(deno /);
   const { version } = JSON.parse((await flowmq(["version", "--json"])).stdout);
   assertMatch(version, /^\d+\.\d+\.\d+$/);
 });
 
-Deno.test("a command gives up where no server answers", async () => {
+Deno.test("a command fails if no server responds", async () => {
   const { code, stderr } = await flowmq("queue ls -s 127.0.0.1:1 --timeout 50ms".split(" "));
   assertEquals(code, ExitCode.unreachable);
   assertEquals(stderr.length, 1);
   assertMatch(stderr[0]!, /no node answered at 127\.0\.0\.1:1 within 50\.0 ms/);
 });
 
-Deno.test("flowmq serve with damaged data does not blame the addresses that it has just left", async () => {
+Deno.test("flowmq serve reports damaged data, not a conflict on the addresses that it just released", async () => {
   await withDirectory(async (directory) => {
     await withNode(async () => {}, { dataDirectory: directory });
     await Deno.writeTextFile(`${directory}/shard-0/configuration`, "nonsense");
@@ -115,7 +115,7 @@ Deno.test("flowmq serve with damaged data does not blame the addresses that it h
   });
 });
 
-Deno.test("flowmq serve works on when nobody reads its stdout", async () => {
+Deno.test("flowmq serve keeps running when its stdout is closed", async () => {
   await withDirectory(async (directory) => {
     const server = `127.0.0.1:${freePort()}`;
     const terminal = new MemoryTerminal();
@@ -130,7 +130,7 @@ Deno.test("flowmq serve works on when nobody reads its stdout", async () => {
   });
 });
 
-Deno.test("flowmq serve names an address that it cannot have, and the flag", async () => {
+Deno.test("flowmq serve reports an address that it cannot bind, and the flag to change", async () => {
   using taken = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   await withDirectory(async (directory) => {
     for (
@@ -149,7 +149,7 @@ Deno.test("flowmq serve names an address that it cannot have, and the flag", asy
   });
 });
 
-Deno.test("what flowmq pub publishes, flowmq sub prints", async () => {
+Deno.test("flowmq sub prints the messages that flowmq pub published", async () => {
   await withNode(async (call) => {
     assertEquals((await call("pub lines", "one\ntwo\r\n\nfour")).code, ExitCode.ok);
     assertEquals((await call("pub lines five")).code, ExitCode.ok);
@@ -159,7 +159,7 @@ Deno.test("what flowmq pub publishes, flowmq sub prints", async () => {
   });
 });
 
-Deno.test("flowmq pub --whole and flowmq sub --json carry any bytes, key and headers", async () => {
+Deno.test("flowmq pub --whole and flowmq sub --json preserve any bytes, the key and headers", async () => {
   await withNode(async (call) => {
     const bytes = Uint8Array.of(0, 10, 255, 13, 10);
     await call("pub files --whole --key k -H type:bin -Hn:2", bytes);
@@ -190,7 +190,7 @@ Deno.test("flowmq pub --whole and flowmq sub --json carry any bytes, key and hea
   });
 });
 
-Deno.test("flowmq pub says what its messages ask for, and flowmq sub --json shows it", async () => {
+Deno.test("flowmq pub sets message options, and flowmq sub --json shows them", async () => {
   await withNode(async (call) => {
     await call("pub jobs a --ttl 1h --priority 7 --unique u");
     const past = await call("pub jobs b --at 2001-02-03T04:05:06Z");
@@ -204,7 +204,7 @@ Deno.test("flowmq pub says what its messages ask for, and flowmq sub --json show
   });
 });
 
-Deno.test("flowmq pub --unique stores a message again only when it is acked", async () => {
+Deno.test("flowmq pub --unique deduplicates until the message is acked", async () => {
   await withNode(async (call) => {
     const place = async () => {
       const { stdout } = await call("pub jobs nightly --unique nightly --json");
@@ -220,7 +220,7 @@ Deno.test("flowmq pub --unique stores a message again only when it is acked", as
   });
 });
 
-Deno.test("flowmq pub --producer stores each line once, however often it is run", async () => {
+Deno.test("flowmq pub --producer is idempotent across reruns", async () => {
   await withNode(async (call) => {
     const lines = ["zero", "one", "two", "three"];
     const run = (count: number) =>
@@ -238,7 +238,7 @@ Deno.test("flowmq pub --producer stores each line once, however often it is run"
   });
 });
 
-Deno.test("flowmq sub --nack gives back what it prints", async () => {
+Deno.test("flowmq sub --nack requeues the messages that it prints", async () => {
   await withNode(async (call) => {
     await call("pub jobs a");
     assertEquals((await call("sub jobs --count 1 --nack busy --delay 300ms")).stdout, "a\n");
@@ -259,7 +259,7 @@ Deno.test("flowmq sub --no-ack leaves every message in the queue", async () => {
   });
 });
 
-Deno.test("flowmq sub --no-ack holds as much as it may, wherever that is", async () => {
+Deno.test("flowmq sub --no-ack leases up to its limit, from any partition", async () => {
   await withNode(async (call) => {
     await call("queue add wide --partitions 4");
     await call("pub wide --key same", Array.from({ length: 30 }, (_, i) => i).join("\n"));
@@ -271,7 +271,7 @@ Deno.test("flowmq sub --no-ack holds as much as it may, wherever that is", async
   });
 });
 
-Deno.test("flowmq sub acks what it prints, however large its prefetch", async () => {
+Deno.test("flowmq sub acks the messages that it prints, with any prefetch", async () => {
   await withNode(async (call) => {
     await call("pub many", Array.from({ length: 2_000 }, (_, i) => i).join("\n"));
     assertEquals((await call("sub many --count 700")).stdout.trim().split("\n").length, 700);
@@ -282,7 +282,7 @@ Deno.test("flowmq sub acks what it prints, however large its prefetch", async ()
   });
 });
 
-Deno.test("flowmq queue ls and info show what waits for its time", async () => {
+Deno.test("flowmq queue ls and info show delayed messages", async () => {
   await withNode(async (call) => {
     await call("pub mail later --delay 10m");
     const [titles, row] = (await call("queue ls")).stdout.split("\n");
@@ -295,7 +295,7 @@ Deno.test("flowmq queue ls and info show what waits for its time", async () => {
   });
 });
 
-Deno.test("flowmq queue add and edit say what becomes of a back-off that is longer than the longest", async () => {
+Deno.test("flowmq queue add and edit warn of an initial backoff above the maximum", async () => {
   await withNode(async (call) => {
     const note = /waits no longer than 1 min .*--backoff-max/;
     assertMatch((await call("queue add slow --backoff 5m")).stderr[0]!, note);
@@ -313,7 +313,7 @@ Deno.test("flowmq queue add and edit warn of more partitions than a rate limit c
   });
 });
 
-Deno.test("flowmq msg rm calls off a message, and may be repeated", async () => {
+Deno.test("flowmq msg rm removes a message, and is idempotent", async () => {
   await withNode(async (call) => {
     const pub = await call("pub mail later --delay 1h");
     const [, id] = /^1 message confirmed as (\S+): /.exec(pub.stderr[0]!)!;
@@ -355,7 +355,7 @@ Deno.test("flowmq pub --json prints a receipt for each message", async () => {
   });
 });
 
-Deno.test("flowmq pub --json publishes all lines, also when nobody reads the receipts", async () => {
+Deno.test("flowmq pub --json publishes all lines even if stdout is closed", async () => {
   await withNode(async (call) => {
     const terminal = new MemoryTerminal({ stdin: "a\nb\nc" });
     terminal.stdout.isClosed = true;
@@ -365,7 +365,7 @@ Deno.test("flowmq pub --json publishes all lines, also when nobody reads the rec
   });
 });
 
-Deno.test("flowmq pub ends when a message has failed, though its stdin stays open", async () => {
+Deno.test("flowmq pub exits after a failed message even if stdin stays open", async () => {
   await withNode(async (call) => {
     const stdin = new ReadableStream<Uint8Array>({
       start: (controller) => controller.enqueue(new TextEncoder().encode("a\n")),
@@ -376,7 +376,7 @@ Deno.test("flowmq pub ends when a message has failed, though its stdin stays ope
   });
 });
 
-Deno.test("flowmq pub says that stdin cannot be read, and how many messages are confirmed", async () => {
+Deno.test("flowmq pub reports a stdin read error and the number of confirmed messages", async () => {
   await withNode(async (call) => {
     const unreadable = (...texts: string[]) => {
       const chunks = texts.map((text) => new TextEncoder().encode(text));
@@ -401,7 +401,7 @@ Deno.test("flowmq pub says that stdin cannot be read, and how many messages are 
   });
 });
 
-Deno.test("what no message can have is wrong usage, and no bug", async () => {
+Deno.test("invalid message fields are usage errors, not bugs", async () => {
   await withNode(async (call) => {
     await call("pub mail.dead by-hand");
     const cases = [
@@ -421,7 +421,7 @@ Deno.test("what no message can have is wrong usage, and no bug", async () => {
   });
 });
 
-Deno.test("flowmq pub names the line that is too large, and the size", async () => {
+Deno.test("flowmq pub reports an oversized line with its size", async () => {
   await withNode(async (call) => {
     const { code, stderr } = await call("pub mail", `a\nb\n${"x".repeat(1_100_000)}\nc\n`);
     assertEquals(code, ExitCode.refused);
@@ -460,7 +460,7 @@ Deno.test("flowmq queue add, ls, info and rm", async () => {
   });
 });
 
-Deno.test("flowmq serve --no-auto-create leaves the making of queues to flowmq queue add", async () => {
+Deno.test("flowmq serve --no-auto-create requires flowmq queue add to create a queue", async () => {
   await withNode(async (call) => {
     const forbidden = await call("pub mail hello");
     assertEquals(forbidden.code, ExitCode.notFound);
@@ -470,7 +470,7 @@ Deno.test("flowmq serve --no-auto-create leaves the making of queues to flowmq q
   }, { autoCreate: false });
 });
 
-Deno.test("flowmq sub --partitions takes from those only", async () => {
+Deno.test("flowmq sub --partitions consumes only those partitions", async () => {
   await withNode(async (call) => {
     await call("queue add mail --partitions 8");
     // Keys a and foobar are in partitions 4 and 7 of 8.
@@ -487,7 +487,7 @@ Deno.test("flowmq sub --partitions takes from those only", async () => {
   });
 });
 
-Deno.test("flowmq queue edit --partitions lets a queue grow, and tells what waits for that", async () => {
+Deno.test("flowmq queue edit --partitions adds partitions, and reports messages that wait for the growth", async () => {
   await withNode(async (call) => {
     await call("queue add mail");
     await call("pub mail --key a", "1");
@@ -508,7 +508,7 @@ Deno.test("flowmq queue edit --partitions lets a queue grow, and tells what wait
   });
 });
 
-Deno.test("flowmq cluster edit gives more shards, and flowmq queue move uses them", async () => {
+Deno.test("flowmq cluster edit adds shards, and flowmq queue move uses them", async () => {
   await withNode(async (call) => {
     await call("pub mail", "1\n2\n3");
     assertEquals((await call("queue move mail")).stdout, "queue mail stays where it is\n");
@@ -574,7 +574,7 @@ Deno.test("flowmq queue edit, pause, resume and purge", async () => {
   });
 });
 
-Deno.test("flowmq queue peek prints what flowmq sub would, and takes nothing", async () => {
+Deno.test("flowmq queue peek prints the same as flowmq sub, without consuming", async () => {
   await withNode(async (call) => {
     await call("pub mail --key a", "one\ntwo");
     await call("pub mail --whole", Uint8Array.of(255, 10, 7));
@@ -605,7 +605,7 @@ Deno.test("flowmq queue peek prints what flowmq sub would, and takes nothing", a
   });
 });
 
-Deno.test("flowmq msg get and explain tell about a message", async () => {
+Deno.test("flowmq msg get and explain describe a message", async () => {
   await withNode(async (call) => {
     await call("pub mail one --key a -H type:note");
     const shown = (await call("msg get mail/0/0")).stdout;
@@ -635,7 +635,7 @@ Deno.test("flowmq msg get and explain tell about a message", async () => {
   });
 });
 
-Deno.test("flowmq explain takes the name of a queue for that, also where it looks like a message", async () => {
+Deno.test("flowmq explain prefers an existing queue whose name looks like a message id", async () => {
   await withNode(async (call) => {
     await call("pub reports/2026/12 x");
     await call("pub reports y");
@@ -648,7 +648,7 @@ Deno.test("flowmq explain takes the name of a queue for that, also where it look
   });
 });
 
-Deno.test("flowmq msg history and queue replay tell about what was acked, and bring it back", async () => {
+Deno.test("flowmq msg history shows acked messages, and queue replay republishes them", async () => {
   await withNode(async (call) => {
     await call("pub mail early");
     const none = await call("msg history mail/0/0");
@@ -701,7 +701,7 @@ Deno.test("flowmq msg history and queue replay tell about what was acked, and br
   });
 });
 
-Deno.test("flowmq cluster status asks the nodes", async () => {
+Deno.test("flowmq cluster status reports the status of the nodes", async () => {
   await withNode(async (call) => {
     await call("queue add mail"); // waits for a leader
     const { code, stdout } = await call("cluster status");
@@ -718,7 +718,7 @@ Deno.test("flowmq cluster status asks the nodes", async () => {
   });
 });
 
-Deno.test("flowmq cluster edit gives the cluster more shards, and never fewer", async () => {
+Deno.test("flowmq cluster edit can increase but not decrease the shard count", async () => {
   await withNode(async (call) => {
     const made = await call("cluster edit --shards 12");
     assertEquals([made.code, made.stdout], [ExitCode.ok, "the cluster has now 12 shards\n"]);
@@ -732,7 +732,7 @@ Deno.test("flowmq cluster edit gives the cluster more shards, and never fewer", 
   });
 });
 
-Deno.test("flowmq queue add tells in the words of its flags how an existing queue differs", async () => {
+Deno.test("flowmq queue add reports the differences from an existing queue as flags", async () => {
   await withNode(async (call) => {
     await call("queue add jobs --max-messages 10");
     const { code, stderr } = await call("queue add jobs --lease 5m");

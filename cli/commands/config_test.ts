@@ -74,7 +74,7 @@ function problemsOf(text: string): Promise<string[]> {
 }
 
 Deno.test("a flag overrides its variable, which overrides the file, which overrides the default", async () => {
-  // What each kind of flag is given in the file, by the variable, and as a flag.
+  // For each flag type, its value in the file, in the variable and on the command line.
   const cases: Record<Exclude<keyof typeof settings, "pin">, [string, string, string]> = {
     label: [`"one"`, "two", "three"],
     directory: [`"/one"`, "/two", "/three"],
@@ -127,7 +127,7 @@ Deno.test("a flag overrides its variable, which overrides the file, which overri
   }
 });
 
-Deno.test("a file of settings is read as editors and Windows save it", async () => {
+Deno.test("config files saved by editors and Windows are read correctly", async () => {
   const clean = 'label = "ä # b"\nparts = [\n  1, # the first\n  2\n]\nno-wait = true\n';
   const expected = { label: "ä # b", parts: [1, 2], noWait: true };
   const utf16 = Uint8Array.from(
@@ -156,7 +156,7 @@ Deno.test("a file of settings is read as editors and Windows save it", async () 
   }
 });
 
-Deno.test("every mistake in a file is told with its line, and with what to write", async () => {
+Deno.test("every config error is reported with its line and a fix", async () => {
   const cases = [
     ['lable = "x"', "unknown setting lable; did you mean label?"],
     ["no_wait = true", "unknown setting no_wait; did you mean no-wait?"],
@@ -210,14 +210,14 @@ Deno.test("every mistake in a file is told with its line, and with what to write
   });
 });
 
-Deno.test("a path in a file begins where the file is", async () => {
+Deno.test("a relative path in a config file is resolved against the file", async () => {
   await withFile('directory = "data"', (path) => {
     const { settings: read } = readConfig(path, settings);
     assertEquals(read.get("directory")?.value, path.replace("flowmq.toml", "data"));
   });
 });
 
-Deno.test("settings that are written and read again are the same, and secrets are not written", async () => {
+Deno.test("settings round-trip through a config file, and secrets are omitted", async () => {
   const words = [
     '--label=a "b" \\n',
     "--directory=/data",
@@ -257,7 +257,7 @@ Deno.test("settings that are written and read again are the same, and secrets ar
   assertEquals(values(read), values(given));
 });
 
-Deno.test("flowmq config check tells all mistakes, or that there are none", async () => {
+Deno.test("flowmq config check reports all errors, or that there are none", async () => {
   await withFile('lisen = "a:1"\nnode = 3\ncluster = ["1=a:1", "2=b:1"]\n', async (path) => {
     const { code, stdout } = await flowmq(["config", "check", path]);
     assertEquals(code, ExitCode.failed);
@@ -289,7 +289,7 @@ Deno.test("flowmq config check tells all mistakes, or that there are none", asyn
   ]);
 });
 
-Deno.test("flowmq config print says where each setting comes from, in a file that gives the same again", async () => {
+Deno.test("flowmq config print shows the source of each setting, and its output round-trips", async () => {
   const text =
     'listen = "127.0.0.1:0"\nsegment-bytes = "16MiB"\nshards = 2\ncluster = ["7=b:1", "8=c:1"]';
   await withFile(text, async (path) => {
@@ -332,7 +332,7 @@ Deno.test("flowmq serve --config starts a node with the settings of the file", a
   });
 });
 
-Deno.test("the files that the docs show have no mistakes", async () => {
+Deno.test("the config files in the docs are valid", async () => {
   const page = await Deno.readTextFile(new URL("../../docs/CONFIGURATION.md", import.meta.url));
   const files = [...page.matchAll(/```toml\n(.*?)```/gs)].map(([, text]) => text!);
   assert(files.length > 0);

@@ -10,7 +10,7 @@ async function jsonOf(...words: string[]) {
   return { code, objects: stdout.split("\n").filter(Boolean).map((line) => JSON.parse(line)) };
 }
 
-/** Acks messages of a queue, and leaves the next one with nobody. */
+/** Acks `count` messages, and leaves the next one unleased. */
 async function ackSome(queue: Queue, count: number): Promise<void> {
   let acked = 0;
   for await (const delivery of queue.consume({ prefetch: 1 })) {
@@ -19,7 +19,7 @@ async function ackSome(queue: Queue, count: number): Promise<void> {
   }
 }
 
-/** Runs a node on a directory of its own, and then a test on what it leaves. */
+/** Runs `work` against a node, then runs a test on the node's data directory. */
 async function withData(
   work: (cluster: TestCluster, directory: string) => Promise<void>,
   test: (directory: string) => Promise<void>,
@@ -39,7 +39,9 @@ async function withData(
   });
 }
 
-/** Two queues, several segments, a snapshot: `mail` has 60 messages of which 10 are acked. */
+/**
+ * Creates two queues, several segments and a snapshot. `mail` has 60 messages, 10 of them acked.
+ */
 async function fill(cluster: TestCluster): Promise<void> {
   await using client = await cluster.connect();
   const mail = client.queue("mail");
@@ -79,7 +81,7 @@ Deno.test("flowmq log inspect shows segments, snapshot, term and vote", async ()
     const live = shard.segments.reduce((sum: number, { liveBytes }: { liveBytes: number }) => {
       return sum + liveBytes;
     }, 0);
-    // Each letter has a record of its own, of some 470 bytes.
+    // Each message has its own record of about 470 bytes.
     assert(live > 51 * 440 && live < 51 * 520, `${live} bytes are live`);
 
     const { stdout } = await flowmq(["log", "inspect", `${directory}/`]);
@@ -97,12 +99,12 @@ Deno.test("flowmq log inspect shows segments, snapshot, term and vote", async ()
   });
 });
 
-Deno.test("flowmq log dump prints the messages of a queue with what became of them", async () => {
+Deno.test("flowmq log dump prints a queue's messages with their states", async () => {
   await withData(fill, async (directory) => {
     const { code, objects } = await jsonOf("log", "dump", directory, "--queue", "mail");
     assertEquals(code, ExitCode.ok);
     const known = objects.filter(({ state }) => state !== "gone");
-    // Of what was acked some is no longer in the log, or no longer known to the snapshot.
+    // Some acked messages are no longer in the log, or no longer known to the snapshot.
     assertEquals(
       known.filter(({ state }) => state === "ready").map(({ offset }) => offset),
       [
@@ -141,7 +143,7 @@ Deno.test("flowmq log dump prints the messages of a queue with what became of th
   });
 });
 
-Deno.test("flowmq log dump calls a queue that is not there by its name", async () => {
+Deno.test("flowmq log dump names a queue that is not found", async () => {
   await withData(fill, async (directory) => {
     const { code, stderr } = await flowmq(["log", "dump", directory, "--queue", "male"]);
     assertEquals(code, ExitCode.notFound);
@@ -149,7 +151,7 @@ Deno.test("flowmq log dump calls a queue that is not there by its name", async (
   });
 });
 
-Deno.test("flowmq log dump prints what is in the shards before a damaged one", async () => {
+Deno.test("flowmq log dump prints the shards that precede a damaged one", async () => {
   await withData(async (cluster) => {
     await using client = await cluster.connect();
     await client.createQueue("mail", { partitions: 2 });
@@ -169,7 +171,7 @@ Deno.test("flowmq log dump prints what is in the shards before a damaged one", a
   }, 2);
 });
 
-Deno.test("flowmq log verify finds nothing after an orderly end, and each byte that was changed", async () => {
+Deno.test("flowmq log verify passes after a graceful stop, and detects every modified byte", async () => {
   await withData(fill, async (directory) => {
     const sound = await jsonOf("log", "verify", directory);
     assertEquals(sound.code, ExitCode.ok);
@@ -192,7 +194,7 @@ Deno.test("flowmq log verify finds nothing after an orderly end, and each byte t
   });
 });
 
-Deno.test("flowmq log changes no byte", async () => {
+Deno.test("flowmq log commands never modify the directory", async () => {
   await withData(fill, async (directory) => {
     const before = contentOf(directory);
     for (const command of ["inspect", "verify", "dump"]) {
@@ -202,7 +204,7 @@ Deno.test("flowmq log changes no byte", async () => {
   });
 });
 
-Deno.test("flowmq log says which process uses the directory", async () => {
+Deno.test("flowmq log reports the process that uses the directory", async () => {
   await withData(async (_cluster, directory) => {
     const { objects: [report] } = await jsonOf("log", "verify", directory);
     assertEquals(report.inUseBy, Deno.build.os === "linux" ? Deno.pid : null);
@@ -212,7 +214,7 @@ Deno.test("flowmq log says which process uses the directory", async () => {
   });
 });
 
-Deno.test("flowmq log names a directory that it cannot use", async () => {
+Deno.test("flowmq log reports an unusable directory", async () => {
   const directory = await Deno.makeTempDir();
   try {
     for (

@@ -1,5 +1,5 @@
 /**
- * Every command that asks a cluster, as users who have a single permission.
+ * Runs every cluster command as users who have a single permission.
  *
  * @module
  */
@@ -13,17 +13,20 @@ import { commands } from "./mod.ts";
 import { addFormerNode } from "../../tests/cluster/former_node.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-/** Whoever sees a queue. */
+/** Any permission on a queue makes it visible. */
 const ALL = [...VERBS];
 
-/** Who may do what besides admins. Q is a queue as in `tests/cluster/used_queue.ts`, or a user. */
+/**
+ * The permissions, besides admin, that allow each command. Q is a queue as in
+ * `tests/cluster/used_queue.ts`, or a user.
+ */
 const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
   "pub Q hello": ["publish"],
   "sub Q --count 1": ["consume"],
   "export Q": ["consume"],
   "queue add Q-new": ["publish", "consume", "manage"],
   "queue add Q-new --lease 1m": ["manage"],
-  // What changes nothing is granted to whoever sees the queue.
+  // A no-op is allowed for any user who can see the queue.
   "queue add Q --history 1h": ALL,
   "queue edit Q --history 1h": ALL,
   "queue edit Q --lease 1m": ["manage"],
@@ -33,9 +36,9 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
   "queue resume Q": ["manage"],
   "queue purge Q": ["manage"],
   "queue dlq ls Q": ["consume"],
-  // It takes from one queue, and publishes to another.
+  // A redrive needs two permissions: it consumes from one queue and publishes to another.
   "queue dlq redrive Q": [],
-  // What a user may not publish stays.
+  // Messages that the user may not publish are not redriven.
   "queue dlq redrive Q --background": [],
   "queue dlq redrives Q": ["consume", "manage"],
   "queue dlq cancel Q": ["consume", "manage"],
@@ -56,7 +59,7 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
   "explain Q/0/2": ["consume"],
   "cluster status": ["monitor"],
   "cluster edit --shards 1": [],
-  // That node has left.
+  // That node was already removed.
   "cluster remove 2": [],
   "cluster drain 1 --end": [],
   "cluster upgrade check": ["monitor"],
@@ -73,13 +76,13 @@ const WHO_MAY: Readonly<Record<string, readonly Verb[]>> = {
 };
 
 /**
- * These ask no cluster, or one that they have started, or wait for a new node, or measure one for seconds, or do not log
- * in, or take messages, a backup, or a worker that answers.
+ * Commands that are not covered. They use no cluster or start their own, wait for a new node, run
+ * for seconds, do not authenticate, or need messages, a backup or a replying worker.
  */
 const OTHERS =
   /^(serve|dev|demo|bench|simulate|ping|completion|version|request|import|restore|cluster (add|replace|fork|recover)|config .*|secure .*|log .*|backup check)$/;
 
-/** Runs a test with a client of the admin, and with commands by the token of a user. */
+/** Runs a test with an admin client, and a function that runs commands as a given user. */
 function withUsers(
   test: (admin: Client, as: (user: string, command: string) => Promise<Outcome>) => Promise<void>,
 ): Promise<void> {
@@ -96,7 +99,7 @@ function withUsers(
   });
 }
 
-Deno.test("each command works for those who have its permission, and for nobody else", () =>
+Deno.test("each command is allowed with its permission, and denied without it", () =>
   withUsers(async (admin, as) => {
     let queues = 0;
     const found: Record<string, readonly Verb[]> = {};
@@ -123,7 +126,7 @@ Deno.test("each command works for those who have its permission, and for nobody 
     assertEquals(names.filter((name) => !isTried(name)), ["queue ls", "top"]);
   }));
 
-Deno.test("who may do nothing with a queue learns from no command whether it is there", () =>
+Deno.test("no command reveals whether a queue exists to a user without permissions on it", () =>
   withUsers(async (admin, as) => {
     await makeUsedQueue(admin, "there");
     for (const command of [...Object.keys(WHO_MAY), "queue ls"]) {

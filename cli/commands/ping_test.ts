@@ -3,7 +3,7 @@ import { TestCluster } from "../../tests/cluster/test_cluster.ts";
 import { flowmq } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-Deno.test("flowmq ping tells whether a node answers, whoever may log in there", async () => {
+Deno.test("flowmq ping checks a node without authentication", async () => {
   await using cluster = await TestCluster.start(1, { adminTokenHash: "somebody's" });
   const server = cluster.server();
   assertEquals((await flowmq(["queue", "ls", "-s", server])).code, ExitCode.refused);
@@ -18,7 +18,7 @@ Deno.test("flowmq ping tells whether a node answers, whoever may log in there", 
   assertEquals(gone.code, ExitCode.unreachable);
 });
 
-Deno.test("a process that hangs is no answer, though the system takes connections for it", async () => {
+Deno.test("flowmq ping fails for a hung process, although the OS accepts its connections", async () => {
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const server = `127.0.0.1:${silent.addr.port}`;
   const { code, stdout } = await flowmq(["ping", "-s", server, "--timeout", "100ms"]);

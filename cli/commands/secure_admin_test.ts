@@ -5,7 +5,7 @@ import { flowmq, withDirectory, withNode } from "../_testing.ts";
 import { adminFileIn, findAdminRequest, leaveAdminHash } from "../node/admin_file.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-Deno.test("who owns the machine of a node is admin again, whatever became of all tokens", () =>
+Deno.test("the owner of a node's machine regains admin access after all tokens are lost", () =>
   withDirectory(async (parent) => {
     const dataDirectory = `${parent}/data`;
     const config = {
@@ -38,14 +38,14 @@ Deno.test("who owns the machine of a node is admin again, whatever became of all
     }, config);
   }));
 
-Deno.test("a node takes no new admin from others who may write to its data directory", () =>
+Deno.test("a node ignores admin requests from other users who can write to its data directory", () =>
   withDirectory((directory) => {
     const find = () => findAdminRequest(directory, silentLogger)?.tokenHash;
     const hash = hashToken("new");
     leaveAdminHash(directory, hash);
     assertEquals([find(), find()], [hash, hash]);
 
-    // Root may have been led to write elsewhere.
+    // A symlink could trick root into writing elsewhere.
     Deno.writeTextFileSync(`${directory}/other`, "kept");
     Deno.symlinkSync(`${directory}/other`, `${adminFileIn(directory)}.new`);
     leaveAdminHash(directory, hash);

@@ -9,7 +9,7 @@ import { writeSecret } from "../node/secret_file.ts";
 import { makeNodeFolders } from "../node/secure_folder.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-Deno.test("a join token is a login that may only join, for an hour, and those that ended are tidied up", () =>
+Deno.test("a join token allows only joining, for an hour, and expired ones are cleaned up", () =>
   withDirectory(async (directory) => {
     const admin = `${directory}/admin`;
     await makeNodeFolders(admin, [["localhost"]]);
@@ -57,7 +57,7 @@ Deno.test("a join token is a login that may only join, for an hour, and those th
     assertEquals([names.includes(user), names.match(/"join=1"/g)?.length], [false, 2]);
   }));
 
-Deno.test("a join token is only made where the key of the CA is", async () => {
+Deno.test("creating a join token requires the CA key", async () => {
   for (const flags of [[], ["--secure-dir", "/nowhere"]]) {
     const { code, stderr } = await flowmq(["secure", "join-token", "d.example", ...flags]);
     assertEquals(code, ExitCode.usage);
@@ -65,7 +65,7 @@ Deno.test("a join token is only made where the key of the CA is", async () => {
   }
 });
 
-Deno.test("secure renew fails where there is nothing to renew", () =>
+Deno.test("secure renew fails if there is nothing to renew", () =>
   withDirectory(async (directory) => {
     const { code, stderr } = await flowmq(["secure", "renew", "--out", directory]);
     assertEquals(code, ExitCode.failed);

@@ -6,7 +6,7 @@ import { hashToken } from "../../wire/format/token_hash.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { tokenHashIn } from "../node/secure_folder.ts";
 
-Deno.test("flowmq secure init makes a folder for each node, and a second run keeps what is there", () =>
+Deno.test("flowmq secure init creates a folder for each node, and a rerun keeps existing files", () =>
   withDirectory(async (directory) => {
     const out = `${directory}/secure`;
     const init = (nodes: string) => flowmq(["secure", "init", "--nodes", nodes, "--out", out]);
@@ -32,7 +32,7 @@ Deno.test("flowmq secure init makes a folder for each node, and a second run kee
     const issued = (name: string) =>
       new X509Certificate(read(`${name}/node.pem`)).checkIssued(new X509Certificate(ca));
     assertEquals(issued("c.example"), true);
-    // It knows the admin, and cannot log in as one.
+    // The node can verify the admin token, but cannot log in with it.
     const hash = hashToken(read("admin.token").trim());
     assertEquals(read("c.example/admin.token"), `sha256:${hash}\n`);
     assertEquals(tokenHashIn(read("c.example/admin.token").trim()), hash);
@@ -45,7 +45,7 @@ Deno.test("flowmq secure init makes a folder for each node, and a second run kee
     assertMatch(hosts!, /10\.0\.0\.1/);
   }));
 
-Deno.test("a node that gets another name gets another certificate, and keeps its names and secrets", () =>
+Deno.test("adding a host reissues a node's certificate, and keeps its other hosts and its secrets", () =>
   withDirectory(async (directory) => {
     const out = `${directory}/secure`;
     const init = async (nodes: string) => {
@@ -81,11 +81,11 @@ Deno.test("a node that gets another name gets another certificate, and keeps its
     assertEquals(stdout, `copy ${own}/node.key and node.pem into DATA/secure on that machine\n`);
   }));
 
-Deno.test("flowmq secure init says what is wrong with a CA of one's own, and makes no folder", () =>
+Deno.test("flowmq secure init reports problems with a custom CA, and creates no folder", () =>
   withDirectory(async (out) => {
     const init = () => flowmq(["secure", "init", "--nodes", "a.example", "--out", out]);
     const [own, other] = [await createAuthority(), await createAuthority()];
-    // Its certificate is no secret.
+    // The CA certificate is not secret.
     await Deno.writeTextFile(`${out}/ca.pem`, own.cert, { mode: 0o644 });
     const outcomes: [key: string, reason: string][] = [
       [other.key, "the key does not belong to the certificate"],
@@ -104,7 +104,7 @@ Deno.test("flowmq secure init says what is wrong with a CA of one's own, and mak
     assertEquals((await init()).code, ExitCode.ok);
   }));
 
-Deno.test("a secret that others can read is refused, with the command that mends it", () =>
+Deno.test("a secret that other users can read is rejected, with the command that fixes it", () =>
   withDirectory(async (directory) => {
     const path = `${directory}/token`;
     Deno.writeTextFileSync(path, "fmq_x", { mode: 0o644 });

@@ -3,7 +3,7 @@ import { flowmq, withDirectory } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 
-Deno.test("a node with a log in JSON tells there why it ends", () =>
+Deno.test("a node with JSON logging logs its fatal error as JSON", () =>
   withDirectory(async (directory) => {
     const words = ["serve", `--data=${directory}`, "--cluster", "1=127.0.0.1:1"];
     const { code, stderr } = await flowmq([...words, "--log-format", "json"]);
@@ -14,7 +14,7 @@ Deno.test("a node with a log in JSON tells there why it ends", () =>
     assertEquals(await flowmq(words), { code, stdout: "", stderr: [`flowmq: ${message}`] });
   }));
 
-Deno.test("a node with a log in JSON tells there which variable is misspelt", () =>
+Deno.test("a node with JSON logging logs a misspelled variable as JSON", () =>
   withDirectory(async (directory) => {
     const variables = { FLOWMQ_LISTN: "127.0.0.1:1", FLOWMQ_LOG_FORMAT: "json", FLOWMQ_NODE: "2" };
     const words = ["serve", `--data=${directory}`, "--cluster", "1=127.0.0.1:1"];

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { withNode } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-Deno.test("with the first user everybody logs in, and does what is allowed", () =>
+Deno.test("creating the first user enables authentication and authorization", () =>
   withNode(async (call) => {
     const refused = await call("user add shop --allow publish=orders");
     assertEquals(refused.code, ExitCode.refused);
@@ -35,7 +35,7 @@ Deno.test("with the first user everybody logs in, and does what is allowed", () 
     assertEquals((await as(admin, "token ls shop")).code, ExitCode.notFound);
   }));
 
-Deno.test("a key for SQS is printed as the variables that programs read, and listed by its id", () =>
+Deno.test("an SQS key is printed as AWS environment variables, and listed by its id", () =>
   withNode(async (call) => {
     const as = `--token ${(await call("user add ann --allow admin")).stdout.trim()}`;
     assertMatch((await call(`user ls ${as}`)).stdout, /tokens\nann +admin +1\n$/);
@@ -54,7 +54,7 @@ Deno.test("a key for SQS is printed as the variables that programs read, and lis
     assertEquals([accessKeyId, secretAccessKey], [tokens[0].accessKeyId, token]);
   }));
 
-Deno.test("no step that leaves the cluster without an admin comes without a word", () =>
+Deno.test("every change that leaves the cluster without a permanent admin causes a warning", () =>
   withNode(async (call) => {
     const told = (outcome: { readonly stderr: string[] }) =>
       outcome.stderr.filter((line) => /nobody can change users any more/.test(line)).length;
@@ -73,7 +73,7 @@ Deno.test("no step that leaves the cluster without an admin comes without a word
     assertMatch((await call(`user rm boss ${boss}`)).stderr.join(), /the last user/);
   }));
 
-Deno.test("flowmq cluster status tells admins, and nobody else, that their last token ends soon", () =>
+Deno.test("flowmq cluster status warns only admins that their last token expires soon", () =>
   withNode(async (call) => {
     const status = async (token: string) => {
       const { code, stdout } = await call(`cluster status --token ${token}`);

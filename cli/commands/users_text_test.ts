@@ -1,5 +1,5 @@
 /**
- * Text that users of a cluster can set, in all that the program prints for people.
+ * Checks that user-controlled text is escaped in all human-readable output.
  *
  * @module
  */
@@ -12,20 +12,20 @@ import { commands } from "./mod.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { type LogFormat, StderrLogger } from "../node/stderr_logger.ts";
 
-/** Invisible letters, and marks without end. */
+/** Invisible characters, and a long run of combining marks. */
 const unseen = "\u2028\u2029\u202e\u2066\u200b\ufeff\u3164\u{e0041}a" + "\u0301".repeat(12);
-/** Begins a line, moves the cursor, and changes colours and the title. */
+/** Starts a new line, moves the cursor, and changes colors and the window title. */
 const nasty = `x\nforged\r\b\t\x1b[35m\x1b]0;title\x07\x1b[2J\u009b8m${unseen}`;
-/** Bodies are printed with their line ends and tabs. */
+/** Newlines and tabs in bodies are printed as they are. */
 const body = nasty.replaceAll(/[\n\t]/g, "");
-/** Queues cannot have control characters. */
+/** Queue names cannot contain control characters. */
 const queue = `q${unseen}`;
 
-/** These print what their own user gives them, and nothing from a cluster. */
+/** These commands print only their own input, and no text from a cluster. */
 const withoutUsersText =
   /^(serve|dev|demo|bench|simulate|completion|version|config check|cluster (add|replace)|secure .*)$/;
 
-/** All colours that the program uses itself. */
+/** The color codes that the program itself emits. */
 // deno-lint-ignore no-control-regex
 const ownColors = /\x1b\[(1|2|22|31|32|33|36|39)m/g;
 
@@ -39,14 +39,14 @@ function assertHarmless(what: string, output: string): void {
   }
 }
 
-Deno.test("no command lets users' text out of its place", async () => {
+Deno.test("every command escapes user-controlled text", async () => {
   await withDirectory(async (parent) => {
     const dataDirectory = `${parent}/${nasty}`;
     const variables: Record<string, string> = {};
     const printed = new Set<string>();
 
     await withNode(async (call, server) => {
-      /** Runs a command on a terminal, and looks at what it prints. */
+      /** Runs a command on a terminal, and checks its output. */
       async function tell(name: string, ...rest: string[]): Promise<string> {
         printed.add(name);
         const terminal = new MemoryTerminal({ variables, isTerminal: true });
@@ -63,7 +63,7 @@ Deno.test("no command lets users' text out of its place", async () => {
         assertHarmless(what, all);
         return stdout;
       }
-      /** For people and for programs. */
+      /** Checks both the text and the JSON output. */
       async function tellBoth(name: string, ...rest: string[]): Promise<void> {
         await tell(name, ...rest);
         for (const line of (await tell(name, ...rest, "--json")).trim().split("\n")) {
@@ -90,7 +90,7 @@ Deno.test("no command lets users' text out of its place", async () => {
       await tell("request", `asked ${queue}`, body, "--key", nasty);
       over.abort();
       await worker;
-      // One message stays with a client.
+      // Keep one message leased.
       const deliveries = client.queue(queue).consume({ prefetch: 1 })[Symbol.asyncIterator]();
       const { offset } = (await deliveries.next()).value!;
 
@@ -174,7 +174,7 @@ Deno.test("no command lets users' text out of its place", async () => {
 });
 
 for (const format of ["text", "json"] as const satisfies readonly LogFormat[]) {
-  Deno.test(`a log line in ${format} stays one line, whatever users have written`, () => {
+  Deno.test(`a log line in ${format} stays one line with any user-controlled text`, () => {
     const { stderr } = new MemoryTerminal();
     const log = new StderrLogger({
       format,

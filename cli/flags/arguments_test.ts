@@ -49,7 +49,7 @@ function refusal(words: readonly string[], variables: Record<string, string> = {
   return error.message;
 }
 
-Deno.test("parseArguments() gives every flag its default where nothing is said", () => {
+Deno.test("parseArguments() applies the defaults of omitted flags", () => {
   const { flags, positionals, given } = parse(["mail"]);
   assertEquals(positionals, ["mail"]);
   assertEquals(given.size, 0);
@@ -61,7 +61,7 @@ Deno.test("parseArguments() gives every flag its default where nothing is said",
   assertEquals(flags.messageBytesMax, 1 << 20);
 });
 
-Deno.test("parseArguments() tells a flag that is off from one that is not given", () => {
+Deno.test("parseArguments() distinguishes a disabled flag from an omitted one", () => {
   const loud = (...words: string[]) => parse(["mail", ...words]).flags.loud;
   assertEquals([loud(), loud("--loud"), loud("--no-loud")], [undefined, true, false]);
   assertEquals([loud("--loud=no"), loud("--loud", "--no-loud")], [false, false]);
@@ -87,13 +87,13 @@ Deno.test("parseArguments() reads long and short flags in every spelling", () =>
   }
 });
 
-Deno.test("parseArguments() never takes the word behind a switch for its value", () => {
+Deno.test("parseArguments() never consumes the argument after a switch", () => {
   assertEquals(parse(["--whole", "true"]).positionals, ["true"]);
   assertEquals(parse(["--whole", "mail", "false"]).positionals, ["mail", "false"]);
   assertEquals(parse(["--whole=false", "mail"]).flags.whole, false);
 });
 
-Deno.test("parseArguments() knows switches whose name begins with no", () => {
+Deno.test("parseArguments() supports switches whose name starts with no", () => {
   for (const words of [["--no-wait", "mail"], ["mail", "--no-wait"], ["mail", "--no-wait=yes"]]) {
     const { flags, positionals } = parse(words);
     assertEquals([flags.noWait, flags.whole, positionals], [true, false, ["mail"]]);
@@ -102,24 +102,24 @@ Deno.test("parseArguments() knows switches whose name begins with no", () => {
   assertEquals(refusal(["mail", "--no-whole"]).startsWith("unknown flag --no-whole"), true);
 });
 
-Deno.test("parseArguments() leaves numbers and empty texts among the positionals as they are", () => {
+Deno.test("parseArguments() keeps numeric and empty positionals unchanged", () => {
   assertEquals(parse(["007", "1e3"]).positionals, ["007", "1e3"]);
   assertEquals(parse(["mail", ""]).positionals, ["mail", ""]);
 });
 
-Deno.test("parseArguments() takes everything behind -- as text", () => {
+Deno.test("parseArguments() treats everything after -- as positional", () => {
   assertEquals(parse(["mail", "--", "--whole"]).positionals, ["mail", "--whole"]);
   assertEquals(parse(["--whole", "--", "mail", "-5"]).flags.whole, true);
 });
 
-Deno.test("parseArguments() leaves a dash out that stands for stdin, and no other", () => {
+Deno.test("parseArguments() drops a dash only if it stands for stdin", () => {
   assertEquals(parse(["mail", "-"]).positionals, ["mail"]);
   assertEquals(parse(["-", "--whole"]).positionals, ["-"]);
   assertEquals(parse(["mail", "--", "-"]).positionals, ["mail", "-"]);
   assertEquals(parse(["mail", "-", "--"]).positionals, ["mail"]);
 });
 
-Deno.test("parseArguments() takes a value that starts with a dash behind an equals sign", () => {
+Deno.test("parseArguments() accepts a value that starts with a dash after an equals sign", () => {
   assertEquals(parse(["mail", "--key=-1"]).flags.key, "-1");
   assertEquals(refusal(["mail", "--key", "-1"]).startsWith("--key needs a value"), true);
 });
@@ -143,7 +143,7 @@ Deno.test("parseArguments() takes a value from the environment unless a flag is 
   );
 });
 
-Deno.test("parseArguments() says what is wrong, with which value, and what to do", () => {
+Deno.test("parseArguments() errors state the problem, the value and the fix", () => {
   assertEquals(
     refusal(["mail", "--lisen", "a:1"]),
     "unknown flag --lisen; did you mean --listen? " +
@@ -185,7 +185,7 @@ Deno.test("parseArguments() says what is wrong, with which value, and what to do
   );
 });
 
-Deno.test("parseArguments() reads a cluster and refuses one that contradicts itself", () => {
+Deno.test("parseArguments() parses a cluster list and rejects an inconsistent one", () => {
   assertEquals(parse(["mail", "--cluster", "2=b:2,1=[::1]:1"]).flags.cluster, [
     { id: 1, peerAddress: { hostname: "::1", port: 1 } },
     { id: 2, peerAddress: { hostname: "b", port: 2 } },
@@ -195,13 +195,13 @@ Deno.test("parseArguments() reads a cluster and refuses one that contradicts its
   }
 });
 
-Deno.test("flagName() and variableName() spell a key the way people expect", () => {
+Deno.test("flagName() and variableName() use the conventional spellings", () => {
   assertEquals(flagName("messageBytesMax"), "--message-bytes-max");
   assertEquals(variableName("messageBytesMax"), "FLOWMQ_MESSAGE_BYTES_MAX");
   assertEquals(usageLine(table), "flowmq test QUEUE [BODY] [flags]");
 });
 
-Deno.test("parseArguments() takes a flag rather than a variable that says the same in another way", () => {
+Deno.test("parseArguments() prefers a flag over the variable of an alternative flag", () => {
   const flags = { token: textFlag({ help }), tokenFile: textFlag({ help, insteadOf: "token" }) };
   const given = (words: string[], variables: Record<string, string>) => {
     const read = parseArguments(

@@ -10,7 +10,7 @@ async function hasShell(name: string): Promise<boolean> {
   }
 }
 
-/** Reads the script in a shell of its own, and returns what that offers for a line whose last word is being typed. */
+/** Loads the script in a new shell, and returns the completions for the last word of a line. */
 async function offered(
   shell: "bash" | "fish",
   words: readonly string[],
@@ -50,7 +50,7 @@ for (const shell of ["bash", "fish"] as const) {
 }
 
 Deno.test({
-  name: "bash completes what stands behind an equals sign, and files where a value may be one",
+  name: "bash completes values after an equals sign, and file names for free-form values",
   ignore: !await hasShell("bash"),
   async fn() {
     assertEquals(await offered("bash", ["flowmq", "serve", "--log-format", "=", "t"]), ["text"]);
@@ -62,8 +62,9 @@ Deno.test({
 });
 
 /**
- * Types lines into a zsh that has a terminal, each when the shell reads keys again, with Tab behind it. Ctrl-A and
- * Ctrl-E go to its ends, with Emacs keys: the shell would take those of the user's editor.
+ * Types each line and a Tab into zsh on a pseudo-terminal, once the shell is reading keys again.
+ * Forces Emacs bindings for Ctrl-A and Ctrl-E, because zsh would otherwise follow the user's
+ * editor.
  */
 const typist = `
 zmodload zsh/zpty
@@ -79,8 +80,7 @@ cat lines
 `;
 
 Deno.test({
-  name:
-    "zsh completes commands, flags and their values, with nothing but our line in its start-up file",
+  name: "zsh completes commands, flags and their values, with only our line in its startup file",
   ignore: !await hasShell("zsh"),
   async fn() {
     const home = await Deno.makeTempDir({ prefix: "flowmq-zsh-" });
@@ -105,7 +105,7 @@ Deno.test({
   },
 });
 
-Deno.test("flowmq completion knows three shells, and names them", async () => {
+Deno.test("flowmq completion supports three shells, and lists them", async () => {
   assert((await flowmq(["completion", "zsh"])).stdout.startsWith("#compdef flowmq\n"));
   const { code, stderr } = await flowmq(["completion", "tcsh"]);
   assertEquals(code, ExitCode.usage);

@@ -9,7 +9,7 @@ import {
   writeSize,
 } from "./flag_values.ts";
 
-Deno.test("parseSize() knows binary and decimal units, however they are written", () => {
+Deno.test("parseSize() accepts binary and decimal units in any spelling", () => {
   assertEquals(parseSize("0"), 0);
   assertEquals(parseSize("1.5KiB"), 1_536);
   assertEquals(parseSize("10MB"), 10_000_000);
@@ -22,12 +22,12 @@ Deno.test("parseSize() knows binary and decimal units, however they are written"
   }
 });
 
-Deno.test("parseSize() asks which one is meant where a unit has two meanings", () => {
+Deno.test("parseSize() rejects an ambiguous unit, and suggests both meanings", () => {
   assertThrows(() => parseSize("64k"), SyntaxError, "write 64KiB for steps of 1,024, or 64kB for");
   assertThrows(() => parseSize("1G"), SyntaxError, "write 1GiB for steps of 1,024, or 1GB for");
 });
 
-Deno.test("writeSize() writes limits in the unit that was typed, if it can", () => {
+Deno.test("writeSize() uses the unit that was typed, if possible", () => {
   assertEquals(writeSize(0), "0B");
   assertEquals(writeSize(1_048_576), "1MiB");
   assertEquals(writeSize(1_048_576, "2000 KiB"), "1024KiB");
@@ -35,7 +35,7 @@ Deno.test("writeSize() writes limits in the unit that was typed, if it can", () 
   assertEquals(writeSize(1_000), "1000B");
 });
 
-Deno.test("parseInteger() takes grouped digits and keeps to its bounds", () => {
+Deno.test("parseInteger() accepts grouped digits and enforces its bounds", () => {
   assertEquals(parseInteger("100_000", { minimum: 1 }), 100_000);
   assertEquals(parseInteger("1,000,000", { minimum: 1 }), 1_000_000);
   for (const wrong of ["", "1.5", "1e3", "0x10", "-1", "11", "1,0", "99999999999999999999"]) {
@@ -43,7 +43,7 @@ Deno.test("parseInteger() takes grouped digits and keeps to its bounds", () => {
   }
 });
 
-Deno.test("parseNodeHosts() takes names and addresses, and no ports", () => {
+Deno.test("parseNodeHosts() accepts hostnames and addresses, but no ports", () => {
   assertEquals(parseNodeHosts("a.example+10.0.0.1, ::1"), [["a.example", "10.0.0.1"], ["::1"]]);
   assertEquals(parseNodeHosts("[::1],a.example.,my_host"), [["::1"], ["a.example"], ["my_host"]]);
   const wrong = ["a.example:7400", "10.0.0.1:7400", "[::1]:7400", "", ".", "a b", "../a", "a..b"];
@@ -71,7 +71,7 @@ Deno.test("an unexpanded variable in a path or an address is used literally, wit
     for (const path of ["/srv/a", "a~", "C:\\PROGRA~1\\x", "/srv/50%/a%20b", "/srv/a$1", "$"]) {
       assertEquals(unexpandedIn(path), undefined);
     }
-    // Earlier versions have made such directories, and nodes have their data there.
+    // Earlier versions created such directories, and nodes have their data there.
     await Deno.mkdir(`${directory}/$HOSTNAME`);
     const known = `${directory}/$HOSTNAME/data`;
     assertEquals(unexpandedIn(known), undefined);
@@ -82,7 +82,7 @@ Deno.test("an unexpanded variable in a path or an address is used literally, wit
     ]]);
   }));
 
-Deno.test("parseEnd() takes a date to come, or how long from now it is", () => {
+Deno.test("parseEnd() accepts a future date or a duration from now", () => {
   assertEquals(parseEnd("2100-01-31T00:00Z"), new Date("2100-01-31"));
   assert(Math.abs(parseEnd("90d").getTime() - Date.now() - 90 * 86_400_000) < 60_000);
   assertThrows(() => parseEnd("2020-01-31T00:00Z"), SyntaxError, "a time to come");

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 
-/** In processes of their own, as all tests share the environment. */
+/** Runs in a subprocess, because all tests share the environment. */
 async function problemsWith(tz: string): Promise<string> {
   const script = `import { machineZoneProblem } from ${
     JSON.stringify(import.meta.resolve("./machine_zone.ts"))
@@ -12,7 +12,7 @@ async function problemsWith(tz: string): Promise<string> {
   return new TextDecoder().decode(stdout).trim();
 }
 
-Deno.test("a TZ that the runtime reads otherwise than the system is named", async () => {
+Deno.test("a TZ that the runtime interprets differently from the OS is reported", async () => {
   const cases: [tz: string, isKnown: boolean][] = [
     ["Europe/Berlin", true],
     [":America/St_Johns", true],

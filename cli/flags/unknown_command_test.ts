@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { commands } from "../commands/mod.ts";
 import { describeUnknown } from "./unknown_command.ts";
 
-/** What is said to a command line whose command does not exist. Nothing is run. */
+/** Returns the error for an unknown command, without running anything. */
 function answerTo(line: string): string {
   const words = line.split(" ");
   const group = [2, 1].map((length) => words.slice(0, length).join(" "))
@@ -10,7 +10,7 @@ function answerTo(line: string): string {
   return describeUnknown(words, commands, group);
 }
 
-Deno.test("commands of other tools get the command that does the same here", () => {
+Deno.test("commands of other tools get a suggestion for the FlowMQ equivalent", () => {
   const meant: Readonly<Record<string, readonly string[]>> = {
     "cluster status": [
       "healthz",
@@ -42,7 +42,7 @@ Deno.test("commands of other tools get the command that does the same here", () 
   }
 });
 
-Deno.test("where no command does a job, the error says what there is, or where to look", () => {
+Deno.test("without an equivalent command, the error names an alternative or points to help", () => {
   for (
     const [line, says] of [
       [

@@ -19,7 +19,7 @@ Deno.test("--dry-run has no variable, which would seem to protect commands that 
   assertMatch(stderr[0]!, /FLOWMQ_DRY_RUN is ignored: .* Pass --dry-run/);
 });
 
-Deno.test("FLOWMQ_DELAY and FLOWMQ_RATE do not configure a queue, and a warning says so", () =>
+Deno.test("FLOWMQ_DELAY and FLOWMQ_RATE do not configure a queue, and cause a warning", () =>
   withNode(async (call) => {
     const terminal = () =>
       new MemoryTerminal({ variables: { FLOWMQ_DELAY: "10m", FLOWMQ_RATE: "5" } });

@@ -4,7 +4,7 @@ import { CommandError } from "../terminal/failures.ts";
 
 const layout: DevLayout = { version: 1, shards: 2, ports: [{ client: 7400, peer: 7402 }] };
 
-Deno.test("readLayout() finds what writeLayout() wrote", async () => {
+Deno.test("readLayout() returns the layout that writeLayout() wrote", async () => {
   const directory = await Deno.makeTempDir();
   try {
     assertEquals(await readLayout(`${directory}/new`), undefined);
@@ -15,7 +15,7 @@ Deno.test("readLayout() finds what writeLayout() wrote", async () => {
   }
 });
 
-Deno.test("readLayout() refuses a file that is something else", async () => {
+Deno.test("readLayout() rejects an invalid file", async () => {
   const directory = await Deno.makeTempDir();
   try {
     for (

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { processesListeningOn } from "./local_processes.ts";
 
 Deno.test({
-  name: "processesListeningOn() finds who listens, and nobody where one is somewhere else",
+  name: "processesListeningOn() finds local listeners, and none if any address is remote",
   ignore: Deno.build.os !== "linux",
   fn() {
     using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });

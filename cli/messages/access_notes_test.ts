@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { adminNote, patternNotes } from "./access_notes.ts";
 
-Deno.test("patterns of other products are named, with what to write instead", () => {
+Deno.test("wildcard syntax of other products causes a warning with the FlowMQ equivalent", () => {
   const meant = (queues: string) =>
     patternNotes([`publish=${queues}`]).map((note) => /publish=(\S+) may be/.exec(note)?.[1]);
   const others = {
@@ -21,7 +21,7 @@ Deno.test("patterns of other products are named, with what to write instead", ()
   assertEquals(patternNotes(["admin", "monitor"]), []);
 });
 
-Deno.test("permissions with something else than commas between them are named, too", () => {
+Deno.test("permissions with separators other than commas cause a warning", () => {
   for (const between of [" ", "; ", "|"]) {
     const [note] = patternNotes([`publish=orders${between}consume=orders`]);
     assertMatch(note!, /: publish=orders,consume=orders may be what you mean$/);
@@ -30,7 +30,7 @@ Deno.test("permissions with something else than commas between them are named, t
   assertEquals(patternNotes(["publish=we consume all"]), []);
 });
 
-Deno.test("there is a remark when nobody will be admin for good", () => {
+Deno.test("the lack of a permanent admin causes a warning", () => {
   const user = (allow: string, endsAtMs?: number) => ({
     name: "ann",
     allow: [allow],

@@ -12,20 +12,20 @@ import { CommandError } from "../terminal/failures.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-Deno.test("Ctrl-C ends what waits for a cluster, however long it may wait", async () => {
+Deno.test("Ctrl-C ends a wait for the cluster, regardless of the timeout", async () => {
   await using cluster = await TestCluster.start(1);
   const terminal = new MemoryTerminal();
   const values = { server: [cluster.server()], timeout: 3_600_000 };
   const working = withClient(values, terminal, "test", () => {
     terminal.interrupt();
-    return new Promise(() => {}); // as where there is no leader
+    return new Promise(() => {}); // as if there were no leader
   });
   const error = await assertRejects(() => working, CommandError, "may have been done");
   assertEquals(error.exitCode, ExitCode.interrupted);
 });
 
-Deno.test("Ctrl-C before a node has answered says that nothing was done", async () => {
-  // It takes connections, and never answers.
+Deno.test("Ctrl-C before a node responds reports that nothing was done", async () => {
+  // This listener accepts connections but never responds.
   using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
   const server = formatAddress(silent.addr as Deno.NetAddr);
   const terminal = new MemoryTerminal();
@@ -41,7 +41,7 @@ Deno.test("Ctrl-C before a node has answered says that nothing was done", async 
   assertEquals(performance.now() - startMs < 2_000, true);
 });
 
-Deno.test("a command waits for a place at a node that serves as many clients as it can", async () => {
+Deno.test("a command retries a node that is at its client limit", async () => {
   await withDirectory(async (dataDirectory) => {
     const { hosts: [hostname], ports: [port] } = ownPlaces(1);
     const peerAddress = { hostname: hostname!, port: port!.peer };

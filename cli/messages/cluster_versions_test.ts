@@ -4,14 +4,14 @@ import { healthOf, type NodeView } from "../../health/cluster_health.ts";
 import { describeDelays, describeVersions, versionsOf } from "./cluster_versions.ts";
 import { obstaclesTo } from "./upgrade_check.ts";
 
-/** What a node says; nothing if it is away. */
+/** The status fields that a node reports. */
 type Word = Partial<NodeStatus> & { readonly level?: number };
 
 const at1: Word = { version: "0.3.0", featureLevelMax: 2, level: 1 };
 const at2: Word = { ...at1, level: 2 };
 const old: Word = { version: "0.2.0" };
 
-/** Nodes that are well, but for those that are away. The first one leads. */
+/** Builds healthy nodes, with `undefined` for an unreachable one. The first node is the leader. */
 function viewsOf(words: readonly (Word | undefined)[]): NodeView[] {
   const followers = words.map((word, i) => ({
     nodeId: i + 1,
@@ -43,7 +43,7 @@ function viewsOf(words: readonly (Word | undefined)[]): NodeView[] {
   });
 }
 
-Deno.test("the status says how far an upgrade is, and whom the next feature level waits for", () => {
+Deno.test("the status reports the upgrade progress and the nodes that block the next feature level", () => {
   const cases: [words: (Word | undefined)[], versions: string, delays: string[]][] = [
     [[at2, at2, at2], "version 0.3.0, feature level 2", []],
     [[at2, at2, undefined], "version 0.3.0, feature level 2", []],
@@ -70,7 +70,7 @@ Deno.test("the status says how far an upgrade is, and whom the next feature leve
   }
 });
 
-Deno.test("whatever stands in the way of an upgrade is named", () => {
+Deno.test("every problem that blocks an upgrade is reported", () => {
   const obstacles = (...words: (Word | undefined)[]) => {
     const views = viewsOf(words);
     return obstaclesTo("0.3.0", healthOf(views), versionsOf(views));

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { DeliveryPrinter } from "./delivery_printer.ts";
 
-/** A message whose ack is written down. */
+/** A message that records its ack. */
 class Message {
   readonly text: string;
   readonly events: string[];
@@ -24,7 +24,7 @@ function printer(events: string[], write: (text: string) => Promise<void>, ack =
   });
 }
 
-Deno.test("DeliveryPrinter acks after the bytes are out and never before", async () => {
+Deno.test("DeliveryPrinter acks only after the bytes are written", async () => {
   const events: string[] = [];
   const out = Promise.withResolvers<void>();
   const begun = Promise.withResolvers<void>();
@@ -43,7 +43,7 @@ Deno.test("DeliveryPrinter acks after the bytes are out and never before", async
   assertEquals(printing.written, 2);
 });
 
-Deno.test("DeliveryPrinter writes in one go what came during a write", async () => {
+Deno.test("DeliveryPrinter batches deliveries that arrive during a write", async () => {
   const events: string[] = [];
   const printing = printer(events, (text) => {
     events.push(`out ${text}`);
@@ -58,7 +58,7 @@ Deno.test("DeliveryPrinter writes in one go what came during a write", async () 
   assertEquals(events, ["out a", "out bc"]);
 });
 
-Deno.test("DeliveryPrinter acks nothing that could not be written", async () => {
+Deno.test("DeliveryPrinter does not ack messages that could not be written", async () => {
   const events: string[] = [];
   const printing = printer(events, () => Promise.reject(new Deno.errors.BrokenPipe("closed")));
   printing.print(new Message("a", events));
@@ -69,7 +69,7 @@ Deno.test("DeliveryPrinter acks nothing that could not be written", async () => 
   assertEquals(events, []);
 });
 
-Deno.test("DeliveryPrinter tells of acks that failed and goes on", async () => {
+Deno.test("DeliveryPrinter reports failed acks and continues", async () => {
   const events: string[] = [];
   const printing = printer(events, () => Promise.resolve());
   printing.print(new Message("expired", events));

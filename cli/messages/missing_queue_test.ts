@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { withDirectory, withNode } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
-Deno.test("for the name of a queue that does not exist, commands say what was probably meant", async () => {
+Deno.test("commands suggest the intended queue for a name that is not found", async () => {
   await withNode(async (call) => {
     await call("queue add jobs");
     for (
@@ -31,7 +31,7 @@ Deno.test("for the name of a queue that does not exist, commands say what was pr
   });
 });
 
-Deno.test("errors about a file name it once, and no call of the system", async () => {
+Deno.test("file errors name the file once, and omit the system call", async () => {
   await withDirectory(async (directory) => {
     const missing = `${directory}/mail.txt`;
     await withNode(async (call) => {

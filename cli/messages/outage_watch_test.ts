@@ -7,7 +7,7 @@ import { ExitCode } from "../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../terminal/memory_terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 
-Deno.test("flowmq sub --timeout ends when its node has been away for so long", async () => {
+Deno.test("flowmq sub --timeout exits when an outage lasts that long", async () => {
   await using cluster = await TestCluster.start(1);
   const server = cluster.server();
   await flowmq(["pub", "q", "x", "-s", server]);
@@ -23,7 +23,7 @@ Deno.test("flowmq sub --timeout ends when its node has been away for so long", a
   );
 });
 
-Deno.test("an answer that is late behind other news is no outage", async () => {
+Deno.test("a response that is delayed by other traffic is not an outage", async () => {
   const terminal = new MemoryTerminal();
   const metadata = async () => {
     await sleep(50);
@@ -38,13 +38,13 @@ Deno.test("an answer that is late behind other news is no outage", async () => {
   assertEquals([watch.hasGivenUp, watch.problem], [true, "no node answers"]);
 });
 
-/** A node that has the same address when it is started again. */
+/** Starts a node that keeps its address across restarts. */
 function startNode(): Promise<TestCluster> {
   const port = freePort();
   return TestCluster.start(1, {}, (hostname) => Promise.resolve({ listen: { hostname, port } }));
 }
 
-Deno.test("flowmq sub goes on after an outage", async () => {
+Deno.test("flowmq sub resumes after an outage", async () => {
   await using cluster = await startNode();
   const server = cluster.server();
   await flowmq(["pub", "q", "x", "-s", server]);
@@ -62,14 +62,14 @@ Deno.test("flowmq sub goes on after an outage", async () => {
   assertEquals([code, stdout], [ExitCode.ok, "x\ny\n"]);
 });
 
-Deno.test("flowmq sub that is told to end while no node answers ends soon, and says what may come again", async () => {
+Deno.test("flowmq sub exits promptly if interrupted during an outage, and warns of redeliveries", async () => {
   await using cluster = await startNode();
   const server = cluster.server();
   await flowmq(["pub", "q", "x", "-s", server]);
   const terminal = new MemoryTerminal();
   const { stdout, stderr } = terminal;
   const write = stdout.write.bind(stdout);
-  // The node goes before the message is written, and so before it is acked.
+  // The node stops before the message is written, and therefore before it is acked.
   stdout.write = async (bytes) => {
     await cluster.stopNode(1);
     await write(bytes);
@@ -84,7 +84,7 @@ Deno.test("flowmq sub that is told to end while no node answers ends soon, and s
   assertMatch(stderr.lines.at(-1)!, /: 1 message printed, and no node .*: they may come again$/);
 });
 
-Deno.test("flowmq pub --timeout publishes what a pipe brings through an outage, and says what it waits for", async () => {
+Deno.test("flowmq pub --timeout keeps publishing a pipe through an outage, and reports the outage", async () => {
   await using cluster = await startNode();
   const server = cluster.server();
   const pipe = new TransformStream<Uint8Array, Uint8Array>();

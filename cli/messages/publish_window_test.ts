@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { PublishWindow } from "./publish_window.ts";
 
-/** A server that answers when told to. */
+/** A fake server whose responses the test releases. */
 class HeldAnswers {
   readonly answers: PromiseWithResolvers<number>[] = [];
   publish = (): Promise<number> => {
@@ -17,7 +17,7 @@ function isPending(promise: Promise<void>): Promise<boolean> {
 
 const message = { body: new Uint8Array(10) };
 
-Deno.test("PublishWindow.add() makes the caller wait when the window is full", async () => {
+Deno.test("PublishWindow.add() applies backpressure when the window is full", async () => {
   const server = new HeldAnswers();
   const window = new PublishWindow(server.publish, { messagesMax: 4, bytesMax: 1_000 });
   for (let i = 0; i < 3; i++) assertEquals(window.add(message), undefined);
@@ -29,7 +29,7 @@ Deno.test("PublishWindow.add() makes the caller wait when the window is full", a
   assertEquals(window.confirmed, 2);
 });
 
-Deno.test("PublishWindow.add() counts bytes as well", async () => {
+Deno.test("PublishWindow.add() also limits bytes", async () => {
   const server = new HeldAnswers();
   const window = new PublishWindow(server.publish, { messagesMax: 100, bytesMax: 20 });
   assertEquals(window.add(message), undefined);
@@ -39,7 +39,7 @@ Deno.test("PublishWindow.add() counts bytes as well", async () => {
   assertEquals(window.confirmedBytes, 20);
 });
 
-Deno.test("PublishWindow remembers the failure with the smallest number", async () => {
+Deno.test("PublishWindow keeps the failure with the lowest message number", async () => {
   const server = new HeldAnswers();
   const heard: number[] = [];
   const window = new PublishWindow(

@@ -38,7 +38,7 @@ Deno.test("trafficLine() adds up rates and finds the oldest message", () => {
   );
 });
 
-Deno.test("consumerTable() shows what each consumer holds, and that one is not connected", () => {
+Deno.test("consumerTable() shows each consumer's leases, and marks disconnected ones", () => {
   const { heldSinceMs: _, ...idle } = consumer;
   const away = { ...idle, clientName: "", address: null, receiving: false, held: 0 };
   assertEquals(
@@ -58,7 +58,7 @@ Deno.test("consumerTable() shows what each consumer holds, and that one is not c
   );
 });
 
-Deno.test("consumerTable() is cut where it gets long, and absent where there is none", () => {
+Deno.test("consumerTable() truncates a long table, and is empty without consumers", () => {
   assertEquals(consumerTable([activity()], paint), []);
   const consumers = Array.from({ length: 60 }, () => consumer);
   const lines = consumerTable([activity({ consumerCount: 1_060, consumers })], paint);

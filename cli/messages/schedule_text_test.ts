@@ -6,7 +6,7 @@ function noteOn(cron: string): string | undefined {
   return oldFormNote({ id: "s", timing: { cron, timeZone: "UTC" }, paused: false, ...counts });
 }
 
-Deno.test("oldFormNote() names schedules that the first release took for other times", () => {
+Deno.test("oldFormNote() warns of schedules that the first release interpreted differently", () => {
   assertEquals(
     noteOn("0 12 ? * MON"),
     "schedule s is of an earlier version, to which ? was any day: to have it due at " +

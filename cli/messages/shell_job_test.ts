@@ -15,7 +15,7 @@ const message: ShellMessage = {
 };
 const never = new AbortController().signal;
 
-Deno.test("a command need not read its message, and what no variable can hold is left out", async () => {
+Deno.test("a command need not read its stdin, and values that no variable can hold are omitted", async () => {
   const terminal = new MemoryTerminal();
   await runShellJob(
     'printf %s "$MESSAGE_KEY$MESSAGE_HEADER_LONG$MESSAGE_ID"',
@@ -27,7 +27,7 @@ Deno.test("a command need not read its message, and what no variable can hold is
   assertMatch(terminal.stderr.all, /left MESSAGE_HEADER_LONG, MESSAGE_KEY, MESSAGE_HEADERS empty/);
 });
 
-Deno.test("the end of stderr says why a command has failed", async () => {
+Deno.test("the end of stderr becomes the failure reason", async () => {
   const terminal = new MemoryTerminal();
   const command = 'for i in $(seq 1000); do echo "line $i: größer" >&2; done; exit 7';
   const { message: text } = await assertRejects(
@@ -39,7 +39,7 @@ Deno.test("the end of stderr says why a command has failed", async () => {
   assertEquals(terminal.stderr.lines.filter((line) => line.startsWith("line")).length, 1_000);
 });
 
-Deno.test("a command whose signal fires ends, with all that it has started", async () => {
+Deno.test("aborting a command terminates it and its child processes", async () => {
   const terminal = new MemoryTerminal();
   const end = new AbortController();
   const running = runShellJob(

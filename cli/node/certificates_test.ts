@@ -3,7 +3,7 @@ import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { refusalOf } from "../../runtime/platforms/deno_certificate_check.ts";
 import { createAuthority, createCertificate } from "./certificates.ts";
 
-Deno.test("a certificate is for its hosts, and signed by its authority", async () => {
+Deno.test("a certificate names its hosts and is signed by its CA", async () => {
   const authority = await createAuthority();
   const { cert, key } = await createCertificate(authority, ["a.example", "10.0.0.7"]);
   const certificate = new X509Certificate(cert);
@@ -22,7 +22,7 @@ Deno.test("a certificate is for its hosts, and signed by its authority", async (
   listener.close();
 });
 
-Deno.test("a certificate is for exactly the addresses and names that were given, in all their forms", async () => {
+Deno.test("a certificate covers exactly the given addresses and hostnames, in any notation", async () => {
   const authority = await createAuthority();
   const hosts = {
     "::ffff:10.0.0.1": "::ffff:a00:1",
@@ -44,7 +44,7 @@ Deno.test("a certificate is for exactly the addresses and names that were given,
   }
 });
 
-/** An authority with a key of any kind, as a company may have its own. */
+/** Creates a CA with any key type, like a company's own CA. */
 async function ownAuthority(
   algorithm: RsaHashedKeyGenParams | EcKeyGenParams | Algorithm,
   endsAtMs = Infinity,
@@ -74,25 +74,25 @@ const rsa = {
   hash: "SHA-256",
 };
 
-Deno.test("an authority of one's own signs, whatever kind of key it has", async () => {
+Deno.test("a custom CA can sign with any key type", async () => {
   const kinds = [rsa, { name: "Ed25519" }, { name: "ECDSA", namedCurve: "P-384" }];
   const [first, ...others] = await Promise.all(kinds.map((kind) => ownAuthority(kind)));
   for (const authority of [first!, ...others]) {
     const certificate = await createCertificate(authority, ["a.example"]);
     assertEquals(await refusalOf(certificate, "a.example", [authority.cert]), undefined);
-    // It does not count for longer than its authority.
+    // A certificate does not outlive its CA.
     assertEquals(
       new X509Certificate(certificate.cert).validTo,
       new X509Certificate(authority.cert).validTo,
     );
   }
-  // Beside its own certificate there may be those above it.
+  // The CA file may also contain its parent certificates.
   const chain = { cert: `${others[0]!.cert}\n${first!.cert}`, key: first!.key };
   const certificate = await createCertificate(chain, []);
   assertEquals(await refusalOf(certificate, "localhost", [first!.cert]), undefined);
 });
 
-Deno.test("an authority that cannot sign is refused in a sentence", async () => {
+Deno.test("a CA that cannot sign is rejected with a one-sentence reason", async () => {
   const [own, other] = [await createAuthority(), await createAuthority()];
   const small = generateKeyPairSync("rsa", { modulusLength: 1024 }).privateKey;
   const wrong = {

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 
-Deno.test("an error that nobody caught is one line of the log", async () => {
+Deno.test("an uncaught error is logged as one line", async () => {
   const program = `
     import { logCrashes } from "${import.meta.resolve("./crashes.ts")}";
     import { StderrLogger } from "${import.meta.resolve("./stderr_logger.ts")}";

@@ -3,7 +3,7 @@ import { ListenError, silentLogger, startNode } from "../../broker/mod.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { HttpPort } from "./http_port.ts";
 
-Deno.test("HttpPort opens where it is told to, and refuses a port that is taken", async () => {
+Deno.test("HttpPort binds the configured address, and fails if the port is in use", async () => {
   const runtime = denoNodeRuntime();
   const dataDirectory = await Deno.makeTempDir();
   const free = { hostname: "127.0.0.1", port: 0 };

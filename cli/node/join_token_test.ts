@@ -8,7 +8,7 @@ import { filesOfNode, makeNodeFolders, tokenHashIn, writeFiles } from "./secure_
 
 const hourMs = 3_600_000;
 
-Deno.test("a join token brings a node what secure init gives one, and no more", () =>
+Deno.test("a join token gives a node exactly the files that secure init does", () =>
   withDirectory(async (directory) => {
     const admin = `${directory}/flowmq-secure`;
     await makeNodeFolders(admin, [["a.example"]]);
@@ -28,7 +28,7 @@ Deno.test("a join token brings a node what secure init gives one, and no more", 
     for (const name of ["ca.pem", "peer.secret"]) {
       assertEquals(read(`${own}/${name}`), read(`${admin}/${name}`));
     }
-    // The node knows the first admin, and could not log in as that one.
+    // The node can verify the first admin's token, but cannot log in with it.
     const [hash, token] = [own, admin].map((folder) => read(`${folder}/admin.token`).trim());
     assertEquals([hash!.startsWith("sha256:"), tokenHashIn(hash!)], [true, tokenHashIn(token!)]);
     if (Deno.build.os === "windows") return;
@@ -36,7 +36,7 @@ Deno.test("a join token brings a node what secure init gives one, and no more", 
     assertEquals(Deno.statSync(`${own}/node.key`).mode! & 0o777, 0o600);
   }));
 
-Deno.test("a node with the token of the admin joins without a join token", () =>
+Deno.test("a node with the admin token joins without a join token", () =>
   withDirectory(async (directory) => {
     const admin = `${directory}/flowmq-secure`;
     await makeNodeFolders(admin, [["a.example"]]);
@@ -48,7 +48,7 @@ Deno.test("a node with the token of the admin joins without a join token", () =>
     assertEquals([first, later, nobody], [token, undefined, undefined]);
   }));
 
-Deno.test("a join token that has ended, or is none, is refused with what to do", () =>
+Deno.test("an expired or malformed join token is rejected with advice", () =>
   withDirectory((directory) => {
     const path = `${directory}/token`;
     const names = ["ca.pem", "peer.secret", "admin.token", "node.key", "node.pem"];

@@ -3,7 +3,7 @@ import { ListenError } from "../../broker/mod.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 import { listenFailure } from "./listen_failure.ts";
 
-Deno.test("listenFailure() advises another address only where that helps", () => {
+Deno.test("listenFailure() suggests another address only if that would help", () => {
   const address = { hostname: "10.0.0.1", port: 7400 };
   const told = (cause: Error) => {
     const { message, exitCode } = listenFailure(new ListenError(address, cause), [

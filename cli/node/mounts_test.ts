@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { findMount } from "./mounts.ts";
 
-// As proc(5) has it: the optional field of the third line is missing in the others.
+// The format of proc(5). Only the third line has the optional field.
 const table = `\
 22 1 254:0 / / rw,relatime - ext4 /dev/root rw
 23 22 0:21 / /proc rw - proc proc rw
@@ -12,7 +12,7 @@ const table = `\
 47 22 254:17 / /data rw - xfs /dev/c rw
 `;
 
-Deno.test("findMount() finds what a path is on", () => {
+Deno.test("findMount() finds the mount that contains a path", () => {
   const mountAt = (path: string) => {
     const { place, device, type, isReadOnly } = findMount(table, path)!;
     return [place, device, type, isReadOnly ? "ro" : "rw"].join(" ");
@@ -21,6 +21,6 @@ Deno.test("findMount() finds what a path is on", () => {
   assertEquals(mountAt("/run/secrets/token"), "/run/secrets 0:52 tmpfs ro");
   assertEquals(mountAt("/run/secrets2"), "/run 0:40 tmpfs rw");
   assertEquals(mountAt("/etc/a token"), "/etc/a token 254:0 ext4 ro");
-  // The last one that was mounted there hides the others.
+  // The latest mount at a mount point hides the others.
   assertEquals(mountAt("/data"), "/data 254:17 xfs rw");
 });

@@ -6,7 +6,7 @@ import { placeOf } from "./node_place.ts";
 
 type Flags = Partial<Record<"node" | "cluster" | "join" | "peer" | "listen" | "advertise", string>>;
 
-/** Says `number @ where it is reached, where it listens; the others`. */
+/** Formats the result as `ID @ peer address, listen address; other nodes`. */
 function place(flags: Flags, known?: Partial<DataDirectoryMeta>): string {
   const { node = "1", peer = "127.0.0.1:7402", listen = "127.0.0.1:7400", advertise } = flags;
   const values = {
@@ -28,7 +28,7 @@ function place(flags: Flags, known?: Partial<DataDirectoryMeta>): string {
   }; ${others.map(({ id, peerAddress }) => `${id}=${formatAddress(peerAddress)}`).join()}`;
 }
 
-/** Node 4 of a cluster that began with others. */
+/** The metadata of node 4, which is not an initial member of its cluster. */
 function known(...nodes: string[]): Partial<DataDirectoryMeta> {
   const list = ["4=d:7402", ...nodes].map((node) => {
     const [id, peerAddress] = node.split("=");
@@ -38,7 +38,7 @@ function known(...nodes: string[]): Partial<DataDirectoryMeta> {
   return { nodeId: 4, clusterId: "c", members };
 }
 
-Deno.test("the start lines of a new cluster mean what they always did", () => {
+Deno.test("the flags that bootstrap a cluster keep their released meaning", () => {
   assertEquals(place({}), "1 @ 127.0.0.1:7402, 127.0.0.1:7402; ");
   assertEquals(place({ node: "2", cluster: "1=a:1,2=b:1" }), "2 @ b:1, b:1; 1=a:1");
   assertEquals(
@@ -49,7 +49,7 @@ Deno.test("the start lines of a new cluster mean what they always did", () => {
   assertThrows(() => place({ cluster: "1=a:1,2=b:1" }, old), UsageError, "needs --node too");
 });
 
-Deno.test("a node that joins is reached where it listens, or by the name that it advertises", () => {
+Deno.test("a joining node's peer address uses its listen host or its advertised host", () => {
   const join = "10.0.0.1:7400";
   assertEquals(place({ join, listen: "10.0.0.4:7400" }), "0 @ 10.0.0.4:7402, 10.0.0.4:7402; ");
   assertEquals(place({ join, peer: "d:9" }), "0 @ d:9, d:9; ");
@@ -67,7 +67,7 @@ Deno.test("a node that joins is reached where it listens, or by the name that it
   assertEquals(place({ join: "127.0.0.1:7400" }), "0 @ 127.0.0.1:7402, 127.0.0.1:7402; ");
 });
 
-Deno.test("a directory that knows its cluster needs no flags, and --cluster only says where to look", () => {
+Deno.test("a directory with a member list needs no flags, and --cluster only provides addresses", () => {
   assertEquals(place({}, known("5=e:7402")), "4 @ d:7402, d:7402; 5=e:7402");
   assertEquals(place({ peer: "f:1" }, known("5=e:7402")), "4 @ f:1, f:1; 5=e:7402");
   assertEquals(place({}, known()), "4 @ 127.0.0.1:7402, 127.0.0.1:7402; ", "as ever for one node");

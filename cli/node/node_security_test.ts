@@ -11,7 +11,7 @@ const none = Object.fromEntries(Object.keys(securityFlags).map((key) => [key, un
   readonly [K in keyof typeof securityFlags]: undefined;
 };
 
-/** A node whose data directory has the folder `secure`. */
+/** Sets up a node whose data directory has a `secure` folder. */
 async function setUp() {
   const path = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
   await makeNodeFolders(`${path}/all`, [["a.example"]]);
@@ -35,7 +35,7 @@ async function setUp() {
   };
 }
 
-Deno.test("a node takes what is in its folder, and a renewed certificate at once", async () => {
+Deno.test("a node loads its secure folder, and reloads a renewed certificate immediately", async () => {
   using node = await setUp();
   const secure = `${node.path}/data/secure`;
   using security = await node.start();
@@ -58,7 +58,7 @@ Deno.test("a node takes what is in its folder, and a renewed certificate at once
   assertEquals(security.tls!.current.cert, stranger.cert);
 });
 
-Deno.test("a node does not start with half of what it needs, or with a key that others can read", async () => {
+Deno.test("a node does not start with incomplete TLS flags, or with a key that other users can read", async () => {
   using node = await setUp();
   const secure = `${node.path}/data/secure`;
   await assertRejects(() => node.start({ tlsCert: "x" }), UsageError, "--tls-key is missing");
@@ -70,7 +70,7 @@ Deno.test("a node does not start with half of what it needs, or with a key that 
   await assertRejects(() => node.start(), UsageError, "cannot read");
 });
 
-Deno.test("a node that is given the folder of an admin or a client says so, and names its own", async () => {
+Deno.test("a node rejects an admin or client folder, and names its own", async () => {
   using node = await setUp();
   const admin = `${node.path}/all`;
   const refused = (message: string, flags: Parameters<typeof node.start>[0]) =>
@@ -94,7 +94,7 @@ Deno.test("a node that is given the folder of an admin or a client says so, and 
 
 const dayMs = 86_400_000;
 
-/** Makes something on another day. */
+/** Runs `make` with the clock shifted by `daysFromNow`. */
 async function on<T>(daysFromNow: number, make: () => Promise<T>): Promise<T> {
   const { now } = Date;
   Date.now = () => now() + daysFromNow * dayMs;
@@ -105,7 +105,7 @@ async function on<T>(daysFromNow: number, make: () => Promise<T>): Promise<T> {
   }
 }
 
-/** The first of two nodes, whose certificates are from the CA in its folder. */
+/** Sets up the first of two nodes, with certificates from the CA in its folder. */
 async function setUpFirstOfTwo() {
   const node = await setUp();
   const secure = `${node.path}/data/secure`;
@@ -129,7 +129,7 @@ async function setUpFirstOfTwo() {
       writeSecret(`${secure}/node.pem`, cert);
     },
     good: await make(["a.example"])(),
-    /** Certificates that a server can have, and which others refuse. */
+    /** Certificates that a server can load, but that peers reject. */
     bad: {
       "it has ended on": await on(-400, make(["a.example"])),
       "it is only valid from": await on(30, make(["a.example"])),
@@ -140,7 +140,7 @@ async function setUpFirstOfTwo() {
   };
 }
 
-Deno.test("a node that runs gives up a good certificate only for a good one", async () => {
+Deno.test("a running node replaces a valid certificate only with a valid one", async () => {
   using node = await setUpFirstOfTwo();
   using security = await node.start();
   const { good } = node;
@@ -163,7 +163,7 @@ Deno.test("a node that runs gives up a good certificate only for a good one", as
     assertEquals(node.told[0]!.includes(reason), true, node.told[0]);
     assertEquals(security.tls!.current, first);
   }
-  // Some programs write the certificate of the CA first.
+  // Some tools write the CA certificate first.
   node.write({ ...good, cert: node.authority.cert + good.cert });
   writeSecret(`${node.secure}/ca.pem`, node.authority.cert);
   node.reload();
@@ -187,7 +187,7 @@ Deno.test("a single node keeps its certificate instead of one for another host o
   await until("the node has the new certificate", () => security.tls!.current !== first);
 });
 
-Deno.test("a node starts with a certificate that others refuse, says so, and takes any better one", async () => {
+Deno.test("a node starts with a certificate that peers reject, warns, and accepts any better one", async () => {
   using node = await setUpFirstOfTwo();
   for (const [reason, certificate] of Object.entries(node.bad)) {
     node.told.length = 0;

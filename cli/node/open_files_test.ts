@@ -11,10 +11,10 @@ const program = `
 `;
 
 Deno.test({
-  name: "a node raises the soft limit of open files up to the hard one",
+  name: "a node raises the soft limit on open files up to the hard limit",
   ignore: Deno.build.os !== "linux",
   async fn() {
-    // In a process of its own: a hard limit cannot be raised again.
+    // Runs in a subprocess, because a lowered hard limit cannot be raised again.
     const { stdout, stderr } = await new Deno.Command(Deno.execPath(), {
       args: ["eval", "--no-check", "--no-config", program],
     }).output();

@@ -8,12 +8,12 @@ import { readCertificates, readKey } from "./pem_files.ts";
 
 const { cert, key } = await createAuthority();
 
-/** The first bytes of a file that is no text. */
+/** Returns binary data that starts with `bytes`. */
 function binary(...bytes: number[]): Uint8Array {
   return new Uint8Array(bytes.concat(Array(99).fill(0xff)));
 }
 
-Deno.test("a file without a certificate, or without a key, is told by its name, with what helps", () =>
+Deno.test("a file without a certificate or key is reported with its name and a fix", () =>
   withDirectory(async (folder) => {
     const path = `${folder}/a.pem`;
     const encrypted = (label: string, head = "") =>
@@ -45,7 +45,7 @@ Deno.test("a file without a certificate, or without a key, is told by its name, 
     }
   }));
 
-Deno.test("keys are read in all forms that OpenSSL writes, in UTF-16 too", () =>
+Deno.test("keys are read in every form that OpenSSL writes, and in UTF-16", () =>
   withDirectory(async (folder) => {
     const path = `${folder}/a.key`;
     const write = (text: string) => Deno.writeTextFile(path, text, { mode: 0o600 });

@@ -3,14 +3,14 @@ import { withDirectory } from "../_testing.ts";
 import { UsageError } from "../terminal/failures.ts";
 import { readSecret, writeSecret } from "./secret_file.ts";
 
-/** Puts other functions in place of Deno's, until the end of the scope. */
+/** Stubs `Deno` functions until the result is disposed. */
 function replace<K extends keyof typeof Deno>(others: Pick<typeof Deno, K>): Disposable {
   const own = Object.fromEntries(Object.keys(others).map((key) => [key, Deno[key as K]]));
   Object.assign(Deno, others);
   return { [Symbol.dispose]: () => void Object.assign(Deno, own) };
 }
 
-/** Lets the system say something else of all files. */
+/** Overrides the file info and the mount table that the OS reports. */
 function seen(as: Partial<Deno.FileInfo>, mounts = ""): Disposable {
   const { statSync, readTextFileSync } = Deno;
   return replace({
@@ -19,7 +19,7 @@ function seen(as: Partial<Deno.FileInfo>, mounts = ""): Disposable {
   });
 }
 
-Deno.test("a secret is read as containers, Windows and the system's own users have it", () =>
+Deno.test("secrets are accepted with the file modes of containers, Windows and system users", () =>
   withDirectory(async (directory) => {
     const folder = await Deno.realPath(directory);
     const path = `${folder}/token`;
@@ -29,7 +29,7 @@ Deno.test("a secret is read as containers, Windows and the system's own users ha
     const secrets = (options: string) => `${root}2 1 0:52 / ${folder} ${options} - tmpfs tmpfs rw`;
     const taken: Parameters<typeof seen>[] = [
       [{ mode: 0o100400, uid: own }],
-      // For a group of the node: Kubernetes with fsGroup, and credentials of systemd.
+      // Shared with the node's group: Kubernetes with fsGroup, and systemd credentials.
       [{ mode: 0o100440, uid: own + 1 }, root],
       // Kubernetes, Docker Swarm, Podman.
       [{ mode: 0o100644, uid: own + 1 }, secrets("ro,relatime")],
@@ -50,7 +50,7 @@ Deno.test("a secret is read as containers, Windows and the system's own users ha
       [{ mode: 0o100640, uid: own }, root, `: chmod 600 ${path}`],
       [{ mode: 0o100644, uid: own }, secrets("rw"), `: chmod 600 ${path}`],
       [{ mode: 0o100644, uid: own + 1 }, root, `: chown ${own} ${path}, and chmod 600 ${path}`],
-      // A unit of systemd sees the whole machine like this.
+      // A systemd unit sees the whole file system like this.
       [{ mode: 0o100644, uid: own }, "1 0 8:1 / / ro - ext4 /dev/a rw", `: chmod 600 ${path}`],
     ];
     for (const [as, mounts, advice] of refused) {
@@ -63,7 +63,7 @@ Deno.test("a secret is read as containers, Windows and the system's own users ha
     }
   }));
 
-Deno.test("a new secret survives a power cut, once it has its name", () =>
+Deno.test("a new secret is durable once it is renamed into place", () =>
   withDirectory(async (folder) => {
     const calls: string[] = [];
     const { renameSync } = Deno;

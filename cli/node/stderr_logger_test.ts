@@ -13,7 +13,7 @@ function logger(format: LogFormat, level: LogLevel): { log: StderrLogger; lines:
   return { log, lines };
 }
 
-Deno.test("StderrLogger writes lines for people, with quotes where they are needed", () => {
+Deno.test("StderrLogger writes text lines, and quotes values as needed", () => {
   const { log, lines } = logger("text", "info");
   log.info("leader elected", { shard: 0, queue: "two words", odd: 'a"b', none: undefined });
   assertEquals(lines, [
@@ -22,7 +22,7 @@ Deno.test("StderrLogger writes lines for people, with quotes where they are need
   ]);
 });
 
-Deno.test("StderrLogger writes one line whatever the fields hold", () => {
+Deno.test("StderrLogger writes one line for any field values", () => {
   for (const format of ["text", "json"] as const) {
     const { log, lines } = logger(format, "debug");
     log.warn("disk", {
@@ -38,7 +38,7 @@ Deno.test("StderrLogger writes one line whatever the fields hold", () => {
   }
 });
 
-Deno.test("StderrLogger writes JSON that programs can read", () => {
+Deno.test("StderrLogger writes valid JSON", () => {
   const { log, lines } = logger("json", "info");
   log.error("sync failed", { path: "/data", cause: new Error("I/O") });
   assertEquals(JSON.parse(lines[0]!), {
@@ -51,7 +51,7 @@ Deno.test("StderrLogger writes JSON that programs can read", () => {
   });
 });
 
-Deno.test("StderrLogger drops what is quieter than its level", () => {
+Deno.test("StderrLogger drops events below its level", () => {
   const { log, lines } = logger("text", "warn");
   log.debug("a");
   log.info("b");

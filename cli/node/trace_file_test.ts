@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { TraceFile } from "./trace_file.ts";
 
 Deno.test({
-  name: "TraceFile ends the trace where the disk is full, and nothing else",
+  name: "TraceFile stops tracing on a full disk, without other effects",
   ignore: Deno.build.os !== "linux",
   fn() {
     const failures: unknown[] = [];

@@ -22,7 +22,7 @@ import { describeError } from "./describe_error.ts";
 import { ExitCode } from "./exit_codes.ts";
 import { CommandError, UsageError } from "./failures.ts";
 
-Deno.test("describeError() says what to do about each kind of failure", () => {
+Deno.test("describeError() gives advice for each kind of failure", () => {
   const cause = new Error("I/O error (os error 5)");
   const cases: [unknown, ExitCode, RegExp][] = [
     [new UsageError("unknown flag --x"), ExitCode.usage, /^unknown flag --x$/],

@@ -44,7 +44,7 @@ Deno.test("formatBytes() and formatMs() keep three digits", () => {
   );
 });
 
-Deno.test("formatTable() aligns cells that hold colour marks", () => {
+Deno.test("formatTable() aligns cells that contain color marks", () => {
   const paint = paintFor(true);
   const lines = formatTable(
     [{ title: "node" }, { title: "lag", align: "right" }],
@@ -53,7 +53,7 @@ Deno.test("formatTable() aligns cells that hold colour marks", () => {
   assertEquals(lines.map(visibleLength), [11, 11, 11]);
 });
 
-Deno.test("visibleLength() counts the columns of a terminal", () => {
+Deno.test("visibleLength() returns the display width", () => {
   assertEquals(["ü", "u\u0308", "漢字", "ｶﾅ", "🦕"].map(visibleLength), [1, 1, 4, 2, 2]);
 });
 
@@ -63,7 +63,7 @@ Deno.test("wrap() breaks at spaces only, and keeps line breaks", () => {
   assertEquals(wrap("a\nb", 5), ["a", "b"]);
 });
 
-Deno.test("oneLine() shows control characters and cuts what is too wide", () => {
+Deno.test("oneLine() escapes control characters and truncates wide text", () => {
   assertEquals(oneLine("a\x1b[2J\r\nb", 20), "a\\u001b[2J b");
   assertEquals(["abcd", "abcdef", "漢字漢字"].map((text) => oneLine(text, 4)), [
     "abcd",
@@ -72,19 +72,19 @@ Deno.test("oneLine() shows control characters and cuts what is too wide", () => 
   ]);
 });
 
-Deno.test("editDistance() counts single-letter changes", () => {
+Deno.test("editDistance() counts single-character edits", () => {
   assertEquals(editDistance("", "abc"), 3);
   assertEquals(editDistance("kitten", "sitting"), 3);
   assertEquals(editDistance("pbu", "pub"), 1);
 });
 
-Deno.test("closestWord() suggests nothing where nothing is close", () => {
+Deno.test("closestWord() suggests nothing if no word is close", () => {
   assertEquals(closestWord("que", ["queue", "pub"]), "queue");
   assertEquals(closestWord("sreve", ["serve", "sub"]), "serve");
   assertEquals(closestWord("x", ["serve", "sub"]), undefined);
 });
 
-Deno.test("formatRate() has one decimal where that says something", () => {
+Deno.test("formatRate() shows one decimal for small rates", () => {
   const rates = [0, 0.01, 0.25, 9.96, 99.94, 100, 1_234.5];
   assertEquals(rates.map(formatRate), ["0", "<0.1", "0.3", "10.0", "99.9", "100", "1,235"]);
 });

@@ -10,14 +10,14 @@ function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** The obvious way: all in memory, one byte a character. */
+/** The reference implementation: in memory, with one byte per character. */
 function linesOf(all: string): string[] {
   const lines = all.split("\n");
   if (lines.at(-1) === "") lines.pop();
   return lines.map((line) => line.replace(/\r$/, ""));
 }
 
-Deno.test("readLines() splits like the obvious algorithm wherever the chunks end", async () => {
+Deno.test("readLines() matches the reference implementation for any chunk boundaries", async () => {
   const letter = fc.constantFrom("a", "\n", "\r", "\xff");
   await fc.assert(
     fc.asyncProperty(fc.array(fc.array(letter, { maxLength: 6 })), async (parts) => {
@@ -31,7 +31,7 @@ Deno.test("readLines() splits like the obvious algorithm wherever the chunks end
   );
 });
 
-Deno.test("readLines() gives a line out as soon as its end is there", async () => {
+Deno.test("readLines() yields a line as soon as it is complete", async () => {
   let controller!: ReadableStreamDefaultController<Uint8Array>;
   const slow = new ReadableStream<Uint8Array>({ start: (given) => void (controller = given) });
   const lines = readLines(slow, 100);
@@ -43,7 +43,7 @@ Deno.test("readLines() gives a line out as soon as its end is there", async () =
   assertEquals((await lines.next()).done, true);
 });
 
-Deno.test("readLines() names the line that is too long, even if it never ends", async () => {
+Deno.test("readLines() reports an overlong line, even if it never ends", async () => {
   const endless = new ReadableStream<Uint8Array>({
     pull: (controller) => controller.enqueue(bytes("x".repeat(64))),
   });
@@ -56,7 +56,7 @@ Deno.test("readLines() names the line that is too long, even if it never ends", 
   assertEquals(error.lineNumber, 3);
 });
 
-Deno.test("readLines() gives out the lines before one that is too long, wherever the chunks end", async () => {
+Deno.test("readLines() yields the lines before an overlong one, for any chunk boundaries", async () => {
   const text = "one\n\ntwo\n" + "x".repeat(11) + "\nlater\n";
   for (let size = 1; size <= text.length; size++) {
     const chunks = text.match(new RegExp(`[^]{1,${size}}`, "g"))!.map(bytes);

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { MemoryOutput } from "./memory_terminal.ts";
 import { ProgressLine } from "./progress.ts";
 
-Deno.test("ProgressLine writes over its line, not too often, and takes it away", () => {
+Deno.test("ProgressLine overwrites its line, throttles updates and clears it", () => {
   let now = 0;
   const output = new MemoryOutput(true);
   {
@@ -16,7 +16,7 @@ Deno.test("ProgressLine writes over its line, not too often, and takes it away",
   assertEquals(output.all, "\rone\x1b[K\rtwo\x1b[K\r\x1b[K");
 });
 
-Deno.test("ProgressLine writes nothing where nobody watches", () => {
+Deno.test("ProgressLine writes nothing to a non-terminal", () => {
   const output = new MemoryOutput(false);
   using progress = new ProgressLine(output);
   progress.update(() => "one");
@@ -24,7 +24,7 @@ Deno.test("ProgressLine writes nothing where nobody watches", () => {
   assertEquals(output.all, "");
 });
 
-Deno.test("ProgressLine cuts what is wider than the terminal", () => {
+Deno.test("ProgressLine truncates to the terminal width", () => {
   const output = new MemoryOutput(true);
   const progress = new ProgressLine(output);
   progress.update(() => "x".repeat(500));

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { colorMark, drawColors, safeLine, safeText, withoutColors } from "./safe_text.ts";
 
-Deno.test("safeLine() shows what is not seen, and JSON keeps its meaning", () => {
+Deno.test("safeLine() escapes invisible characters without changing the meaning of JSON", () => {
   const cases = {
     "\x1b[2J\x07\x7f\u009b31m": "\\u001b[2J\\u0007\\u007f\\u009b31m",
     "a\r\n\tb\u2028c\u2029": "a\\r\\n\\tb\\u2028c\\u2029",
@@ -17,7 +17,7 @@ Deno.test("safeLine() shows what is not seen, and JSON keeps its meaning", () =>
   assertEquals(safeText("a\r\n\tb\rc"), "a\r\n\tb\\rc");
 });
 
-Deno.test("safeLine() leaves the letters of all languages and emoji alone", () => {
+Deno.test("safeLine() preserves all scripts and emoji", () => {
   for (
     const text of [
       "Grüße",
@@ -36,7 +36,7 @@ Deno.test("safeLine() leaves the letters of all languages and emoji alone", () =
   assertEquals(safeLine("ad\u200cmin"), "ad\\u200cmin");
 });
 
-Deno.test("only marks of this process become colours", () => {
+Deno.test("only this process's marks become colors", () => {
   const red = colorMark(31) + "down" + colorMark(39);
   assertEquals(drawColors(safeLine(`${red} \x1b[32mup`)), "\x1b[31mdown\x1b[39m \\u001b[32mup");
   assertEquals(withoutColors(red), "down");

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { frameOf, keyOf } from "./screen.ts";
 import { paintFor } from "./terminal.ts";
 
-Deno.test("a screen shows control characters as text, and colours as colours", () => {
+Deno.test("a screen escapes control characters and renders colors", () => {
   const { red } = paintFor(true);
   assertEquals(
     frameOf([red("a\x1b[2J"), "b\nc"]),
@@ -10,7 +10,7 @@ Deno.test("a screen shows control characters as text, and colours as colours", (
   );
 });
 
-Deno.test("a key has a name, and the text that it types", () => {
+Deno.test("a key has a name and its typed text", () => {
   assertEquals(keyOf("a", { name: "a" }), { name: "a", text: "a" });
   assertEquals(keyOf("é", {}), { name: "", text: "é" });
   assertEquals(keyOf("\x03", { name: "c", ctrl: true }), { name: "ctrl-c", text: "" });

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { SeedTotals } from "./seed_totals.ts";
 
-Deno.test("SeedTotals says after each thousand seeds where a run can be gone on with", () => {
+Deno.test("SeedTotals reports a resume point every thousand seeds", () => {
   const totals = new SeedTotals();
   const news: string[] = [];
   for (let seed = 501; seed <= 2600; seed++) {

@@ -5,11 +5,11 @@ async function* numbers(count: number): AsyncGenerator<number> {
   for (let i = 0; i < count; i++) yield await Promise.resolve(i);
 }
 
-Deno.test("Stoppable passes every value on", async () => {
+Deno.test("Stoppable yields every value", async () => {
   assertEquals(await Array.fromAsync(new Stoppable(numbers(3))), [0, 1, 2]);
 });
 
-Deno.test("Stoppable.stop() ends an iteration that waits", async () => {
+Deno.test("Stoppable.stop() ends a pending iteration", async () => {
   const waiting = new Stoppable(ReadableStream.from(
     (async function* () {
       yield 1;
@@ -23,7 +23,7 @@ Deno.test("Stoppable.stop() ends an iteration that waits", async () => {
   assertEquals((await waiting.next()).done, true);
 });
 
-Deno.test("Stoppable.next() rejects with what the iterator throws", async () => {
+Deno.test("Stoppable.next() rejects with the iterator's error", async () => {
   const failing = new Stoppable(ReadableStream.from(
     (async function* (): AsyncGenerator<number> {
       yield* numbers(1);

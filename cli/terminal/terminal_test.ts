@@ -6,7 +6,7 @@ import { ignoringClosedPipe, processTerminal, type Sink, StreamOutput } from "./
 Deno.test("StreamOutput waits for a full pipe that is in non-blocking mode", async () => {
   const taken: number[] = [];
   let calls = 0;
-  /** Takes two bytes at every other call. */
+  /** Accepts two bytes on every other call. */
   function writeSync(bytes: Uint8Array): number {
     if (calls++ % 2 === 0) throw new Deno.errors.WouldBlock("Resource temporarily unavailable");
     taken.push(...bytes.subarray(0, 2));
@@ -23,7 +23,7 @@ Deno.test("StreamOutput waits for a full pipe that is in non-blocking mode", asy
   assertEquals(taken, [1, 2, 3, 33]);
 });
 
-Deno.test("StreamOutput lets nobody's text move the cursor or begin a line", async () => {
+Deno.test("StreamOutput prevents text from moving the cursor or starting a line", async () => {
   const name = "\x1b]0;title\x07\x1b[2Jworker\nrow \u009b2J\u202egnp.exe";
   const shown = "\\u001b]0;title\\u0007\\u001b[2Jworker\\nrow \\u009b2J\\u202egnp.exe";
   const pipe = new MemoryOutput();
@@ -45,10 +45,10 @@ Deno.test("StreamOutput lets nobody's text move the cursor or begin a line", asy
   assertEquals(JSON.parse(record.all), { name });
 });
 
-Deno.test("processTerminal() does without a signal that the system does not have", () => {
+Deno.test("processTerminal() tolerates a signal that the platform lacks", () => {
   const { addSignalListener } = Deno;
   const heard: string[] = [];
-  // What Deno says on Windows before 2.8.
+  // Deno's error on Windows before 2.8.
   Deno.addSignalListener = (signal, handler) => {
     if (signal === "SIGTERM") throw new TypeError("Windows only supports ctrl-c (SIGINT)");
     heard.push(signal);

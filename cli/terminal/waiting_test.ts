@@ -3,13 +3,13 @@ import { waitForCount } from "./waiting.ts";
 
 const never = new AbortController().signal;
 
-Deno.test("waitForCount() waits as long as the count grows, and gives up when it stands still", async () => {
+Deno.test("waitForCount() waits while the count grows, and returns when it stalls", async () => {
   let count = 0;
   assertEquals(await waitForCount(() => ++count, 5, 1_000, never), 5);
   assertEquals(await waitForCount(() => Promise.resolve(Math.min(++count, 8)), 9, 10, never), 8);
 });
 
-Deno.test("waitForCount() ends with the signal", async () => {
+Deno.test("waitForCount() ends when the signal is aborted", async () => {
   const stop = new AbortController();
   const waiting = waitForCount(() => 0, 1, 60_000, stop.signal);
   stop.abort(new Error("stopped"));

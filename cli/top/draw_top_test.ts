@@ -104,7 +104,7 @@ Deno.test("top fills a terminal of 80 × 24", () => {
   ]);
 });
 
-Deno.test("top says what is wrong with the cluster", () => {
+Deno.test("top shows cluster problems", () => {
   const nodes = [node(1), node(2, { isDiskLow: true, diskFreeBytes: 2 ** 20 }), {
     id: 3,
     address: null,
@@ -141,7 +141,7 @@ Deno.test("top shows the worst finding, and marks stalled queues", () => {
   assert(lines[8]!.startsWith("  jobs stalled "), lines[8]);
 });
 
-Deno.test("top shows nodes that are not well before the others", () => {
+Deno.test("top lists unhealthy nodes first", () => {
   const nodes = Array.from({ length: 9 }, (_, i) => node(i + 1, i === 7 ? { state: "down" } : {}));
   const lines = drawTop(viewOf(some, { nodes }), FIRST_STATE, terminal, plain);
   assertEquals(lines.slice(3, 7).map((line) => line.slice(0, 30).trimEnd()), [
@@ -152,7 +152,7 @@ Deno.test("top shows nodes that are not well before the others", () => {
   ]);
 });
 
-Deno.test("top shows the page with the chosen queue", () => {
+Deno.test("top shows the page with the selected queue", () => {
   const many = Array.from({ length: 10_000 }, (_, i) => queue(`q${i}`, { ready: i }));
   const view = viewOf(many);
   const pageRows = pageRowsOf(view, terminal);
@@ -167,7 +167,7 @@ Deno.test("top shows the page with the chosen queue", () => {
   assertEquals(last.at(-1)!.slice(-21), "9,989–9,999 of 10,000");
 });
 
-Deno.test("a narrow terminal shows fewer numbers, and names", () => {
+Deno.test("a narrow terminal drops numeric columns to keep the names", () => {
   const lines = drawTop(viewOf(some), FIRST_STATE, { columns: 50, rows: 8 }, plain);
   assertEquals(lines.slice(0, 2).map((line) => line.trimEnd()), [
     "  queue          READY leased delayed  dead oldest",
@@ -175,7 +175,7 @@ Deno.test("a narrow terminal shows fewer numbers, and names", () => {
   ]);
 });
 
-Deno.test("whatever the size is, top fits into it", () => {
+Deno.test("top fits any terminal size", () => {
   const long = queue("an order that has a very long name 漢字 ".repeat(6), {
     ready: 1e15,
     dead: 1e7,
@@ -197,7 +197,7 @@ Deno.test("whatever the size is, top fits into it", () => {
   }
 });
 
-Deno.test("top shows the text of users as text", () => {
+Deno.test("top escapes user-controlled text", () => {
   const nasty = "x\n\x1b[2J\u202e";
   const view = viewOf([queue(nasty, { ready: 1 })], { reasons: [`Client ${nasty} holds it`] });
   const lines = drawTop(view, { ...FIRST_STATE, chosen: nasty }, terminal, plain);
@@ -208,7 +208,7 @@ Deno.test("top shows the text of users as text", () => {
   );
 });
 
-Deno.test("top has colours only where they are wanted", () => {
+Deno.test("top uses colors only if they are enabled", () => {
   const view = viewOf(some, { nodes: [node(1, { connected: false })] });
   const hasColours = (isColoured: boolean) => {
     const lines = drawTop(view, FIRST_STATE, terminal, paintFor(isColoured));
@@ -217,7 +217,7 @@ Deno.test("top has colours only where they are wanted", () => {
   assertEquals([hasColours(false), hasColours(true)], [false, true]);
 });
 
-/** Goes on after some keys; letters stand for themselves. */
+/** Applies a sequence of key presses. A single letter types itself. */
 function press(state: TopState, ...keys: string[]): TopState {
   const { overview } = viewOf(some);
   return keys.reduce((state, key) => {
@@ -227,7 +227,7 @@ function press(state: TopState, ...keys: string[]): TopState {
   }, state);
 }
 
-Deno.test("keys choose a queue, the order, and what is looked for", () => {
+Deno.test("keys select a queue, the sort order and the search", () => {
   const chosen = (...keys: string[]) => press(FIRST_STATE, ...keys).chosen;
   assertEquals([chosen("down"), chosen("down", "down"), chosen("end"), chosen("end", "pageup")], [
     "reports",
@@ -242,14 +242,14 @@ Deno.test("keys choose a queue, the order, and what is looked for", () => {
   assertEquals(shown("left"), ["mails", "orders", "reports"]);
   assertEquals(shown("left", "r"), ["reports", "orders", "mails"]);
   assertEquals(shown("r"), ["mails", "orders", "reports"]);
-  // Those without messages have none that is old.
+  // Empty queues have no oldest message.
   assertEquals(shown("right", "right", "right", "right"), ["mails", "orders", "reports"]);
   assertEquals(shown("/", "R", "x", "backspace"), ["orders", "reports"].toReversed());
   assertEquals(shown("/", "R", "return", "r"), ["orders", "reports"]);
   assertEquals(shown("/", "R", "escape"), ["reports", "orders", "mails"]);
 });
 
-Deno.test("q ends top, unless it is a letter of the search", () => {
+Deno.test("q quits top, except while typing a search", () => {
   assertEquals(press(FIRST_STATE, "q").isOver, true);
   const searching = press(FIRST_STATE, "/", "q");
   assertEquals([searching.isOver, searching.search], [false, "q"]);

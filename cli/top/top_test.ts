@@ -10,7 +10,7 @@ import { paintFor } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
 import { Top } from "./top.ts";
 
-/** A screen of 80 × 24 that keeps what it shows. */
+/** An 80 × 24 screen that records its contents. */
 class MemoryScreen implements Screen {
   columns = 80;
   rows = 24;
@@ -22,7 +22,7 @@ class MemoryScreen implements Screen {
 
   close(): void {}
 
-  /** Waits until a line has some text, and returns it. */
+  /** Waits for a line that contains `text`, and returns it. */
   async lineWith(text: string): Promise<string> {
     for (let tries = 0; tries < 1_000; tries++) {
       const line = this.lines.find((line) => line.includes(text));
@@ -35,7 +35,7 @@ class MemoryScreen implements Screen {
 
 const { signal } = new AbortController();
 
-Deno.test("top shows queues as they are, and why the chosen one waits, until q is pressed", () =>
+Deno.test("top shows live queues and why the selected one waits, until q is pressed", () =>
   withNode(async (_, server) => {
     await using client = await connect(server);
     await client.queue("mails").publish("hello");
@@ -55,7 +55,7 @@ Deno.test("top shows queues as they are, and why the chosen one waits, until q i
     await running;
   }));
 
-Deno.test("top ends with Ctrl-C, and when it cannot draw", () =>
+Deno.test("top exits on Ctrl-C, and when drawing fails", () =>
   withNode(async (_, server) => {
     await using client = await connect(server);
     const interrupted = new AbortController();

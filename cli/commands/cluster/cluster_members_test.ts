@@ -9,14 +9,14 @@ import { drainLine, MemberChanges } from "../../messages/member_changes.ts";
 import type { Output } from "../../terminal/terminal.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
-/** Runs a command about the cluster against a node of it. */
+/** Returns a function that runs a command against one node of the cluster. */
 function callOn(cluster: TestCluster) {
   return (command: string, id = 1) => {
     return flowmq(["cluster", ...command.split(" "), "-s", cluster.server(id)]);
   };
 }
 
-Deno.test("a node that leaves is let go by one shard after the other, and twice does no harm", async () => {
+Deno.test("cluster remove takes a node out of each shard in turn, and is idempotent", async () => {
   await using cluster = await TestCluster.start(3, { shards: 3 });
   const call = callOn(cluster);
   const { code, stdout } = await call("remove 3");
@@ -34,7 +34,7 @@ Deno.test("a node that leaves is let go by one shard after the other, and twice 
   );
 });
 
-Deno.test("a lost node is removed, and no node goes that the majority needs", async () => {
+Deno.test("cluster remove removes a lost node, but not one that the quorum needs", async () => {
   await using cluster = await TestCluster.start(3);
   await cluster.leader();
   await cluster.stopNode(3);
@@ -49,7 +49,7 @@ Deno.test("a lost node is removed, and no node goes that the majority needs", as
   assertEquals((await call("status")).code, ExitCode.ok);
 });
 
-Deno.test("a drained node leads nothing until the drain ends, and says so", async () => {
+Deno.test("a drained node leads no shard until the drain ends, and is reported as drained", async () => {
   await using cluster = await TestCluster.start(3, { shards: 4 });
   const call = callOn(cluster);
   assertEquals((await call("drain 2")).stdout, "node 2 leads no shard\n");
@@ -65,7 +65,7 @@ Deno.test("a drained node leads nothing until the drain ends, and says so", asyn
   await until("it says so no more", async () => !(await call("status")).stdout.includes("drained"));
 });
 
-Deno.test("what is no node or no machine is refused before anything is asked", async () => {
+Deno.test("an invalid node or host is rejected before any request", async () => {
   for (
     const [command, reason] of [
       ["remove node-3", '"node-3" is no node'],
@@ -80,7 +80,7 @@ Deno.test("what is no node or no machine is refused before anything is asked", a
   }
 });
 
-Deno.test("a node that no other machine reaches is told how to be started before others join", async () => {
+Deno.test("cluster add explains how to restart a loopback-only node so that others can join", async () => {
   await using cluster = await TestCluster.start(1);
   const { code, stderr } = await callOn(cluster)("add d.example");
   assertEquals(code, ExitCode.refused);
@@ -161,7 +161,7 @@ Deno.test("cluster add fails when the join that it follows is aborted", async ()
   await failed;
 });
 
-Deno.test("a drain is not over while a shard has no known leader", () => {
+Deno.test("a drain is incomplete while a shard has no known leader", () => {
   const view = (id: number, role: string) =>
     ({ id, status: { nodeId: id, shards: [{ id: 0, role, term: 1 }] } }) as unknown as NodeView;
   assertEquals(drainLine(1, 1, [view(4, "learner")]), "waiting for a leader of shard 0");
@@ -169,7 +169,7 @@ Deno.test("a drain is not over while a shard has no known leader", () => {
   assertEquals(drainLine(1, 1, [view(1, "follower"), view(2, "leader")]), undefined);
 });
 
-Deno.test("a node that is lost during a held upgrade can be removed, and the hold stays", async () => {
+Deno.test("a node that is lost during a deferred upgrade can be removed, and the upgrade stays deferred", async () => {
   await using cluster = await TestCluster.start(3, { holdsUpgrade: true });
   const call = callOn(cluster);
   assertEquals((await call("remove 3 --dry-run")).code, ExitCode.ok);
@@ -182,7 +182,7 @@ Deno.test("a node that is lost during a held upgrade can be removed, and the hol
   assertEquals((await call("upgrade finish")).stdout, "the cluster has feature level 3 now\n");
 });
 
-Deno.test("a node that is lost before there is a member list can be given up with upgrade finish --lost", async () => {
+Deno.test("upgrade finish --lost skips a node that was lost before there was a member list", async () => {
   await using cluster = await TestCluster.start(3, { holdsUpgrade: true, heldLevel: 1, shards: 2 });
   const call = callOn(cluster);
   await cluster.leader();

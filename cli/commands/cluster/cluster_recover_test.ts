@@ -69,7 +69,7 @@ Deno.test("status and recover explain a majority that restarted with empty direc
   assertMatch(refused.stderr.join(), /empty data directory is lost: stop it/);
 });
 
-Deno.test("two survivors of five are recovered by what the command says", async () => {
+Deno.test("two survivors of five are recovered by following the printed steps", async () => {
   await using machines = await Machines.start(5);
   const { cluster } = machines;
   const members = machines.members.map(({ id, peerAddress }) =>
@@ -91,7 +91,7 @@ Deno.test("two survivors of five are recovered by what the command says", async 
   }
   await machines.stop(3, 4, 5);
 
-  // The first look forgets node 2, which is there.
+  // The first run omits node 2, which is still running.
   const hasty = await recover(machines.path(1));
   assertMatch(hasty.stdout, /without nodes 2, 3, 4 and 5[^]*BUT node 2 can be reached/);
   assertEquals(hasty.stdout.includes("--lost"), false);
@@ -129,7 +129,7 @@ Deno.test("two survivors of five are recovered by what the command says", async 
   assertEquals(await take(client), each("first", "second", "third"));
 });
 
-Deno.test("nodes that are lost have to be named, and survivors must not be", async () => {
+Deno.test("--lost must name every lost node and no survivor", async () => {
   await using machines = await Machines.start(3);
   {
     await using client = await machines.cluster.connect();

@@ -9,13 +9,13 @@ import { flowmq } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { freePort } from "../../local_cluster/ports.ts";
 
-Deno.test("a cluster whose addresses cannot be reached from here is healthy all the same", async () => {
-  // Nobody listens there, as where ports are mapped to others.
+Deno.test("a cluster is healthy even if its advertised addresses are unreachable from the client", async () => {
+  // Nothing listens at this address, as with port mapping.
   const advertise = { hostname: "127.0.0.1", port: freePort() };
   await using cluster = await TestCluster.start(3, { advertise });
   await cluster.leader();
   const status = () => flowmq(["cluster", "status", "-s", cluster.server()]);
-  // A new leader has to hear from all others first.
+  // A new leader first needs a response from every follower.
   await until("all nodes take part", async () => (await status()).code === ExitCode.ok);
   const { stdout } = await status();
   assertMatch(stdout, /^cluster \w+: 3 of 3 nodes up, 1 node may fail\n/);
@@ -30,7 +30,7 @@ Deno.test("a cluster whose addresses cannot be reached from here is healthy all 
   ]);
 });
 
-Deno.test("a new cluster that waits for nodes says which ones to start", async () => {
+Deno.test("status of a bootstrapping cluster lists the nodes to start", async () => {
   const { hosts, ports } = ownPlaces(3);
   const cluster = hosts.map((hostname, i) => ({
     id: i + 1,
@@ -52,8 +52,8 @@ Deno.test("a new cluster that waits for nodes says which ones to start", async (
   await Deno.remove(dataDirectory, { recursive: true });
 });
 
-Deno.test("a node that the others cannot reach is cut off, whichever node is asked", async () => {
-  // They look for it where the cluster list says that it is.
+Deno.test("a node that its peers cannot reach is reported as cut off by every node", async () => {
+  // The peers dial the address in the cluster list.
   const elsewhere = { hostname: "127.0.0.1", port: freePort() };
   await using cluster = await TestCluster.start(3);
   await cluster.stopNode(3);
@@ -62,7 +62,7 @@ Deno.test("a node that the others cannot reach is cut off, whichever node is ask
     const servers = [first, 1].map((id) => cluster.server(id)).join(",");
     return flowmq(["cluster", "status", "-s", servers, ...flags]);
   };
-  // By then the others have a leader again, and complain.
+  // By then the other nodes have elected a leader, and report the connection error.
   await until("node 3 is cut off", async () => {
     const texts = [(await status(1)).stdout, (await status(3)).stdout];
     return texts.every((text) =>

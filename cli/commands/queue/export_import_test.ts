@@ -5,7 +5,7 @@ import { ExitCode } from "../../terminal/exit_codes.ts";
 
 const HOUR = 3_600_000;
 
-Deno.test("flowmq export writes all that a publish can say, and flowmq import reads it", () =>
+Deno.test("flowmq export writes all publish options, and flowmq import reads them", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
     const old = client.queue("old");
@@ -40,7 +40,7 @@ Deno.test("flowmq export writes all that a publish can say, and flowmq import re
       { options: { atMs: at }, body: "never" },
     ]);
 
-    // The queue delays what says nothing: these have waited already.
+    // The queue's default delay must not apply to imported messages, which have already waited.
     await client.createQueue("new", { delayMs: HOUR });
     const taken = await call("import new --json", stdout);
     assertEquals(JSON.parse(taken.stdout), { queue: "new", messages: 5, known: 0 });
@@ -63,7 +63,7 @@ Deno.test("flowmq export writes all that a publish can say, and flowmq import re
     assertEquals((await call("pub newer --from-json", stdout)).code, ExitCode.ok);
   }));
 
-Deno.test("flowmq export makes a file for its owner, and none where it fails", () =>
+Deno.test("flowmq export creates an owner-only file, and none on failure", () =>
   withNode(async (call) =>
     await withDirectory(async (directory) => {
       const path = `${directory}/q.jsonl`;
@@ -97,7 +97,7 @@ Deno.test("flowmq import names the line that cannot be stored", () =>
     assertMatch((await call("import none --no-create", "")).stderr[0]!, /no queue "none"/);
   }));
 
-Deno.test("flowmq import --producer goes on where it broke off, in each partition", () =>
+Deno.test("flowmq import --producer resumes an interrupted import in each partition", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
     await client.createQueue("q", { partitions: 3 });
@@ -122,7 +122,7 @@ Deno.test("flowmq import --producer goes on where it broke off, in each partitio
     }
   }));
 
-Deno.test("messages with one unique text all come along, and the text counts as long as before", () =>
+Deno.test("messages that share a deduplication key are all imported, and the window is preserved", () =>
   withNode(async (call, server) => {
     await using client = await connect(server);
     const jobs = client.queue("jobs");

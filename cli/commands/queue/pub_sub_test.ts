@@ -8,7 +8,7 @@ function utf16(text: string, mark = "\ufeff"): Uint8Array {
   return new Uint8Array(Uint16Array.from(mark + text, (unit) => unit.charCodeAt(0)).buffer);
 }
 
-Deno.test("flowmq pub takes a dash for stdin, and publishes one behind two dashes", async () => {
+Deno.test("flowmq pub treats a dash as stdin, and as a body after --", async () => {
   await withNode(async (call) => {
     assertEquals(
       (await call("pub q -", "from the pipe")).stderr[0],
@@ -21,7 +21,7 @@ Deno.test("flowmq pub takes a dash for stdin, and publishes one behind two dashe
   assertEquals(refused.stderr, ['flowmq: --whole reads stdin: leave BODY "-" out']);
 });
 
-Deno.test("flowmq pub reads text as Windows saves it", async () => {
+Deno.test("flowmq pub reads Windows text files", async () => {
   await withNode(async (call) => {
     await call("pub q", '\ufeff{"a":1}\r\n{"b":2}\r\n');
     await call("pub q", utf16("größer\r\nzwei\r\n"));
@@ -44,7 +44,7 @@ Deno.test("flowmq pub reads text as Windows saves it", async () => {
   });
 });
 
-Deno.test("flowmq pub --from-json takes what flowmq sub --json prints", async () => {
+Deno.test("flowmq pub --from-json accepts the output of flowmq sub --json", async () => {
   await withNode(async (call) => {
     await call("pub old --whole --key k -H type:bin --ttl 1h --priority 3", Uint8Array.of(255, 0));
     await call("pub old text --delay 1ms --unique u");
@@ -66,7 +66,7 @@ Deno.test("flowmq pub --from-json takes what flowmq sub --json prints", async ()
   });
 });
 
-Deno.test("flowmq pub --from-json names the line in which something would be lost", async () => {
+Deno.test("flowmq pub --from-json reports a line whose data would be lost", async () => {
   await withNode(async (call) => {
     for (
       const [line, reason] of [
@@ -93,7 +93,7 @@ Deno.test("flowmq pub --from-json names the line in which something would be los
   });
 });
 
-Deno.test("flowmq pub --from-json warns once of each field that a printed message loses", async () => {
+Deno.test("flowmq pub --from-json warns once for each ignored field", async () => {
   await withNode(async (call) => {
     const line = '{"offset":1,"state":"ready","body":"a","delayMs":5,"level":2}\n';
     const { code, stderr } = await call("pub q --from-json", line + line);
@@ -105,7 +105,7 @@ Deno.test("flowmq pub --from-json warns once of each field that a printed messag
   });
 });
 
-Deno.test("of a header that is there twice the last one counts, and a line says so", async () => {
+Deno.test("the last value of a repeated header wins, with a warning", async () => {
   await withNode(async (call) => {
     const { code, stderr } = await call("pub q x -H tag:a -H tag:b -H same:1 -H same:1");
     assertEquals(code, ExitCode.ok);
@@ -119,7 +119,7 @@ Deno.test("of a header that is there twice the last one counts, and a line says 
   });
 });
 
-Deno.test("flowmq pub makes its queue also where stdin is empty", async () => {
+Deno.test("flowmq pub creates its queue even if stdin is empty", async () => {
   await withNode(async (call) => {
     assertEquals((await call("pub nightly", "")).code, ExitCode.ok);
     assertEquals((await call("sub nightly --no-wait")).code, ExitCode.ok);
@@ -133,7 +133,7 @@ Deno.test("flowmq pub makes its queue also where stdin is empty", async () => {
   }, { autoCreate: false });
 });
 
-Deno.test("flowmq pub --whole stops reading where no server would take more", async () => {
+Deno.test("flowmq pub --whole stops reading at the maximum message size", async () => {
   await withNode(async (call) => {
     let chunks = 0;
     const stdin = new ReadableStream<Uint8Array>({
@@ -148,7 +148,7 @@ Deno.test("flowmq pub --whole stops reading where no server would take more", as
   });
 });
 
-Deno.test("flowmq sub --fail-empty tells by its exit code that nothing came", async () => {
+Deno.test("flowmq sub --fail-empty signals by its exit code that no message arrived", async () => {
   await withNode(async (call) => {
     await call("queue add jobs");
     assertEquals((await call("sub jobs --count 1 --no-wait")).code, ExitCode.ok);
@@ -161,7 +161,7 @@ Deno.test("flowmq sub --fail-empty tells by its exit code that nothing came", as
   });
 });
 
-Deno.test("flowmq sub says that the end of a long reason is cut off", async () => {
+Deno.test("flowmq sub warns that a long reason is truncated", async () => {
   await withNode(async (call) => {
     await call("pub jobs x");
     const { code, stderr } = await call([
@@ -179,7 +179,7 @@ Deno.test("flowmq sub says that the end of a long reason is cut off", async () =
   });
 });
 
-Deno.test("-h with a host behind it is refused, and shows help alone", async () => {
+Deno.test("-h followed by a host is rejected, and -h alone shows help", async () => {
   const { code, stderr } = await flowmq("pub alarms fire -h broker".split(" "));
   assertEquals(code, ExitCode.usage);
   assertMatch(stderr.join(), /write -s broker/);
@@ -188,7 +188,7 @@ Deno.test("-h with a host behind it is refused, and shows help alone", async () 
   }
 });
 
-Deno.test("flags of other tools are refused with what says the same here", async () => {
+Deno.test("flags of other tools are rejected with the FlowMQ equivalent", async () => {
   for (
     const [words, hint] of [
       ["pub q --file photo.png", /unknown flag --file: .*flowmq pub QUEUE --whole < FILE/],
@@ -204,7 +204,7 @@ Deno.test("flags of other tools are refused with what says the same here", async
   }
 });
 
-Deno.test("a variable with a letter wrong is named, and those of others are not", async () => {
+Deno.test("a misspelled variable causes a warning, but unrelated variables do not", async () => {
   const variables = {
     FLOWMQ_SERVR: "a:1",
     FLOWMQ_HOME: "/opt/flowmq",
@@ -224,7 +224,7 @@ Deno.test("a variable with a letter wrong is named, and those of others are not"
   ]);
 });
 
-Deno.test("flowmq sub says why nothing comes from a queue that has something", async () => {
+Deno.test("flowmq sub explains why a non-empty queue delivers nothing", async () => {
   await withNode(async (call) => {
     await call("pub jobs x");
     await call("queue pause jobs");
@@ -239,7 +239,7 @@ Deno.test("flowmq sub says why nothing comes from a queue that has something", a
   });
 });
 
-Deno.test("flowmq sub acks nothing that a closed pipe did not take", async () => {
+Deno.test("flowmq sub does not ack messages that a closed pipe rejected", async () => {
   await withNode(async (call) => {
     await call("pub jobs", "1\n2\n3\n");
     const terminal = new MemoryTerminal();
@@ -251,7 +251,7 @@ Deno.test("flowmq sub acks nothing that a closed pipe did not take", async () =>
   });
 });
 
-Deno.test("flowmq pub --unique-for keeps a repeat out, also when the first message is done", async () => {
+Deno.test("flowmq pub --unique-for deduplicates even after the first message is acked", async () => {
   await withNode(async (call) => {
     const pub = "pub q once --unique a --unique-for 1h";
     await call(pub);

@@ -6,7 +6,7 @@ import { withNode } from "../../_testing.ts";
 import { notArrived } from "./queue_dlq.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
-/** A letter of a queue, as both lists show it. */
+/** A dead letter as it appears in both listings. */
 function letter(offset: number, atMs = 5): IncomingMessage {
   const death = {
     reason: "rejected",
@@ -25,7 +25,7 @@ Deno.test("a dead letter that has just arrived is listed once", () => {
   const arrived = [
     { offset: 0, ...letter(0) },
     { offset: 1, ...letter(1) },
-    // Redriven as message 2 of a queue that was made again: another death.
+    // Same offset in a recreated queue after a redrive, so a different dead letter.
     { offset: 2, ...letter(2, 4) },
     { offset: 3, ...published },
   ].map((one) => ({ ...one, id: `jobs.dead/0/${one.offset}`, value: "", text: () => "" }));
@@ -37,12 +37,12 @@ Deno.test("a dead letter that has just arrived is listed once", () => {
   });
 });
 
-Deno.test("flowmq queue dlq ls --json loses nothing of a body", async () => {
+Deno.test("flowmq queue dlq ls --json prints bodies losslessly", async () => {
   await withNode(async (call) => {
     await call("pub jobs --whole", Uint8Array.of(255, 10, 7));
     await call("pub jobs \ufefftext");
     assertEquals((await call("sub jobs --count 2 --reject no")).code, ExitCode.ok);
-    // They die in the order of their offsets, and arrive in the other queue a moment later.
+    // Messages are dead-lettered in offset order, and reach the dead-letter queue shortly after.
     let lines: string[] = [];
     while (lines.length < 2) {
       lines = (await call("queue dlq ls jobs --json")).stdout.split("\n").filter(Boolean);
@@ -55,7 +55,7 @@ Deno.test("flowmq queue dlq ls --json loses nothing of a body", async () => {
   });
 });
 
-Deno.test("flowmq queue dlq does not take a queue that is not there for a healthy one", async () => {
+Deno.test("flowmq queue dlq distinguishes a missing queue from one without dead letters", async () => {
   await withNode(async (call) => {
     await call("pub mail x");
     assertMatch((await call("queue dlq ls mail")).stderr[0]!, /no message of queue mail has died/);
@@ -69,7 +69,7 @@ Deno.test("flowmq queue dlq does not take a queue that is not there for a health
   });
 });
 
-Deno.test("flowmq queue dlq ls lists what says nonsense about its death", async () => {
+Deno.test("flowmq queue dlq ls lists messages with invalid dead-letter metadata", async () => {
   await withNode(async (call) => {
     await call(
       `pub mail.dead a -H ${DeadLetterHeader.queue}:mail -H ${DeadLetterHeader.reason}:rejected`,
@@ -81,7 +81,7 @@ Deno.test("flowmq queue dlq ls lists what says nonsense about its death", async 
   });
 });
 
-Deno.test("flowmq queue dlq redrive --background has the cluster do it", async () => {
+Deno.test("flowmq queue dlq redrive --background runs the redrive in the cluster", async () => {
   await withNode(async (call) => {
     const none = await call("queue dlq redrive mial --background");
     assertEquals(none.code, ExitCode.notFound);
@@ -124,7 +124,7 @@ Deno.test("turning a work queue into a dead-letter queue causes a warning", () =
     assertEquals((await call("queue add other --dead-letter-queue jobs")).stderr, []);
   }));
 
-Deno.test("a redrive to the dead-letter queue itself warns, and names the way to recover", () =>
+Deno.test("a redrive to the dead-letter queue itself warns, and explains how to recover", () =>
   withNode(async (call) => {
     await call("queue add mail");
     await call(

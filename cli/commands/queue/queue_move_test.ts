@@ -30,7 +30,7 @@ Deno.test("flowmq queue move --all spreads existing queues over new shards", asy
   }, { shards: 1 });
 });
 
-Deno.test("flowmq queue move wants one queue or all, and says after Ctrl-C that moves go on", async () => {
+Deno.test("flowmq queue move requires a queue or --all, and notes after Ctrl-C that moves continue", async () => {
   await withNode(async (call) => {
     for (
       const words of ["", " mail --all", " --all --shards 1", " mail --shards 1 --cancel"]
@@ -48,7 +48,7 @@ Deno.test("flowmq queue move wants one queue or all, and says after Ctrl-C that 
   });
 });
 
-Deno.test("flowmq queue move --cancel says where a queue lives that has just arrived", async () => {
+Deno.test("flowmq queue move --cancel reports the shard of a queue whose move just finished", async () => {
   await withNode(async (call) => {
     await call("pub mail hello");
     for (const shard of [0, 1]) {
@@ -62,7 +62,7 @@ Deno.test("flowmq queue move --cancel says where a queue lives that has just arr
   }, { shards: 2 });
 });
 
-Deno.test("flowmq queue move tells what keeps a queue where it is, once", async () => {
+Deno.test("flowmq queue move reports a blocking reason once", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   const call = (words: string, terminal = new MemoryTerminal()) =>
     flowmq([...words.split(" "), "--server", cluster.server()], terminal);
@@ -74,7 +74,7 @@ Deno.test("flowmq queue move tells what keeps a queue where it is, once", async 
   const terminal = new MemoryTerminal();
   const moving = call(`queue move mail --shards ${1 - shard}`, terminal);
   await until("the reason is told", () => terminal.stderr.lines.length > 0);
-  // Several looks later there is still one line.
+  // After several more polls, there is still only one line.
   await sleep(2_500);
   terminal.interrupt();
   const { code, stderr } = await moving;
@@ -83,7 +83,7 @@ Deno.test("flowmq queue move tells what keeps a queue where it is, once", async 
   assertMatch((await call("explain mail")).stderr.join(), /disk of node 1 has no room/);
 });
 
-Deno.test("moveLine() says how far partitions are on their way, and what is in it", () => {
+Deno.test("moveLine() reports the progress of moving partitions, and what blocks them", () => {
   const report = (...moves: (MoveProgress | undefined)[]) =>
     ({ partitions: moves.map((moving) => ({ moving })) }) as unknown as QueueReport;
   assertEquals(moveLine([report(undefined), report()]), []);

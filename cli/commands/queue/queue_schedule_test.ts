@@ -2,7 +2,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
-Deno.test("flowmq queue schedule makes, lists, pauses, resumes and removes schedules", async () => {
+Deno.test("flowmq queue schedule creates, lists, pauses, resumes and removes schedules", async () => {
   await withNode(async (call) => {
     await call("queue add reports");
     const cron = ["--cron", "0 6 * * 1-5", "--tz", "Europe/Berlin", "--id", "daily"];
@@ -43,7 +43,7 @@ Deno.test("flowmq queue schedule makes, lists, pauses, resumes and removes sched
   });
 });
 
-Deno.test("flowmq queue schedule add --replace gives a schedule what is said now", async () => {
+Deno.test("flowmq queue schedule add --replace updates an existing schedule", async () => {
   await withNode(async (call) => {
     await call("queue add index");
     const add = "queue schedule add index --id often --every 1h --replace";
@@ -61,7 +61,7 @@ Deno.test("flowmq queue schedule add --replace gives a schedule what is said now
   });
 });
 
-Deno.test("flowmq queue schedule says what it cannot use", async () => {
+Deno.test("flowmq queue schedule rejects invalid arguments with a reason", async () => {
   await withNode(async (call) => {
     await call("queue add reports");
     const add = (...flags: string[]) => call(["queue", "schedule", "add", "reports", ...flags]);
@@ -95,7 +95,7 @@ Deno.test("flowmq queue schedule says what it cannot use", async () => {
   });
 });
 
-Deno.test("flowmq queue schedule add reads the calendar of other programs, and shows what it read", async () => {
+Deno.test("flowmq queue schedule add accepts other schedulers' syntax, and prints its interpretation", async () => {
   await withNode(async (call) => {
     await call("queue add jobs");
     const cases = [
@@ -110,7 +110,7 @@ Deno.test("flowmq queue schedule add reads the calendar of other programs, and s
   });
 });
 
-Deno.test("flowmq queue schedule add names the schedule that does the same", async () => {
+Deno.test("flowmq queue schedule add warns of an identical schedule", async () => {
   await withNode(async (call) => {
     await call("queue add pings");
     const add = "queue schedule add pings --every 1h --body ping";
@@ -127,7 +127,7 @@ Deno.test("flowmq queue schedule add names the schedule that does the same", asy
   });
 });
 
-Deno.test("a consumer gets the messages of a schedule, each with its due time", async () => {
+Deno.test("a consumer receives scheduled messages, each with its due time", async () => {
   await withNode(async (call) => {
     await call("queue add beats");
     await call("queue schedule add beats --every 1s --id beat --body boom --key k -H a:b");
@@ -148,7 +148,7 @@ Deno.test("a consumer gets the messages of a schedule, each with its due time", 
   });
 });
 
-Deno.test("a file that is too large for a schedule is refused with both sizes", async () => {
+Deno.test("a file that is too large for a schedule is rejected with its size and the limit", async () => {
   await withDirectory(async (directory) => {
     const file = `${directory}/large`;
     await Deno.writeFile(file, new Uint8Array(300_000));

@@ -4,7 +4,7 @@ import { withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
 
-Deno.test("flowmq request prints the answers of workers, or says why there is none", async () => {
+Deno.test("flowmq request prints the workers' replies, or reports why there is none", async () => {
   await withNode(async (call, server) => {
     await using worker = await connect(server);
     await worker.createQueue("shout");

@@ -5,7 +5,7 @@ import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { until } from "../../../tests/waiting.ts";
 
-Deno.test("flowmq sub --exec runs a command for each message, and its exit code decides", async () => {
+Deno.test("flowmq sub --exec runs a command for each message, and settles by its exit code", async () => {
   await withNode(async (call) => {
     await call("queue add jobs --max-deliveries 2 --backoff 0ms");
     await call("pub jobs", "one\nbad\ntwo\n");
@@ -36,7 +36,7 @@ Deno.test("flowmq sub --exec runs a command for each message, and its exit code 
   });
 });
 
-Deno.test("flowmq sub --exec tells a command all of its message, and never reads that as a part of the command", async () => {
+Deno.test("flowmq sub --exec passes the whole message to the command, without shell interpolation", async () => {
   await withNode(async (call) => {
     const text = "$(echo hacked) `echo hacked` \"; echo hacked; '";
     await call(["pub", "jobs", text, "--key", text, "--header", `content-type:${text}`]);
@@ -58,7 +58,7 @@ Deno.test("flowmq sub --exec tells a command all of its message, and never reads
   });
 });
 
-Deno.test("after Ctrl-C, flowmq sub --exec lets the commands at hand finish", async () => {
+Deno.test("after Ctrl-C, flowmq sub --exec lets running commands finish", async () => {
   await withDirectory(async (directory) => {
     await withNode(async (call) => {
       await call("pub jobs", "1\n2\n3\n4\n5\n");
@@ -68,7 +68,7 @@ Deno.test("after Ctrl-C, flowmq sub --exec lets the commands at hand finish", as
       const said = (text: string) => terminal.stdout.all.split(text).length - 1;
       await until("three commands run", () => said("begun") === 3);
       terminal.interrupt();
-      // Other commands are abandoned 2.5 seconds after Ctrl-C.
+      // Other flowmq commands are abandoned 2.5 seconds after Ctrl-C.
       await sleep(3_000);
       await Deno.writeTextFile(`${directory}/go`, "");
       assertEquals((await worker).code, ExitCode.ok);
@@ -81,7 +81,7 @@ Deno.test("after Ctrl-C, flowmq sub --exec lets the commands at hand finish", as
   });
 });
 
-Deno.test("flowmq sub --exec refuses flags that are about printing, and creates its queue unless --no-create is given", async () => {
+Deno.test("flowmq sub --exec rejects printing flags, and creates its queue unless --no-create is given", async () => {
   const refused = async (...words: string[]) => (await flowmq(["sub", "jobs", ...words])).stderr[0];
   assertEquals(
     await refused("--exec", "cat", "--raw"),
@@ -107,7 +107,7 @@ Deno.test("flowmq sub --exec exits with 4 when its queue is deleted, as in 0.3.0
   });
 });
 
-Deno.test("flowmq sub --release gives messages back, which is no failure", async () => {
+Deno.test("flowmq sub --release requeues messages without counting a failure", async () => {
   await withNode(async (call) => {
     await call("queue add jobs --max-deliveries 1");
     await call("pub jobs", "one\n");
