@@ -1,12 +1,12 @@
 #!/bin/sh
-# Installs the executable of FlowMQ, for this user or, if root runs this, for all:
+# Installs the FlowMQ executable for the current user, or system-wide if run as root:
 #
 #   curl -fsSL RELEASES/latest/download/install.sh | sh
 #
-# FLOWMQ_INSTALL_DIR says where it goes, FLOWMQ_DOWNLOADS which address has the files of a release.
+# FLOWMQ_INSTALL_DIR sets the target directory, and FLOWMQ_DOWNLOADS the base URL of the release files.
 set -eu
 
-# `deno task release` writes here where this release is published.
+# `deno task release` fills in this release's download URL.
 released=
 
 fail() {
@@ -52,7 +52,7 @@ check_sum() {
     fail "$archive is not the file that was released: its SHA-256 is ${found%% *}, not ${wanted:-known}"
 }
 
-# A function, so that nothing happens if only a part of this file arrives.
+# Wrapped in a function, so that a truncated download of this script does nothing.
 main() {
   downloads=${FLOWMQ_DOWNLOADS:-$released}
   [ -n "$downloads" ] || fail "FLOWMQ_DOWNLOADS must say where the files of a release are"
@@ -68,7 +68,7 @@ main() {
 
   mkdir -p "$directory"
   tar -xzf "$work/$archive" -C "$work" flowmq
-  # Renamed in the same directory: a node that runs keeps its file, and nobody sees half of the new one.
+  # Rename within the directory: a running node keeps its file, and the new one appears atomically.
   cp "$work/flowmq" "$directory/.flowmq.new"
   mv -f "$directory/.flowmq.new" "$directory/flowmq"
 

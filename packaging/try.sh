@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Does with a program what everybody will, before it is published:
+# Smoke-tests a build before it is published:
 #
 #   packaging/try.sh flowmq
 #   packaging/try.sh deno run -A flowmq.js
@@ -46,7 +46,7 @@ send_message() {
   kill "$node"
   wait "$node" || code=$?
   node=''
-  # On Windows, a process that is told to end has no say in it.
+  # On Windows, a killed process cannot choose its exit code.
   [ $code = 0 ] || [ "${OS:-}" = Windows_NT ] || fail "the node ended with exit code $code"
 }
 

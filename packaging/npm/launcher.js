@@ -1,7 +1,8 @@
 #!/usr/bin/env node
 /**
- * `flowmq` for those who have Node. The program needs Deno: the one on the PATH if it is new enough, otherwise the npm
- * package of Deno's makers. That has 100 MB, and is fetched when it is first needed, as most only want the client.
+ * The `flowmq` launcher for Node. The program needs Deno: the one on the PATH if it is new enough,
+ * and otherwise the official npm package. That package is 100 MB, so it is fetched on first use:
+ * most users only need the client.
  *
  * @module
  */
@@ -10,23 +11,25 @@ import { spawn, spawnSync } from "node:child_process";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 
-/** The first release of Deno 2 that will do. */
+/** The oldest supported minor version of Deno 2. */
 const minorMin = 6;
 
-/** Prints the path of Deno itself: scripts that start it, such as npm's, pass no signals on. */
+/**
+ * Prints the path of the Deno binary, because wrapper scripts such as npm's do not forward signals.
+ */
 const question = ["eval", "--print", "Deno.execPath()"];
 const npmPackage = "deno@2.9.6";
 
 const folder = fileURLToPath(new URL(".", import.meta.url));
 
-/** What a program prints; `undefined` if it fails. */
+/** Returns a program's stdout, or `undefined` if it fails. */
 function ask(program, args, stderr = "ignore") {
   const { status, stdout } = spawnSync(program, args, {
-    // npx runs what it finds in `node_modules` of the current directory and those above, which may be of others.
+    // npx searches `node_modules` in the working directory and its parents, which may be untrusted.
     cwd: folder,
     encoding: "utf8",
     stdio: ["ignore", "pipe", stderr],
-    // There npx is a batch file.
+    // On Windows, npx is a batch file.
     shell: process.platform === "win32" && program === "npx",
   });
   return status === 0 ? stdout.trim() : undefined;
@@ -56,12 +59,12 @@ const args = [
 ];
 const child = spawn(deno, args, { stdio: "inherit" });
 const parent = process.ppid;
-// npx and `npm run` start this by a shell, and pass signals on to that. It ends then, and tells nobody.
+// npx and `npm run` start this through a shell, which exits on a signal without forwarding it.
 const watch = process.env.npm_command === undefined ? undefined : setInterval(() => {
   if (process.ppid !== parent) stop("SIGTERM");
 }, 200);
 
-/** Passes a signal on. A second one would end the program at once. */
+/** Forwards a signal. A second one would exit the program immediately. */
 function stop(signal) {
   clearInterval(watch);
   child.kill(signal);
@@ -69,7 +72,7 @@ function stop(signal) {
 
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) {
   process.on(signal, () => {
-    // A terminal sends Ctrl-C to both.
+    // The terminal already sends Ctrl-C to both processes.
     if (signal === "SIGINT" && process.stdin.isTTY) clearInterval(watch);
     else stop(signal);
   });
