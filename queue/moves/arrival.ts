@@ -1,9 +1,9 @@
 /**
- * A partition on its way into this shard (`docs/design/moving.md`).
+ * A partition that is moving into this shard (`docs/design/moving.md`).
  *
- * First come its messages, in the order of their offsets, while the partition still lives in its old shard.
- * When it is closed there, the rest of them comes, and then its state, part by part as in a snapshot. Nobody
- * finds it here before the last part has come.
+ * Its messages are copied first, in offset order, while the partition is still active in its old
+ * shard. After it is closed there, the remaining messages follow, and then its state as snapshot
+ * parts. The partition is not visible here until the last part has arrived.
  *
  * @module
  */
@@ -19,31 +19,31 @@ import {
 import type { Partition } from "../partition/partition.ts";
 import type { PartitionRestorer, RestoredSessions } from "../partition/partition_restorer.ts";
 
-/** What an arriving partition needs of its shard. */
+/** The shard state that an arriving partition depends on. */
 interface ArrivalShard {
   readonly sessions: RestoredSessions;
   restorePartition(part: Extract<SnapshotPart, { kind: "partition" }>): Partition;
 }
 
-/** A partition that is arriving. */
 export class Arrival {
   readonly partitionId: number;
-  /** The revision that it knew when the first messages came. */
+  /** Its queue revision when the first messages arrived. */
   readonly revision: number;
-  /** All messages below that are needed have come. */
+  /** All needed messages below this offset have arrived. */
   copiedTo = 0;
-  /** How much later the time of the log is here than in the old shard; known from the first part on. */
+  /** How far this shard's log time is ahead of the old shard's. Set with the first part. */
   shiftMs = 0;
   /**
-   * Set when all of a restored partition has arrived, to the calendar offset of its old shard. The partition stays
-   * inactive until its restore is committed, so that it fires no schedule and sends nothing to other queues.
+   * Set when all of a restored partition has arrived, to the wall-clock offset of its old shard.
+   * The partition stays inactive until its restore is committed, so that it fires no schedule and
+   * sends nothing to other queues.
    */
   sealed: ArrivalPart["sealed"];
   readonly #shard: ArrivalShard;
   readonly #batches = new BatchIndex();
-  /** In turns: an offset, and the term of the entries that have the messages from there on. */
+  /** Pairs of an offset and the term of the entries that hold the messages from that offset on. */
   readonly #terms: number[] = [];
-  /** The parts of its state that have come, as they are here. */
+  /** The state parts received so far, translated for this shard. */
   readonly #parts: SnapshotPart[] = [];
   #partition: Partition | undefined;
   #filler: PartitionRestorer | undefined;
@@ -54,22 +54,21 @@ export class Arrival {
     this.#shard = shard;
   }
 
-  /** How many parts of its state have come. */
   get partCount(): number {
     return this.#parts.length;
   }
 
-  /** Whether its own part has come, without which it cannot live. */
+  /** Whether its header part has arrived, which activation requires. */
   get isKnown(): boolean {
     return this.#partition !== undefined;
   }
 
-  /** The oldest entry of the log that it needs, `undefined` where it needs none. */
+  /** The oldest log entry that it needs, if any. */
   get firstEntryIndex(): number | undefined {
     return this.#batches.first;
   }
 
-  /** Adds neighbours, which an entry holds. */
+  /** Adds consecutive messages that one entry holds. */
   addMessages(firstOffset: number, count: number, index: number, term: number): void {
     this.#batches.append(firstOffset, index);
     if (this.#terms.at(-1) !== term) this.#terms.push(firstOffset, term);
@@ -85,7 +84,7 @@ export class Arrival {
     return term;
   };
 
-  /** Takes the next part of its state, as it is here. */
+  /** Adds the next state part, already translated for this shard. */
   take(part: SnapshotPart): void {
     this.#parts.push(part);
     if (part.kind === "partition") {
@@ -97,12 +96,14 @@ export class Arrival {
     } else if (!LAST_KINDS.has(part.kind)) this.#filler?.take(part as PartitionContent);
   }
 
-  /** What other tables have of it. */
+  /** Its parts for other tables. */
   get otherParts(): Iterable<SnapshotPart> {
     return this.#parts.slice(0, this.#parts.findIndex(({ kind }) => kind === "partition"));
   }
 
-  /** Gives the partition, with its consumers and what they hold. Their sessions must be here. */
+  /**
+   * Returns the partition with its consumers and leases. Their sessions must exist in this shard.
+   */
   unpack(): Partition {
     invariant(this.#partition !== undefined, "A partition that arrives has a state");
     for (const part of this.#parts) {
@@ -111,12 +112,12 @@ export class Arrival {
     return this.#partition;
   }
 
-  /** Gives it up: its queue was deleted. */
+  /** Discards the partition, as when its queue was deleted. */
   abandon(): void {
     this.#partition?.leave();
   }
 
-  /** Takes hold of it as it is now, and gives the parts of a snapshot. */
+  /** Captures it as snapshot parts. */
   capture(): SnapshotPart[] {
     const { partitionId, revision, copiedTo, shiftMs, sealed } = this;
     const head: ArrivalPart = {
@@ -132,7 +133,7 @@ export class Arrival {
     return [{ kind: "arrival", ...head }, ...parts];
   }
 
-  /** Goes on with one of a snapshot. Its parts come next. */
+  /** Restores an arrival from a snapshot. Its parts follow through `take`. */
   static restore(saved: ArrivalPart, shard: ArrivalShard): Arrival {
     const arrival = new Arrival(saved.partitionId, saved.revision, shard);
     arrival.copiedTo = saved.copiedTo;
@@ -144,5 +145,5 @@ export class Arrival {
   }
 }
 
-/** Parts that need the sessions of the consumers. These come to life with the partition. */
+/** Parts that need the consumers' sessions, which are created only at activation. */
 const LAST_KINDS: ReadonlySet<SnapshotPart["kind"]> = new Set(["consumers", "leases"]);

@@ -1,8 +1,8 @@
 /**
- * What a partition brings along from another shard, as it is in this one.
+ * Translates the state of a moving partition for its new shard.
  *
- * Three things differ from shard to shard: the time of the log, the log itself with its indexes and terms, and
- * the ids of sessions and schedules, which are places in a log.
+ * Three things differ between shards: log time, log indexes and terms, and the ids of sessions and
+ * schedules, which are log indexes.
  *
  * @module
  */
@@ -10,22 +10,21 @@
 import { idIn } from "../tables/foreign_ids.ts";
 import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
 
-/** How two shards differ, for a partition that moves from one to the other. */
+/** How the target shard of a move differs from the source shard. */
 export interface ShardDifference {
   readonly from: number;
   readonly to: number;
-  /** How much later the time of the log is here. */
+  /** How far the target's log time is ahead of the source's. */
   readonly shiftMs: number;
-  /** The entry by which the part comes. */
+  /** The index of the entry that carries the part. */
   readonly index: number;
-  /** Gives the term of the entry that holds a message here. */
+  /** The term of the entry that holds a message in the target shard. */
   termOf(offset: number): number;
 }
 
-/** Of the numbers that a producer's window keeps of a batch, the last one is a time. */
+/** The numbers per batch in a producer window. The last one is a time. */
 const BATCH_FIELDS = 5;
 
-/** Says what a part of a partition's state is in its new shard. */
 export function arrivingPart(part: SnapshotPart, difference: ShardDifference): SnapshotPart {
   const { from, to, shiftMs, index, termOf } = difference;
   const sessionIn = (id: number) => id === 0 ? 0 : idIn(to, id, from);
@@ -92,7 +91,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       return { ...part, expiresAtMs: part.expiresAtMs.map((ms) => ms + Math.sign(ms) * shiftMs) };
     case "uniques":
       return { ...part, term: part.offset.map(termOf) };
-    // The first receipt stays what it was.
+    // The original receipt is unchanged.
     case "remembered":
       return { ...part, endsMs: part.endsMs.map((ms) => ms + shiftMs) };
     case "keyRests":
@@ -113,7 +112,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "happenings":
       return {
         ...part,
-        // A replay asks for what happened up to some entry of this log.
+        // Replays select events by their index in this log.
         index: part.index.map(() => index),
         atMs: later(part.atMs),
         sessionId: part.sessionId.map(sessionIn),
@@ -130,7 +129,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "replaying":
     case "copies":
     case "transferMarks":
-    // These never come along with a partition.
+    // These never move with a partition.
     case "shard":
     case "users":
     case "queues":

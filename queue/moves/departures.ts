@@ -5,11 +5,11 @@
  *   lives here ── closePartition ─▶ closed ── leavePartition ─▶ moved
  * ```
  *
- * A closed partition stands still: no command finds it, and time does not pass for it. All there is to know
- * of it is a list of parts, as in a snapshot. Its new shard takes them one after the other. The list stays the
- * same, whoever asks for it, and how often.
+ * A closed partition is frozen: commands cannot find it, and its deadlines do not fire. Its state
+ * is a list of snapshot parts, which the new shard takes in order. The list is the same on every
+ * replica and every read.
  *
- * Of one that has moved it is known where to. Clients may still ask for it here.
+ * The new shard of a moved partition is remembered, because clients may still request it here.
  *
  * @module
  */
@@ -29,14 +29,14 @@ import type { PartitionRestorer, RestoredSessions } from "../partition/partition
 /** A closed partition. */
 export interface Departure extends DeparturePart {
   readonly partition: Partition;
-  /** What other tables have of it: sessions, what these have published, schedules, transfers. */
+  /** Its state in other tables: sessions, producer windows, schedules and transfer marks. */
   readonly otherParts: readonly SnapshotPart[];
 }
 
 /** Where a partition has moved. */
 interface Moved {
   readonly shard: number;
-  /** The revision of its queue's info that it knew when it left. */
+  /** Its queue revision when it left. */
   readonly revision: number;
 }
 
@@ -44,15 +44,15 @@ interface Moved {
 export class Departures {
   readonly #movedMax: number;
   readonly #closed = new Map<number, Departure>();
-  /** In the order in which they left. */
+  /** In departure order. */
   readonly #moved = new Map<number, Moved>();
 
-  /** Of so many that have moved it is remembered where to. */
+  /** `movedMax` limits how many moved partitions are remembered. */
   constructor(movedMax: number) {
     this.#movedMax = movedMax;
   }
 
-  /** How many partitions are closed, or have moved. */
+  /** The number of closed and moved partitions. */
   get size(): number {
     return this.#closed.size + this.#moved.size;
   }
@@ -62,12 +62,11 @@ export class Departures {
     return this.#closed.values();
   }
 
-  /** Finds a closed partition. */
   find(id: number): Departure | undefined {
     return this.#closed.get(id);
   }
 
-  /** Tells where a partition has moved, if it lived here. */
+  /** The new shard of a partition that has left. */
   movedTo(id: number): Moved | undefined {
     return this.#moved.get(id);
   }
@@ -77,31 +76,30 @@ export class Departures {
     return this.#closed.has(id) || this.#moved.has(id);
   }
 
-  /** Adds a partition that was closed. */
   add(departure: Departure): void {
     this.#closed.set(departure.partition.identity.id, departure);
   }
 
-  /** Notes that a closed partition has moved. */
+  /** Records that a closed partition has moved. */
   leave({ partition: { identity: { id, revision } } }: Departure, shard: number): void {
     this.#closed.delete(id);
     this.#note(id, { shard, revision });
   }
 
-  /** Notes where a partition lives that is not here. What still comes of it is late. */
+  /** Records the shard of a partition that is not here. Further commands of that move are late. */
   noteElsewhere(id: number, moved: Moved): void {
     if (moved.revision > (this.#moved.get(id)?.revision ?? -1)) this.#note(id, moved);
   }
 
-  /** Forgets a partition: it was deleted, or has come back. */
+  /** Removes a partition that was deleted or has returned. */
   forget(id: number): void {
     this.#closed.delete(id);
     this.#moved.delete(id);
   }
 
   /**
-   * Takes hold of all as it is now, and gives the parts of a snapshot: those that have moved, then each closed one. What
-   * is closed does not change afterwards.
+   * Captures the moved partitions, then each closed one, as snapshot parts. Closed partitions are
+   * immutable.
    */
   capture(): Iterable<SnapshotPart>[] {
     const moved: SnapshotPart = {
@@ -119,7 +117,7 @@ export class Departures {
     }
   }
 
-  /** Checks that a partition is in one place. */
+  /** Checks that each partition is in exactly one state. */
   checkInvariants(lives: (id: number) => boolean): void {
     for (const [id, { partition }] of this.#closed) {
       invariant(partition.identity.id === id, "A closed partition is found by its id");
@@ -139,8 +137,8 @@ export class Departures {
 }
 
 /**
- * Makes the parts that the new shard of a closed partition needs. Where its messages are, it knows itself,
- * and there nobody has a turn before its client has come along.
+ * The parts that the new shard of a closed partition needs. It has its own log locations, and its
+ * ring stays empty until clients reattach.
  */
 export function* partsToCarry(departure: Departure): Generator<SnapshotPart> {
   for (const part of partsOf(departure)) {
@@ -159,12 +157,12 @@ function* savedParts(departure: Departure): Generator<SnapshotPart> {
   for (const part of partsOf(departure)) yield { kind: "carried", part };
 }
 
-/** A closed partition belongs to no session: its consumers only say who holds what. */
+/** A closed partition belongs to no session: its consumers only record the lease holders. */
 const NO_SESSIONS: RestoredSessions = {
   get: () => ({ state: "detached", addConsumer: () => {} }),
 };
 
-/** Makes a closed partition of the parts that a snapshot has of it. */
+/** Rebuilds a closed partition from its snapshot parts. */
 export class DepartureRestorer {
   readonly #head: DeparturePart;
   readonly #restore: (part: PartitionPart) => Partition;

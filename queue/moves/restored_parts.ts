@@ -1,9 +1,10 @@
 /**
- * What the parts of a partition in a backup are where it is restored: its queue may have another name and other settings,
- * and all ids are new.
+ * Translates the parts of a backed-up partition for its restore. Its queue may have another name
+ * and other settings, and all ids are new.
  *
- * Of sessions, only those of named producers come back: their numbers go on. Nobody knows the others any more. How far
- * the partition had come with the outboxes of the old cluster is left out, as those of this one have numbers of their own.
+ * Only the sessions of named producers are restored, so that their sequences continue. No client
+ * can refer to the others. The transfer marks are dropped, because the outboxes of this cluster
+ * have their own ids.
  *
  * @module
  */
@@ -12,26 +13,26 @@ import { restoredId } from "../tables/foreign_ids.ts";
 import type { SnapshotPart } from "../format/machine_snapshot.ts";
 import type { PartitionInfo, QueueInfo } from "../format/queue_info.ts";
 
-/** Where a partition is restored. */
+/** The target of a partition's restore. */
 export interface RestoredPlace {
   /** Its id in the backup. */
   readonly oldId: number;
   /** The info of its queue in this cluster. */
   readonly queue: Pick<QueueInfo, "id" | "name" | "settings" | "paused">;
   readonly partition: Pick<PartitionInfo, "id" | "number">;
-  /** Whether its schedules wait, also those that did not. */
+  /** Whether to pause all its schedules. */
   readonly pausesSchedules: boolean;
-  /** The name that another queue has now, `undefined` where that is not restored. */
+  /** The new name of another queue; `undefined` if that queue is not restored. */
   nameOf(queue: string): string | undefined;
 }
 
-/** Says what each part is in its new place. They come in the order in which a partition is carried. */
+/** Translates the parts, which must come in the order used for moves. */
 export function* restoredParts(
   parts: Iterable<SnapshotPart>,
   place: RestoredPlace,
 ): Generator<SnapshotPart> {
   const { oldId, queue, partition: { id: partitionId, number }, pausesSchedules } = place;
-  /** By the id that it had in the backup: the new one of each session that comes back. */
+  /** Maps the backup's id of each restored session to its new id. */
   const sessionIds = new Map<number, number>();
   let schedulesBefore = 0;
   for (const part of parts) {
@@ -39,7 +40,7 @@ export function* restoredParts(
       case "sessions": {
         const sessions = part.sessions.flatMap((session) => {
           const { sessionId: oldSessionId, producer: name = "" } = session;
-          // Clients call a producer by the id of its partition and its name.
+          // Clients prefix a producer's name with its partition id.
           if (!name.startsWith(`${oldId}/`)) return [];
           const sessionId = restoredId(partitionId, sessionIds.size);
           sessionIds.set(oldSessionId, sessionId);
@@ -70,11 +71,11 @@ export function* restoredParts(
         schedulesBefore += part.schedules.length;
         break;
       case "transferMarks":
-      // Whoever restores a queue says anew what is to become of its dead letters.
+      // Redrives are not restored: the operator decides again what to do with the dead letters.
       case "redrives":
         break;
       case "copies": {
-        // Those for a queue that is not restored belong to that one.
+        // Copies for a queue that is not restored belong to that queue, and are dropped.
         const name = place.nameOf(part.queue);
         if (name !== undefined) yield { ...part, queue: name };
         break;

@@ -1,14 +1,14 @@
 /**
- * The partitions that were deleted from this shard last.
+ * The partitions most recently deleted from this shard.
  *
- * A catalog keeper that is slow, or that has been replaced, may propose `createPartition` after the
- * partition was deleted, even before it was created here. Ids are never used twice, so a deleted
- * one stays forbidden. The oldest are forgotten when there are very many.
+ * A slow or replaced catalog keeper may propose `createPartition` after the partition was deleted,
+ * even if it never existed here. Ids are never reused, so a deleted id stays blocked. The oldest
+ * tombstones are evicted at the limit.
  *
  * @module
  */
 
-/** A set of partition ids with a limit. */
+/** A bounded set of partition ids. */
 export class Tombstones {
   readonly #capacity: number;
   readonly #ids = new Set<number>();

@@ -1,9 +1,8 @@
 /**
- * What the partitions of a shard have taken from the outboxes of all shards: the highest id of a
- * transfer that is stored, for each partition and each shard.
+ * High-water marks for transfers: the highest stored transfer id, per partition and source shard.
  *
- * The transfers of one shard to one partition come in the order of their ids. So one number is
- * enough: every transfer up to the mark has arrived.
+ * Transfers from one shard to one partition arrive in id order, so one number is enough: every
+ * transfer up to the mark has arrived.
  *
  * @module
  */
@@ -15,7 +14,7 @@ export class TransferMarks {
   /** By partition, then by shard. */
   readonly #marks = new Map<number, Map<number, number>>();
 
-  /** The newest transfer of a shard that a partition has taken, 0 before the first. */
+  /** The last transfer that a partition stored from a shard; 0 before the first. */
   get(partitionId: number, sourceShard: number): number {
     return this.#marks.get(partitionId)?.get(sourceShard) ?? 0;
   }
@@ -41,7 +40,6 @@ export class TransferMarks {
     return Array.from(ofPartition, ([sourceShard, id]) => ({ partitionId, sourceShard, id }));
   }
 
-  /** Checks the marks. */
   checkInvariants(lives: (partitionId: number) => boolean): void {
     for (const [partitionId, ofPartition] of this.#marks) {
       invariant(lives(partitionId), "Only partitions that live here have taken something");

@@ -1,10 +1,9 @@
 /**
- * What one session published to one partition: the sequence number that comes next, and the answers
- * to its last batches, so that a repeat is recognised and gets the first answer.
+ * The idempotence state of one session and partition: the next sequence number, and the responses
+ * to the last batches, so that a retry gets the original response.
  *
- * A batch that was refused has used up its sequence numbers like any other, and the refusal is
- * remembered. For the batches behind it are on their way already: they must neither wait for it nor
- * take its place.
+ * A rejected batch consumes its sequence numbers like any other, and the rejection is recorded.
+ * Later batches are already in flight, and must neither wait for it nor take its place.
  *
  * @module
  */
@@ -15,25 +14,25 @@ import { packRepeats, RUN_FIELDS, unpackRepeats } from "./repeat_runs.ts";
 import type { RefusalReason, Repeat } from "../format/replies.ts";
 
 const CAPACITY_MIN = 4;
-/** The numbers of a remembered batch: base sequence, outcome, entry index, term, time of publishing. */
+/** The numbers per batch: base sequence, outcome, entry index, term, publish time. */
 const FIELDS = 5;
 /**
- * A window remembers up to so many runs of messages that were not stored; then it forgets its
- * oldest batches.
+ * The maximum number of runs of unstored messages per window. Above it, the oldest batches are
+ * evicted.
  */
 const RUNS_MAX = 131_072;
 
 /**
- * The refusals that a window remembers. The outcome of a batch is its first offset; of a refused
- * batch, it is -1 minus the place of the reason in this list. These numbers are in snapshots: only
- * add reasons at the end.
+ * The rejections that a window records. The outcome of a batch is its first offset or, if it was
+ * rejected, -1 minus the index of the reason in this list. These numbers are in snapshots: append
+ * only.
  */
 const REMEMBERED_REFUSALS = ["partitionNotFound"] as const satisfies readonly RefusalReason[];
 
-/** A refusal that is the answer to a batch for good. */
+/** A permanent rejection of a batch. */
 export type RememberedRefusal = (typeof REMEMBERED_REFUSALS)[number];
 
-/** The first answer to a batch. */
+/** The original response to a batch. */
 export type RememberedBatch =
   | {
     readonly kind: "published";
@@ -45,34 +44,34 @@ export type RememberedBatch =
   }
   | { readonly kind: "refused"; readonly reason: RememberedRefusal };
 
-/** What a batch is to the window. */
+/** How a batch relates to the window. */
 export type BatchVerdict =
-  /** The next one: it is to be carried out, and then recorded. */
+  /** The expected batch: apply it, then record it. */
   | { readonly kind: "next" }
-  /** Seen before. */
+  /** A retry. */
   | { readonly kind: "repeat"; readonly answer: RememberedBatch }
-  /** Something before it is missing. */
+  /** An earlier batch is missing. */
   | { readonly kind: "gap" }
-  /** From before the oldest batch remembered: nobody knows what became of it. */
+  /** Older than the window, so its outcome is unknown. */
   | { readonly kind: "tooOld" }
-  /** Its numbers overlap batches seen before without being one of them. */
+  /** Its sequence numbers overlap earlier batches without matching one. */
   | { readonly kind: "mismatch" };
 
 const NEXT: BatchVerdict = { kind: "next" };
 
-/** The last batches of one producer, in a ring. */
+/** The last batches of one producer, in a ring buffer. */
 export class ProducerWindow {
   readonly #capacityMax: number;
   #nextSequence: number;
   #ring = new Float64Array(0);
-  /** Where the oldest batch is in the ring. */
+  /** The ring position of the oldest batch. */
   #start = 0;
   #size = 0;
   /** Whether a capture shares the ring. */
   #isShared = false;
   /**
-   * The runs of messages that were not stored, by base sequence of the batch, oldest first. Most
-   * batches have none.
+   * The runs of unstored messages, by the batch's base sequence, oldest first. Most batches have
+   * none.
    */
   #repeats: Map<number, Float64Array> | undefined;
   #runCount = 0;
@@ -82,22 +81,22 @@ export class ProducerWindow {
     this.#nextSequence = nextSequence;
   }
 
-  /** The base sequence of the batch that comes next. */
+  /** The base sequence of the next batch. */
   get nextSequence(): number {
     return this.#nextSequence;
   }
 
-  /** How many batches it remembers. */
+  /** The number of recorded batches. */
   get size(): number {
     return this.#size;
   }
 
-  /** How many runs of messages that were not stored it remembers. */
+  /** The number of recorded runs of unstored messages. */
   get runCount(): number {
     return this.#runCount;
   }
 
-  /** Tells what a batch is to this window. */
+  /** Classifies a batch by its sequence numbers. */
   judge(baseSequence: number, count: number): BatchVerdict {
     if (baseSequence === this.#nextSequence) return NEXT;
     if (baseSequence > this.#nextSequence) return { kind: "gap" };
@@ -116,7 +115,7 @@ export class ProducerWindow {
     return { kind: "repeat", answer: this.#answerAt(low) };
   }
 
-  /** Remembers that the next batch was published, and which of its messages were not stored. */
+  /** Records the next batch as published, with the messages that were not stored. */
   recordPublished(
     count: number,
     firstOffset: number,
@@ -130,13 +129,13 @@ export class ProducerWindow {
     this.#nextSequence += count;
   }
 
-  /** Remembers that the next batch was refused. */
+  /** Records the next batch as rejected. */
   recordRefused(count: number, reason: RememberedRefusal): void {
     this.#push(this.#nextSequence, -1 - REMEMBERED_REFUSALS.indexOf(reason), 0, 0, 0);
     this.#nextSequence += count;
   }
 
-  /** Takes hold of the window as it is now. The ring is shared until this window overwrites a batch. */
+  /** Captures the window. The ring is shared until this window overwrites a batch. */
   capture(): ProducerWindow {
     const capture = new ProducerWindow(this.#capacityMax, this.#nextSequence);
     capture.#ring = this.#ring;
@@ -174,7 +173,7 @@ export class ProducerWindow {
     return window;
   }
 
-  /** Checks that the remembered batches follow each other. */
+  /** Checks that the batches are in sequence. */
   checkInvariants(): void {
     invariant(this.#size <= this.#capacityMax, "A window remembers no more than it may");
     for (let at = 0; at < this.#size; at++) {
@@ -236,7 +235,7 @@ export class ProducerWindow {
   }
 
   #forgetOldest(): void {
-    // Its place in the ring is used again.
+    // Its slot is about to be overwritten.
     if (this.#isShared) {
       this.#ring = this.#ring.slice();
       this.#isShared = false;

@@ -1,8 +1,8 @@
 /**
  * The producer window of each session for each partition.
  *
- * A window may be for a partition that does not live here, or not yet: then it remembers that
- * batches were refused. Windows end with their session or partition.
+ * A window may exist for a partition that is not, or not yet, in this shard: it then records
+ * rejections. Windows are deleted with their session or partition.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type { ProducerSnapshot } from "../format/machine_snapshot.ts";
 import { ProducerWindow } from "./producer_window.ts";
 import type { ProducerPosition } from "../format/replies.ts";
 
-/** A window at one moment. */
+/** A captured window. */
 export interface ProducerCapture {
   readonly sessionId: number;
   readonly partitionId: number;
@@ -36,12 +36,11 @@ export class PublisherTable {
     return this.#windows.get(sessionId)?.get(partitionId);
   }
 
-  /** Counts the windows of a session. */
   count(sessionId: number): number {
     return this.#windows.get(sessionId)?.size ?? 0;
   }
 
-  /** Makes a window, unless the session has as many as it may. */
+  /** Creates a window, unless the session is at its limit. */
   open(sessionId: number, partitionId: number, nextSequence: number): ProducerWindow | undefined {
     if (this.count(sessionId) >= this.#limits.producersPerSession) return undefined;
     const window = new ProducerWindow(this.#limits.windowBatches, nextSequence);
@@ -49,7 +48,7 @@ export class PublisherTable {
     return window;
   }
 
-  /** Gives the windows of a session to another one, which has none. */
+  /** Transfers the windows of a session to another that has none. */
   move(from: number, to: number): void {
     const windows = this.#windows.get(from);
     if (windows === undefined) return;
@@ -62,14 +61,14 @@ export class PublisherTable {
     }
   }
 
-  /** Tells how far a session has come in each partition, in the order in which it began. */
+  /** A session's position in each partition, in order of first use. */
   positions(sessionId: number): ProducerPosition[] {
     return Array.from(this.#windows.get(sessionId) ?? [], ([partitionId, window]) => {
       return { partitionId, nextSequence: window.nextSequence };
     });
   }
 
-  /** Takes hold of the windows for a partition, in the order of the ids of their sessions. */
+  /** Captures the windows for a partition, sorted by session id. */
   of(partitionId: number): ProducerCapture[] {
     const sessionIds = [...this.#sessions.get(partitionId) ?? []].sort((a, b) => a - b);
     return sessionIds.map((sessionId) => {
@@ -96,7 +95,6 @@ export class PublisherTable {
     this.#sessions.delete(partitionId);
   }
 
-  /** Takes hold of the windows as they are now. */
   capture(): ProducerCapture[] {
     const producers: ProducerCapture[] = [];
     for (const [sessionId, windows] of this.#windows) {
@@ -107,15 +105,14 @@ export class PublisherTable {
     return producers;
   }
 
-  /** Adds a window of a snapshot. */
   restore(saved: ProducerSnapshot): void {
     const window = ProducerWindow.restore(this.#limits.windowBatches, saved);
     this.#add(saved.sessionId, saved.partitionId, window);
   }
 
   /**
-   * Checks the windows, and that both ways to find them agree. `isLive` tells whether a session and
-   * a partition may have one.
+   * Checks the windows, and that both indexes agree. `isLive` returns whether a session and
+   * partition may have one.
    */
   checkInvariants(isLive: (sessionId: number, partitionId: number) => boolean): void {
     let listed = 0;

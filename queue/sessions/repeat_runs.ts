@@ -1,9 +1,9 @@
 /**
- * Messages that were not stored, as others with their unique text count, in little memory.
+ * Run-length encoding for the messages of a batch that deduplication did not store.
  *
- * Whoever publishes something again mostly does so in the order of the first time, or publishes the
- * same message over and over. So the offsets of the other messages rise by one each time, or stay
- * the same. Such a run takes six numbers, however long it is.
+ * A client usually republishes messages in their original order, or one message repeatedly. The
+ * offsets of the originals therefore increase by one or stay the same. Such a run takes six
+ * numbers, whatever its length.
  *
  * @module
  */
@@ -11,12 +11,12 @@
 import { detailOfRepeat, type Repeat, repeatDetails } from "../format/replies.ts";
 
 /**
- * The numbers of a run: position, offset, index and term of the first; how many there are; by how
- * much offsets rise, and twice what `detailOfRepeat` gives.
+ * The numbers of a run: the position, offset, index and term of its first message; its length; and
+ * the offset step plus twice `detailOfRepeat`.
  */
 export const RUN_FIELDS = 6;
 
-/** Makes runs, one after the other. */
+/** Encodes the runs into one array. */
 export function packRepeats(repeats: readonly Repeat[]): Float64Array {
   const runs: number[] = [];
   for (const repeat of repeats) {
@@ -24,7 +24,7 @@ export function packRepeats(repeats: readonly Repeat[]): Float64Array {
     const detail = 2 * detailOfRepeat(repeat);
     const at = runs.length - RUN_FIELDS;
     const count = runs[at + 4]!;
-    // The second message of a run decides by how much offsets rise.
+    // The second message of a run determines the offset step.
     const step = count === 1 ? offset - runs[at + 1]! : runs[at + 5]! % 2;
     const goesOn = at >= 0 && (step === 0 || step === 1) && position === runs[at]! + count &&
       offset === runs[at + 1]! + step * count && index === runs[at + 2] && term === runs[at + 3] &&

@@ -1,5 +1,5 @@
 /**
- * The sessions of a shard, and what time does to them:
+ * The sessions of a shard, and their lifecycle:
  *
  * ```text
  *            open                lost connection, new leader
@@ -11,10 +11,10 @@
  *                                                                     retention over
  * ```
  *
- * A client that closes its session ends it at once and altogether, whatever its state. Only the session of a
- * named producer becomes an ended one, as its producer windows are for the next session of that name. Of an
- * ended session, only the producer windows are left: so a publisher that was away for long still finds out
- * which of its messages were stored.
+ * A client that closes its session deletes it immediately, in any state. Only a named producer's
+ * session becomes `ended` instead, to keep its producer windows for the next session of that name.
+ * An ended session keeps only its producer windows, so a publisher that was disconnected for a long
+ * time can still learn which of its messages were stored.
  *
  * @module
  */
@@ -27,21 +27,21 @@ import type { MachineLimits } from "../format/limits.ts";
 import type { SessionSnapshot, SessionState } from "../format/machine_snapshot.ts";
 import { SettleWindow } from "./settle_window.ts";
 
-/** A session, for people and for the broker. */
+/** A description of a session, for the broker and for display. */
 export interface SessionInfo {
   readonly sessionId: number;
   readonly clientName: string;
-  /** The name under which it publishes, if it has one. */
+  /** Its producer name, if any. */
   readonly producer?: string;
-  /** Who opened it; absent in an open cluster. */
+  /** The user who opened it; absent without authentication. */
   readonly user?: string;
   readonly timeoutMs: number;
   readonly state: SessionState;
-  /** When a detached session ends, or an ended one is forgotten. */
+  /** When a detached session ends, or an ended one is deleted. */
   readonly deadlineMs?: number;
-  /** How many consumers it has: one for each partition that it takes messages from. */
+  /** The number of consumers: one for each partition that it consumes from. */
   readonly consumers: number;
-  /** How many partitions it publishes to. */
+  /** The number of partitions that it publishes to. */
   readonly producers: number;
 }
 
@@ -50,21 +50,21 @@ export class Session {
   readonly id: number;
   readonly clientName: string;
   readonly timeoutMs: number;
-  /** The name under which it publishes, if it has one. */
+  /** Its producer name, if any. */
   readonly producer: string | undefined;
-  /** Who opened it; `undefined` in an open cluster. */
+  /** The user who opened it; `undefined` without authentication. */
   readonly user: string | undefined;
   state: SessionState = "attached";
   deadlineMs = 0;
-  /** The log index of the command that opened or attached it last. */
+  /** The log index of the last command that opened or attached it. */
   attachIndex: number;
-  /** The acks that publish, as far as the client may repeat them. */
+  /** The ack-and-publish commands that the client may still retry. */
   readonly settles = new SettleWindow();
   /** By partition, then by consumer id. */
   readonly #consumers = new Map<number, Map<number, Consumer>>();
   #consumerCount = 0;
 
-  /** Makes an attached session. */
+  /** Creates an attached session. */
   constructor(
     id: number,
     clientName: string,
@@ -85,17 +85,16 @@ export class Session {
     return this.#consumerCount;
   }
 
-  /** Finds its consumer of a partition. */
   consumer(consumerId: number, partitionId: number): Consumer | undefined {
     return this.#consumers.get(partitionId)?.get(consumerId);
   }
 
-  /** Goes over its consumers. The one that it is at may be removed. */
+  /** Yields its consumers. The current one may be removed during iteration. */
   *consumers(): IterableIterator<Consumer> {
     for (const ofPartition of this.#consumers.values()) yield* ofPartition.values();
   }
 
-  /** Adds a consumer that it does not have. */
+  /** Adds a consumer, which must be new. */
   addConsumer(consumer: Consumer): void {
     let ofPartition = this.#consumers.get(consumer.partitionId);
     if (ofPartition === undefined) {
@@ -118,7 +117,7 @@ export class Session {
     this.#consumerCount--;
   }
 
-  /** Describes the session. It publishes to so many partitions. */
+  /** `producers` is the number of partitions that it publishes to. */
   info(producers: number): SessionInfo {
     return {
       sessionId: this.id,
@@ -137,7 +136,7 @@ export class Session {
 /** All sessions of a shard. */
 export class SessionTable {
   readonly #limits: MachineLimits;
-  /** By id, in the order in which they were opened here, or came from other shards. */
+  /** By id, in order of opening or arrival. */
   readonly #sessions = new Map<number, Session>();
   readonly #deadlines = new DeadlineHeap();
   /** The newest session of each named producer. */
@@ -147,12 +146,12 @@ export class SessionTable {
     this.#limits = limits;
   }
 
-  /** How many sessions there are, including ended ones. */
+  /** The number of sessions, including ended ones. */
   get size(): number {
     return this.#sessions.size;
   }
 
-  /** When the next session ends or is forgotten, `undefined` for never. */
+  /** When the next session ends or is deleted, if ever. */
   get firstDeadlineMs(): number | undefined {
     return this.#deadlines.firstDeadlineMs;
   }
@@ -161,7 +160,7 @@ export class SessionTable {
     return this.#sessions.get(id);
   }
 
-  /** Goes over the sessions in the order in which they were opened here. */
+  /** The sessions in order of opening or arrival. */
   values(): IterableIterator<Session> {
     return this.#sessions.values();
   }
@@ -178,7 +177,7 @@ export class SessionTable {
     user?: string,
     attachIndex = id,
   ): Session | undefined {
-    // A producer that comes back takes the place of its last session.
+    // A returning producer replaces its last session.
     const isBack = producer !== undefined && this.#named.has(producer);
     if (!isBack && this.#sessions.size >= this.#limits.sessions) return undefined;
     const session = new Session(id, clientName, timeoutMs, producer, user, attachIndex);
@@ -186,12 +185,12 @@ export class SessionTable {
     return session;
   }
 
-  /** Finds the session of a named producer. */
+  /** The session of a named producer. */
   named(producer: string): Session | undefined {
     return this.#named.get(producer);
   }
 
-  /** Notes that a session has a connection again. */
+  /** Marks a session as connected. */
   attach(session: Session, index: number): void {
     session.attachIndex = index;
     session.state = "attached";
@@ -199,24 +198,24 @@ export class SessionTable {
     this.#deadlines.delete(session.id);
   }
 
-  /** Starts the time-out of a session, or starts it again. An ended session stays as it is. */
+  /** Starts or restarts the timeout of a session, unless it has ended. */
   detach(session: Session, nowMs: number): void {
     if (session.state === "ended") return;
     session.state = "detached";
     this.#schedule(session, nowMs + session.timeoutMs);
   }
 
-  /** Ends a session: from now on only its producer windows are kept, for a while. */
+  /** Ends a session. Only its producer windows are kept, for the retention period. */
   end(session: Session, nowMs: number): void {
     invariant(session.consumerCount === 0, "An ended session has no consumers");
     session.state = "ended";
     const { producerRetentionMs, namedProducerRetentionMs } = this.#limits;
-    // The client of a foreign session may be there all the time, and just has not published.
+    // The client of a foreign session may still be connected, and just not have published.
     const isKeptLong = session.producer !== undefined || isForeign(session.id);
     this.#schedule(session, nowMs + (isKeptLong ? namedProducerRetentionMs : producerRetentionMs));
   }
 
-  /** Forgets a session altogether. */
+  /** Deletes a session. */
   forget(session: Session): void {
     invariant(session.consumerCount === 0, "A forgotten session has no consumers");
     this.#deadlines.delete(session.id);
@@ -227,19 +226,22 @@ export class SessionTable {
     }
   }
 
-  /** Finds a session whose deadline has passed. */
+  /** A session whose deadline has passed, if any. */
   due(nowMs: number): Session | undefined {
     const deadlineMs = this.#deadlines.firstDeadlineMs;
     if (deadlineMs === undefined || deadlineMs > nowMs) return undefined;
     return this.#sessions.get(this.#deadlines.firstId!);
   }
 
-  /** Copies the sessions, in the order in which they were opened here. */
+  /** Copies the sessions, in order of opening or arrival. */
   capture(): SessionSnapshot[] {
     return Array.from(this.#sessions.values(), snapshotOfSession);
   }
 
-  /** Adds a session that comes along with a partition, unless it is here. Its client has its full time to follow. */
+  /**
+   * Adds a session that arrives with a partition, unless it exists. Its client gets the full
+   * timeout to attach.
+   */
   follow(saved: SessionSnapshot, nowMs: number): void {
     const isEnded = saved.state === "ended";
     const deadlineMs = isEnded ? saved.deadlineMs : nowMs + saved.timeoutMs;
@@ -249,12 +251,12 @@ export class SessionTable {
     }
     if (saved.settles !== undefined) known.settles.merge(saved.settles);
     if (known.state !== "ended" || isEnded) return;
-    // Its consumers come along, and an ended session has none.
+    // Its consumers arrive too, and an ended session cannot have any.
     known.state = "detached";
     this.#schedule(known, deadlineMs);
   }
 
-  /** Adds a session of a snapshot. They come in the order in which they were opened. */
+  /** Restores a session from a snapshot. Sessions come in the order in which they were opened. */
   restore(saved: SessionSnapshot): void {
     const { sessionId, clientName, timeoutMs, producer, user } = saved;
     const { attachIndex } = saved;
@@ -309,7 +311,7 @@ export class SessionTable {
   }
 }
 
-/** Copies a session, without its consumers and what it has published. */
+/** Copies a session, without its consumers and producer windows. */
 export function snapshotOfSession(session: Session): SessionSnapshot {
   const settles = session.settles.capture();
   return {

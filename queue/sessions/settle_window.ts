@@ -1,9 +1,9 @@
 /**
- * The acks that publish which a session has had done. So a repeated one gets the right answer,
- * although its leases have ended.
+ * The ack-and-publish commands that were applied for a session, so that a retry gets the right
+ * response although its leases have ended.
  *
- * The client numbers these acks, and says with each below which number it has all answers: those
- * are forgotten.
+ * The client numbers these commands, and each states the number below which the client has all
+ * responses. Those numbers are dropped.
  *
  * @module
  */
@@ -12,14 +12,13 @@ import { invariant } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
 import type { SettleWindowSnapshot } from "../format/machine_snapshot.ts";
 
-/** The numbers of one session. */
 export class SettleWindow {
-  /** The client has the answers to all numbers below. */
+  /** The client has responses for all lower sequence numbers. */
   #floor = 0;
-  /** The numbers that were done and may be repeated, nearly always in rising order. */
+  /** The applied sequence numbers that may be retried, almost always in ascending order. */
   readonly #done = new Set<number>();
 
-  /** Tells whether a number was done, and may still be repeated. */
+  /** Whether a sequence number was applied and may still be retried. */
   has(sequence: number): boolean {
     return sequence >= this.#floor && this.#done.has(sequence);
   }
@@ -28,7 +27,7 @@ export class SettleWindow {
     if (sequence >= this.#floor) this.#done.add(sequence);
   }
 
-  /** Forgets the numbers below one. */
+  /** Drops the sequence numbers below `floor`. */
   answeredBelow(floor: number): void {
     if (floor <= this.#floor) return;
     this.#floor = floor;
@@ -38,13 +37,13 @@ export class SettleWindow {
     }
   }
 
-  /** Copies the window; `undefined` where it was never used. */
+  /** Copies the window; `undefined` if it was never used. */
   capture(): SettleWindowSnapshot | undefined {
     if (this.#floor === 0 && this.#done.size === 0) return undefined;
     return { floor: this.#floor, done: Float64Array.from(this.#done) };
   }
 
-  /** Adds what the session has had done in another shard. */
+  /** Merges the session's window from another shard. */
   merge({ floor, done }: SettleWindowSnapshot): void {
     this.answeredBelow(floor);
     for (const sequence of done) this.add(sequence);
@@ -55,7 +54,7 @@ export class SettleWindow {
     for (const sequence of done) this.#done.add(sequence);
   }
 
-  /** Checks that it remembers no more than it may. */
+  /** Checks the size limit. */
   checkInvariants(): void {
     invariant(
       this.#done.size <= 2 * COMMAND_BOUNDS.settlesUnansweredMax,

@@ -1,10 +1,9 @@
 /**
- * Where in the log the messages of a partition are: one small row for each publish command, and none for each
+ * The log locations of a partition's messages: one small row per publish command, and none per
  * message.
  *
- * The row of a batch says: from this offset on, messages are in the entry with this index. Both numbers rise, so a
- * row takes 4 bytes as a rule, and next to nothing where messages were published one by one and nothing else came
- * between them.
+ * A row maps the messages from an offset on to an entry index. Both numbers increase, so a row
+ * usually takes 4 bytes, and almost nothing for single-message publishes in consecutive entries.
  *
  * @module
  */
@@ -21,18 +20,17 @@ export class BatchIndex extends RangeIndex {
     super(RisingNumbers.startingWith);
   }
 
-  /** Filled by `locate`: the log index of the entry that holds the message. `position` is its place there. */
+  /** Set by `locate`: the log index of the entry that holds the message, at `position`. */
   get entryIndex(): number {
     return this.value;
   }
 
-  /** Notes a batch behind all others. */
   override append(firstOffset: number, entryIndex: number): void {
     invariant(entryIndex > (this.newest ?? -1), "Batches are noted in the order of the log");
     super.append(firstOffset, entryIndex);
   }
 
-  /** Notes the batches of a snapshot behind all others. */
+  /** Appends the batches of a snapshot part. */
   restoreRun(run: BatchRun): void {
     for (const { firstOffset, entryIndex } of batchesIn(run)) this.append(firstOffset, entryIndex);
   }

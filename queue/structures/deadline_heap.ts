@@ -1,9 +1,8 @@
 /**
- * Which id is due first: ids with deadlines, of which each can be moved or taken out. Ids with the same deadline come
- * out in order, the same on every replica.
+ * A min-heap of ids by deadline, with update and delete. Ties are broken by id, so all replicas
+ * agree.
  *
- * A deadline that was moved or taken out stays in the heap until it comes up there: it counts only if the id still has
- * it.
+ * Deletion is lazy: a heap entry is valid only if its id still has that deadline.
  *
  * @module
  */
@@ -11,10 +10,10 @@
 import { invariant } from "./invariant.ts";
 import { RankHeap } from "./rank_heap.ts";
 
-/** The heap may always keep this many deadlines that no id has any more. */
+/** The number of stale entries that the heap may always keep. */
 const STALE_MIN = 1_024;
 
-/** Ids (safe integers from 0), each with a deadline. */
+/** Ids (non-negative safe integers), each with a deadline. */
 export class DeadlineHeap {
   readonly #deadlines = new Map<number, number>();
   readonly #heap = new RankHeap();
@@ -23,12 +22,12 @@ export class DeadlineHeap {
     return this.#deadlines.size;
   }
 
-  /** The id that is due first, `undefined` where the heap is empty. */
+  /** The id with the earliest deadline, if any. */
   get firstId(): number | undefined {
     return this.size === 0 ? undefined : this.#heap.firstId;
   }
 
-  /** When the first id is due, `undefined` where the heap is empty. */
+  /** The earliest deadline, if any. */
   get firstDeadlineMs(): number | undefined {
     return this.size === 0 ? undefined : this.#heap.firstRank;
   }
@@ -37,7 +36,7 @@ export class DeadlineHeap {
     return this.#deadlines.has(id);
   }
 
-  /** Gives an id a deadline, or another one. */
+  /** Sets or updates the deadline of an id. */
   set(id: number, deadlineMs: number): void {
     if (this.#deadlines.get(id) === deadlineMs) return;
     this.#deadlines.set(id, deadlineMs);
@@ -45,12 +44,12 @@ export class DeadlineHeap {
     this.#dropStale();
   }
 
-  /** Takes an id out, if it is there. */
+  /** Removes an id, if present. */
   delete(id: number): void {
     if (this.#deadlines.delete(id)) this.#dropStale();
   }
 
-  /** Checks that every deadline is in the heap, and that the first one counts. */
+  /** Checks that every deadline is in the heap, and that the first entry is valid. */
   checkInvariants(): void {
     this.#heap.checkInvariants();
     const found = new Set<number>();

@@ -1,11 +1,11 @@
 /**
- * Checks that stay on in production. A broken invariant is a bug: the process stops before it
- * writes damaged data anywhere.
+ * Assertions that stay on in production. A broken invariant is a bug: the process stops before it
+ * writes corrupt data.
  *
  * @module
  */
 
-/** Thrown when something has happened that cannot happen. Not meant to be caught. */
+/** Thrown when an invariant is violated. Not meant to be caught. */
 export class InvariantError extends Error {
   override readonly name = "InvariantError";
 }
@@ -15,7 +15,7 @@ export function invariant(condition: unknown, message: string): asserts conditio
   if (!condition) throw new InvariantError(message);
 }
 
-/** Ends a `switch` over a union: the compiler proves that no case is missing. */
+/** The default case of an exhaustive `switch`: the compiler proves that no case is missing. */
 export function unreachable(value: never): never {
   throw new InvariantError(`No case for ${JSON.stringify(value)}`);
 }

@@ -1,6 +1,6 @@
 /**
- * Empty arrays, maps and sets, for tables that have nothing yet. They are shared, as there may be very many
- * partitions without a message or a consumer. Nobody puts anything in: the first item makes a new one.
+ * Shared empty arrays, maps and sets for empty tables, because many partitions may have no messages
+ * or consumers. Never modify them: allocate a new one for the first item.
  *
  * @module
  */

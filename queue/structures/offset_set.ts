@@ -1,5 +1,5 @@
 /**
- * A set of message offsets, one bit each, in pages that exist only where an offset is in the set.
+ * A sparse bitset of message offsets. Only pages that contain an offset are allocated.
  *
  * @module
  */
@@ -14,7 +14,7 @@ const PAGE_WORDS = PAGE_BITS / 32;
 
 interface BitPage extends Page {
   readonly words: Uint32Array;
-  /** How many bits are set. */
+  /** The number of set bits. */
   size: number;
 }
 
@@ -23,18 +23,18 @@ function makePage(_: number, generation: number, old: BitPage | undefined): BitP
   return { generation, words, size: old?.size ?? 0 };
 }
 
-/** A set of safe integers from 0. */
+/** A set of non-negative safe integers. */
 export class OffsetSet {
   #pages = new Pages(makePage);
   #size = 0;
-  /** No offset of the set is below. */
+  /** A lower bound for the offsets in the set. */
   #low = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  /** The lowest offset, `Infinity` where there is none. */
+  /** The lowest offset; `Infinity` if the set is empty. */
   get lowest(): number {
     if (this.#size === 0) return Infinity;
     return this.#low = this.next(this.#low, Infinity);
@@ -47,20 +47,17 @@ export class OffsetSet {
     return page !== undefined && (page.words[bit >>> 5]! >>> (bit & 31) & 1) === 1;
   }
 
-  /** Finds the lowest offset of the set from one up to another; `Infinity` where there is none. */
+  /** The lowest member in `[from, end)`; `Infinity` if there is none. */
   next(from: number, end: number): number {
     return this.#seek(from, end, false);
   }
 
-  /**
-   * Finds the lowest offset that is not in the set, from one up to another; `Infinity` where there
-   * is none.
-   */
+  /** The lowest non-member in `[from, end)`; `Infinity` if there is none. */
   nextGap(from: number, end: number): number {
     return this.#seek(from, end, true);
   }
 
-  /** Adds an offset that is not in the set. */
+  /** Adds an offset, which must not be in the set. */
   add(offset: number): void {
     const bit = offset % PAGE_BITS;
     const page = this.#pages.own((offset - bit) / PAGE_BITS);
@@ -72,7 +69,7 @@ export class OffsetSet {
     if (offset < this.#low) this.#low = offset;
   }
 
-  /** Takes an offset out that is in the set. */
+  /** Removes an offset, which must be in the set. */
   delete(offset: number): void {
     const bit = offset % PAGE_BITS;
     const number = (offset - bit) / PAGE_BITS;
@@ -89,8 +86,8 @@ export class OffsetSet {
   }
 
   /**
-   * Takes out an offset and all its neighbours behind it, full pages at once. Gives the first
-   * offset from `start` on that was not in the set.
+   * Removes the consecutive offsets from `start` on, whole pages at a time. Returns the first
+   * offset that was not in the set.
    */
   deleteRun(start: number): number {
     let offset = start;
@@ -112,7 +109,6 @@ export class OffsetSet {
     this.#size = 0;
   }
 
-  /** Takes hold of the set as it is now. */
   capture(): OffsetSet {
     const copy = new OffsetSet();
     copy.#pages = this.#pages.capture();
@@ -120,7 +116,7 @@ export class OffsetSet {
     return copy;
   }
 
-  /** Goes over the offsets, ascending. The set must not change meanwhile. */
+  /** Iterates in ascending order. The set must not change meanwhile. */
   *[Symbol.iterator](): Generator<number> {
     for (const [start, count] of this.#pieces()) {
       for (let offset = start; offset < start + count; offset++) yield offset;
@@ -132,10 +128,7 @@ export class OffsetSet {
     return this[Symbol.iterator]().take(countMax).toArray();
   }
 
-  /**
-   * Makes parts of a snapshot, with up to `runsMax` runs of neighbours each. They are the same for
-   * the same offsets.
-   */
+  /** Generates snapshot parts of up to `runsMax` runs each. Equal sets produce equal parts. */
   *runs(runsMax: number): Generator<OffsetRuns> {
     const writer = new StepWriter();
     let firstOffset = -1;
@@ -166,7 +159,7 @@ export class OffsetSet {
     yield { firstOffset, steps: writer.finish() };
   }
 
-  /** Adds the offsets of a snapshot. */
+  /** Adds the offsets of a snapshot part. */
   restore(runs: OffsetRuns): void {
     for (const [start, end] of offsetRanges(runs)) {
       for (let offset = start; offset < end;) {
@@ -180,7 +173,6 @@ export class OffsetSet {
     }
   }
 
-  /** Checks the counts. */
   checkInvariants(): void {
     let size = 0;
     for (const [, { words, size: pageSize }] of this.#pages) {
@@ -193,8 +185,7 @@ export class OffsetSet {
   }
 
   /**
-   * Finds the lowest offset from one up to another that is in the set, or that is not: page by
-   * page, then word by word.
+   * The lowest member, or with `isGap` non-member, in `[from, end)`. Scans by page, then by word.
    */
   #seek(from: number, end: number, isGap: boolean): number {
     const flip = isGap ? ~0 : 0;
@@ -217,7 +208,7 @@ export class OffsetSet {
     return Infinity;
   }
 
-  /** Goes over the offsets, ascending, a full page in one piece. */
+  /** Yields the offsets in ascending order, with each full page as one piece. */
   *#pieces(): Generator<readonly [start: number, count: number]> {
     if (this.#size === 0) return;
     for (const [number, { words, size }] of this.#pages) {
@@ -245,7 +236,7 @@ export class OffsetSet {
   }
 }
 
-/** Lists the ranges of neighbours in a part of a snapshot, ascending, each from its start up to its end. */
+/** Yields the half-open ranges of a snapshot part, ascending. */
 export function* offsetRanges(
   { firstOffset, steps }: OffsetRuns,
 ): Generator<readonly [start: number, end: number]> {

@@ -1,8 +1,8 @@
 /**
- * Pages of neighbouring offsets, which exist only where there is something.
+ * Sparse, copy-on-write pages of consecutive offsets.
  *
- * A capture shares the pages: a page that changes afterwards is copied first. So taking hold of a
- * million neighbours costs a few hundred references.
+ * A capture shares the pages, and a page is copied before its next change. Capturing a million
+ * consecutive offsets therefore costs a few hundred references.
  *
  * @module
  */
@@ -12,13 +12,15 @@ import { NO_MAP } from "./nothing.ts";
 /** Not -1, for the same reason as `NO_OFFSET` in `message_table.ts`. */
 const NO_PAGE = NaN;
 
-/** What every page has. */
 export interface Page {
-  /** The generation of the pages in which it was made. An older one belongs to a capture, too. */
+  /**
+   * The generation in which the page was created. A page of an older generation is shared with a
+   * capture.
+   */
   readonly generation: number;
 }
 
-/** Makes a page with nothing on it, or a copy of one. */
+/** Creates an empty page, or a copy of `old`. */
 export type MakePage<P extends Page> = (
   number: number,
   generation: number,
@@ -29,7 +31,7 @@ export type MakePage<P extends Page> = (
 export class Pages<P extends Page> {
   readonly #make: MakePage<P>;
   #pages: Map<number, P> = NO_MAP;
-  /** The page that was found last. Neighbours mostly come together. */
+  /** Caches the last lookup, because accesses are mostly sequential. */
   #near: P | undefined;
   #nearNumber = NO_PAGE;
   #generation = 0;
@@ -38,7 +40,7 @@ export class Pages<P extends Page> {
     this.#make = make;
   }
 
-  /** Pages of this generation may be changed. */
+  /** Pages of this generation are writable. */
   get generation(): number {
     return this.#generation;
   }
@@ -54,42 +56,39 @@ export class Pages<P extends Page> {
     return this.#near;
   }
 
-  /** Gives a page that may be changed: a new one, or a copy where a capture shares it. */
+  /** Returns a writable page, creating it or copying a shared one if needed. */
   own(number: number): P {
     const page = this.find(number);
     if (page !== undefined && page.generation === this.#generation) return page;
     const own = this.#make(number, this.#generation, page);
-    // Shared, as there may be very many lists of pages, most of them empty.
+    // The empty map is shared, because most of the many instances are empty.
     if (this.#pages === NO_MAP) this.#pages = new Map();
     this.#pages.set(number, own);
     return this.#near = own;
   }
 
-  /** Takes a page out. */
   delete(number: number): void {
     this.#pages.delete(number);
     this.#nearNumber = NO_PAGE;
     if (this.#pages.size === 0) this.#pages = NO_MAP;
   }
 
-  /** Takes all pages out. */
   clear(): void {
     this.#pages = NO_MAP;
     this.#nearNumber = NO_PAGE;
   }
 
-  /** Takes hold of the pages as they are now. */
   capture(): Pages<P> {
     const copy = new Pages(this.#make);
     if (this.#pages.size > 0) copy.#pages = new Map(this.#pages);
-    // Neither of the two owns the pages any more.
+    // Neither instance owns the pages now.
     copy.#generation = ++this.#generation;
     return copy;
   }
 
-  /** Finds the lowest number of a page from one on, `Infinity` where there is none. */
+  /** The lowest page number at or above `from`; `Infinity` if there is none. */
   next(from: number): number {
-    // Mostly the next page is near. Where very many are missing, it is quicker to go over all pages.
+    // The next page is usually near. After a long gap, scanning all pages is faster.
     const nearEnd = from + this.#pages.size;
     for (let number = from; number < nearEnd; number++) if (this.#pages.has(number)) return number;
     let next = Infinity;
@@ -99,7 +98,7 @@ export class Pages<P extends Page> {
     return next;
   }
 
-  /** Goes over all pages, with their numbers, ascending. */
+  /** Iterates by ascending page number. */
   *[Symbol.iterator](): Generator<readonly [number: number, page: P]> {
     for (const number of Float64Array.from(this.#pages.keys()).sort()) {
       yield [number, this.#pages.get(number)!];

@@ -1,13 +1,14 @@
 /**
- * A number for each message of a partition, where neighbours share it, such as the time when they expire or the entry
- * of the log that holds them: one small row for each range of neighbours, and none for each message.
+ * Maps each message of a partition to a number that consecutive messages share, such as their
+ * expiry time or log entry. There is one small row per range, and none per message.
  *
- * A row says: from this offset on, it is this number. A range ends where the next one begins. Rows are in
- * chunks, and a full chunk is packed (`rising_numbers.ts`). The first chunks are small, so that ten thousand quiet
- * partitions stay cheap; later ones have up to `CHUNK_ROWS_MAX` rows.
+ * A row has the first offset of a range and its value. A range ends where the next one starts. Rows
+ * are stored in chunks, and a full chunk is packed (`rising_numbers.ts`). The first chunks are
+ * small, so that ten thousand idle partitions stay cheap; later ones have up to `CHUNK_ROWS_MAX`
+ * rows.
  *
- * Rows never change: new ones are added behind them, and old ones are only passed over. So a capture shares the
- * chunks, at the cost of one reference each.
+ * Rows are immutable: new ones are appended, and old ones are skipped. A capture therefore shares
+ * the chunks, at the cost of one reference each.
  *
  * @module
  */
@@ -20,13 +21,15 @@ import { StepWriter } from "./step_codec.ts";
 const CHUNK_ROWS_MIN = 16;
 const CHUNK_ROWS_MAX = 1_024;
 
-/** The numbers of a chunk: `RisingNumbers` where they rise from range to range, else `AnyNumbers`. */
+/**
+ * The values of a chunk: `RisingNumbers` if they increase from range to range, else `AnyNumbers`.
+ */
 type Numbers = Pick<RisingNumbers, "reaches" | "set" | "at"> & { packed(count: number): Numbers };
 
-/** Makes room for the numbers of a chunk, of which the first is known. */
+/** Allocates the values of a chunk, given the first. */
 export type MakeNumbers = (first: number, capacity: number) => Numbers;
 
-/** Numbers in no order. */
+/** Unordered values. */
 class AnyNumbers implements Numbers {
   readonly #numbers: Float64Array;
 
@@ -53,7 +56,7 @@ class AnyNumbers implements Numbers {
 
 const anyNumbers: MakeNumbers = (_, capacity) => new AnyNumbers(capacity);
 
-/** Rows `start <= i < length` are alive. In all chunks but the first, `start` is 0. */
+/** Rows `start <= i < length` are live. `start` is 0 in all chunks but the first. */
 interface Chunk {
   readonly offsets: RisingNumbers;
   readonly values: Numbers;
@@ -62,7 +65,7 @@ interface Chunk {
   length: number;
 }
 
-/** Neighbours with the same number: from `start` up to `end`. */
+/** The offsets `[start, end)`, which share a value. */
 export interface NumberRange {
   readonly start: number;
   readonly end: number;
@@ -74,17 +77,17 @@ export interface NumberRanges {
   readonly value: Float64Array;
 }
 
-/** The ranges of one partition, in the order of their offsets. */
+/** The ranges of one partition, sorted by offset. */
 export class RangeIndex {
-  /** Filled by `locate`: the number of the message. */
+  /** Set by `locate`: the value of the message. */
   value = 0;
-  /** Filled by `locate`: how many messages of the range come before it. */
+  /** Set by `locate`: its position in its range. */
   position = 0;
 
   readonly #makeNumbers: MakeNumbers;
   readonly #chunks: Chunk[] = [];
   #size = 0;
-  /** The row that was found last. The next search mostly ends there or one further. */
+  /** The last row found. The next lookup usually hits it or the following one. */
   #hintChunk = 0;
   #hintRow = 0;
 
@@ -92,36 +95,36 @@ export class RangeIndex {
     this.#makeNumbers = makeNumbers;
   }
 
-  /** How many ranges there are. */
+  /** The number of ranges. */
   get size(): number {
     return this.#size;
   }
 
-  /** Where the first range begins, `Infinity` where there is none. */
+  /** The start of the first range; `Infinity` if there is none. */
   get firstOffset(): number {
     const chunk = this.#chunks[0];
     return this.#size === 0 ? Infinity : chunk!.offsets.at(chunk!.start);
   }
 
-  /** The number of the first range, `undefined` where there is none. */
+  /** The value of the first range, if any. */
   get first(): number | undefined {
     const chunk = this.#chunks[0];
     return this.#size === 0 ? undefined : chunk!.values.at(chunk!.start);
   }
 
-  /** Where the newest range begins, -1 where there is none. */
+  /** The start of the newest range; -1 if there is none. */
   get newestOffset(): number {
     const chunk = this.#chunks.at(-1);
     return this.#size === 0 ? -1 : chunk!.offsets.at(chunk!.length - 1);
   }
 
-  /** The number of the newest range, `undefined` where there is none. */
+  /** The value of the newest range, if any. */
   get newest(): number | undefined {
     const chunk = this.#chunks.at(-1);
     return this.#size === 0 ? undefined : chunk!.values.at(chunk!.length - 1);
   }
 
-  /** Begins a range behind all others, even if the newest one has the same number. */
+  /** Appends a range, even if the newest one has the same value. */
   append(firstOffset: number, value: number): void {
     const newest = this.#chunks.at(-1);
     invariant(
@@ -137,7 +140,7 @@ export class RangeIndex {
     this.#size++;
   }
 
-  /** Finds a message, and leaves what is known of it in `value` and `position`. It must be in a range. */
+  /** Looks up a message, and sets `value` and `position`. It must be in a range. */
   locate(offset: number): void {
     invariant(this.#size > 0, "A message that is looked for is in a range");
     let at = this.#hintChunk;
@@ -163,21 +166,21 @@ export class RangeIndex {
     this.position = offset - chunk.offsets.at(row);
   }
 
-  /** The number of a message, `undefined` where it is in no range. */
+  /** The value of a message; `undefined` if it is in no range. */
   at(offset: number): number | undefined {
     if (offset < this.firstOffset) return undefined;
     this.locate(offset);
     return this.value;
   }
 
-  /** Finds the range of a message, which must be in one. The newest range ends at `end`. */
+  /** The range of a message, which must be in one. The newest range ends at `end`. */
   rangeOf(offset: number, end: number): NumberRange {
     this.locate(offset);
     const next = nextOffset(this.#chunks, this.#hintChunk, this.#hintRow);
     return { start: offset - this.position, end: next ?? end };
   }
 
-  /** Forgets the ranges that end at or below an offset. The newest range ends at `end`. */
+  /** Drops the ranges that end at or below an offset. The newest range ends at `end`. */
   dropBelow(low: number, end: number): void {
     while (this.#size > 0) {
       const chunk = this.#chunks[0]!;
@@ -194,8 +197,8 @@ export class RangeIndex {
   }
 
   /**
-   * Forgets the ranges without a message that is needed, or makes one range of such neighbours, with the number `gap`.
-   * Writes all rows anew, as captures may share those that there are.
+   * Drops the ranges without a needed message or, given `gap`, merges adjacent ones into one range
+   * with that value. Rewrites all rows, because captures may share the existing ones.
    */
   dropGaps(isNeeded: (start: number, end: number) => boolean, end: number, gap?: number): void {
     const chunks = this.#chunks.splice(0);
@@ -210,27 +213,25 @@ export class RangeIndex {
     }
   }
 
-  /** Forgets all ranges. */
   clear(): void {
     this.#chunks.length = 0;
     this.#size = 0;
   }
 
-  /** Takes hold of the ranges as they are now. */
   capture(): RangeCapture {
     if (this.#size === 0) return NO_RANGES;
     const { start } = this.#chunks[0]!;
     return new RangeCapture(this.#chunks.slice(), start, this.#chunks.at(-1)!.length);
   }
 
-  /** Adds the ranges of a snapshot behind all others. */
+  /** Appends the ranges of a snapshot part. */
   restore({ firstOffset, value }: NumberRanges): void {
     for (const [at, offset] of firstOffset.entries()) this.append(offset, value[at]!);
   }
 
   /**
-   * Checks the order of the rows, and their number. A packed chunk was checked when it was filled, and never changes:
-   * there, only the ends are looked at.
+   * Checks the order and count of the rows. A packed chunk was checked while it was filled and is
+   * immutable, so only its ends are checked.
    */
   checkInvariants(): void {
     let size = 0;
@@ -250,14 +251,13 @@ export class RangeIndex {
     invariant(size === this.#size, "The size counts the ranges");
   }
 
-  /** Goes over the ranges: where each begins, and its number. */
   *[Symbol.iterator](): Generator<readonly [firstOffset: number, value: number]> {
     for (const { offsets, values, start, length } of this.#chunks) {
       for (let at = start; at < length; at++) yield [offsets.at(at), values.at(at)];
     }
   }
 
-  /** Begins a chunk, and packs the one before. */
+  /** Starts a new chunk, and packs the previous one. */
   #addChunk(newest: Chunk | undefined, firstOffset: number, value: number): Chunk {
     let capacity = CHUNK_ROWS_MIN;
     if (newest !== undefined) {
@@ -287,12 +287,12 @@ export class RangeIndex {
   }
 }
 
-/** The ranges of a partition at one moment. Their parts of a snapshot do not depend on the chunks that they are in. */
+/** A point-in-time capture of the ranges. Its snapshot parts do not depend on the chunk layout. */
 export class RangeCapture {
   readonly #chunks: readonly Chunk[];
-  /** Where the first chunk begins. The index goes on to drop rows from it. */
+  /** The start of the first chunk at capture time. The index may drop more rows from it. */
   readonly #start: number;
-  /** Where the last chunk ends. The index goes on to add rows to it. */
+  /** The length of the last chunk at capture time. The index may append more rows to it. */
   readonly #length: number;
 
   constructor(chunks: readonly Chunk[], start: number, length: number) {
@@ -301,7 +301,6 @@ export class RangeCapture {
     this.#length = length;
   }
 
-  /** Makes parts of a snapshot. */
   *parts(): Generator<NumberRanges> {
     let firstOffset: number[] = [];
     let value: number[] = [];
@@ -317,7 +316,7 @@ export class RangeCapture {
     if (firstOffset.length > 0) yield rangesOf(firstOffset, value);
   }
 
-  /** Makes parts of a snapshot for batches, whose numbers rise: these take little room. */
+  /** Generates compact snapshot parts for batches, whose values increase. */
   *runs(rowsMax: number): Generator<BatchRun> {
     const writer = new StepWriter();
     let first: { firstOffset: number; entryIndex: number } | undefined;
@@ -341,7 +340,7 @@ export class RangeCapture {
     if (first !== undefined) yield { ...first, steps: writer.finish() };
   }
 
-  /** Goes over the chunks, each with the rows that belong to the capture. */
+  /** Yields each chunk with the rows that belong to the capture. */
   *#filled(): Generator<readonly [chunk: Chunk, start: number, end: number]> {
     for (const [at, chunk] of this.#chunks.entries()) {
       const end = at === this.#chunks.length - 1 ? this.#length : chunk.length;
@@ -367,7 +366,7 @@ function packed({ offsets, values, start, length }: Chunk): Chunk {
   };
 }
 
-/** Where the range behind a row begins, `undefined` where there is none. */
+/** The start of the range after a row, if any. */
 function nextOffset(chunks: readonly Chunk[], at: number, row: number): number | undefined {
   const { offsets, length } = chunks[at]!;
   return row + 1 < length ? offsets.at(row + 1) : chunks[at + 1]?.offsets.first;

@@ -1,14 +1,12 @@
 /**
- * Numbers in the order of a rank, and in their own order where the ranks are equal: messages by
- * when they are due, keys by whose turn it is. A heap with nothing but rank 0 is in the order of
- * the numbers.
+ * A min-heap of numbers ordered by rank, then by value: messages by due time, or keys by turn. If
+ * all ranks are 0, it sorts by value alone.
  *
- * A new number goes into a small binary heap. When that is full it is sorted, and becomes a run,
- * which is only read from then on. The first of all is the first of the small heap or of some run;
- * a second heap knows which run. When little is left of a run, that goes through the small heap
- * once more, so that a few numbers that wait for long do not keep runs in memory. So a number takes
- * 4 to 8 bytes as a rule, however many there are, nothing is ever moved in bulk, and a capture shares
- * the runs.
+ * New items go into a small binary heap. When that is full, it is sorted into a read-only run. The
+ * minimum is the top of the small heap or the head of a run; a second heap orders the runs. The
+ * remainder of a nearly exhausted run is moved back into the small heap, so that a few long-lived
+ * items do not keep runs in memory. An item therefore usually takes 4 to 8 bytes at any heap size,
+ * nothing is moved in bulk, and a capture shares the runs.
  *
  * @module
  */
@@ -17,29 +15,28 @@ import { invariant } from "./invariant.ts";
 import { NO_NUMBERS } from "./nothing.ts";
 
 const OPEN_MIN = 16;
-/** Without items, the small heap keeps its memory up to here. */
+/** When empty, the small heap keeps up to this capacity. */
 const OPEN_KEPT = 256;
 const RUN_LENGTH = 4_096;
-/** A run that has no more than this left is dissolved. */
+/** A run is dissolved when at most this many items are left. */
 const RUN_REST = RUN_LENGTH / 8;
 
-/** Numbers as what they are more than the lowest. That takes 2 or 4 bytes, unless they are far apart. */
+/** Numbers stored as differences from the lowest: 2 or 4 bytes each, unless they are far apart. */
 interface Narrowed {
   readonly lowest: number;
   readonly rests: Uint16Array | Uint32Array | Float64Array;
 }
 
-/** Sorted items. Those before `start` have been taken out. */
+/** Sorted items. Those before `start` are removed. */
 interface Run {
   readonly ranks: Narrowed;
   readonly ids: Narrowed;
   start: number;
-  /** The rank and the id of the first item that is left. */
+  /** The rank and id of the first remaining item. */
   rank: number;
   id: number;
 }
 
-/** A number as it is in the heap. */
 export interface RankedItem {
   readonly rank: number;
   readonly id: number;
@@ -49,7 +46,7 @@ export interface RankedItem {
 export class RankHeap {
   #ranks = NO_NUMBERS;
   #ids = NO_NUMBERS;
-  /** How many items the small heap has. */
+  /** The number of items in the small heap. */
   #open = 0;
   /** A heap of runs, by their first items. */
   #runs: Run[] = [];
@@ -71,14 +68,13 @@ export class RankHeap {
     return run === undefined ? this.#ids[0]! : run.id;
   }
 
-  /** Adds an item. */
   push(rank: number, id: number): void {
     if (this.#open === this.#ids.length) this.#makeRoom();
     this.#size++;
     this.#up(this.#open++, rank, id);
   }
 
-  /** Takes the first item out. The heap must not be empty. */
+  /** Removes the first item. The heap must not be empty. */
   pop(): void {
     invariant(this.#size > 0, "Only a heap with something in it is popped");
     this.#size--;
@@ -87,7 +83,6 @@ export class RankHeap {
     else this.#popRun(run);
   }
 
-  /** Takes all items out. */
   clear(): void {
     this.#forgetOpen();
     this.#open = 0;
@@ -95,7 +90,6 @@ export class RankHeap {
     this.#size = 0;
   }
 
-  /** Takes hold of the items as they are now. */
   capture(): RankHeap {
     const copy = new RankHeap();
     if (this.#open > 0) {
@@ -108,7 +102,7 @@ export class RankHeap {
     return copy;
   }
 
-  /** Goes over all items, in no order. The heap must not change meanwhile. */
+  /** Iterates in no particular order. The heap must not change meanwhile. */
   *[Symbol.iterator](): Generator<RankedItem> {
     for (let at = 0; at < this.#open; at++) {
       yield { rank: this.#ranks[at]!, id: this.#ids[at]! };
@@ -153,7 +147,7 @@ export class RankHeap {
     invariant(size === this.#size, "A heap counts its messages");
   }
 
-  /** The run that has the first item, `undefined` where the small heap has it. */
+  /** The run that has the first item; `undefined` if the small heap has it. */
   get #firstRun(): Run | undefined {
     const run = this.#runs[0];
     if (run === undefined || this.#open === 0) return run;
@@ -197,7 +191,7 @@ export class RankHeap {
     this.#open = 0;
   }
 
-  /** Whether the small heap has its items in order, as it mostly does where all wait equally long. */
+  /** Whether the small heap is already sorted, which is usual when all delays are equal. */
   get #isSorted(): boolean {
     for (let at = 1; at < this.#open; at++) {
       const before = at - 1;
@@ -208,7 +202,7 @@ export class RankHeap {
     return true;
   }
 
-  /** Takes all items out of the small heap, in order. */
+  /** Removes and returns all items of the small heap, in order. */
   #takeAll(): [ranks: Float64Array, ids: Float64Array] {
     const ranks = new Float64Array(this.#open);
     const ids = new Float64Array(this.#open);
@@ -283,7 +277,7 @@ export class RankHeap {
     runs[at] = run;
   }
 
-  /** Puts a run into the place of the first one. */
+  /** Replaces the first run, and sifts it down. */
   #runDown(run: Run): void {
     const runs = this.#runs;
     let at = 0;

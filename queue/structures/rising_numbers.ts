@@ -1,21 +1,21 @@
 /**
- * Numbers that only rise, in little memory: filled in one by one, then packed.
+ * Compact storage for increasing numbers, which are set one by one and then packed.
  *
- * Each is stored as its distance from the first. That takes 4 bytes. Packed, it takes 2 bytes where
- * the numbers are close together, and nothing where all steps are the same: messages published one
- * by one, or in batches of one size.
+ * Each is stored as its distance from the first, in 4 bytes. Packed, it takes 2 bytes if the
+ * numbers are close together, and none if all steps are equal, as for messages published singly or
+ * in batches of one size.
  *
  * @module
  */
 
-/** How far the last number may lie from the first. */
+/** The maximum distance between the first and last numbers. */
 const SPAN_MAX = 0xffff_ffff;
 const SPAN_MAX_PACKED = 0xffff;
 
-/** A list of rising numbers. Its owner knows how many there are. */
+/** A list of increasing numbers. The owner tracks its length. */
 export class RisingNumbers {
   readonly #first: number;
-  /** The step from each number to the next, where there are no `#distances`. */
+  /** The constant step, used if there are no `#distances`. */
   readonly #step: number;
   readonly #distances: Uint32Array | Uint16Array | undefined;
 
@@ -29,7 +29,7 @@ export class RisingNumbers {
     this.#distances = distances;
   }
 
-  /** Makes a list with its first number, and room for others. */
+  /** Creates a list with its first number. */
   static startingWith(first: number, capacity: number): RisingNumbers {
     return new RisingNumbers(first, 0, new Uint32Array(capacity));
   }
@@ -38,12 +38,12 @@ export class RisingNumbers {
     return this.#first;
   }
 
-  /** Tells whether a number is near enough to the first to be set. */
+  /** Whether a number is close enough to the first to be stored. */
   reaches(number: number): boolean {
     return number - this.#first <= SPAN_MAX;
   }
 
-  /** Sets a number of a list that is not packed. */
+  /** Sets a number. The list must not be packed. */
   set(place: number, number: number): void {
     this.#distances![place] = number - this.#first;
   }
@@ -53,7 +53,9 @@ export class RisingNumbers {
       (this.#distances === undefined ? place * this.#step : this.#distances[place]!);
   }
 
-  /** Finds the last place from `low` to `high` whose number is at or below another. The one at `low` must be. */
+  /**
+   * The last index in `[low, high]` whose value is at most `number`. The value at `low` must be.
+   */
   findLast(number: number, low: number, high: number): number {
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
@@ -63,7 +65,7 @@ export class RisingNumbers {
     return low;
   }
 
-  /** Makes a smaller copy of the first so many numbers. */
+  /** Returns a packed copy of the first `count` numbers. */
   packed(count: number): RisingNumbers {
     const distances = this.#distances!;
     const step = count > 1 ? distances[1]! : 0;

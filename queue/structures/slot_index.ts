@@ -1,9 +1,9 @@
 /**
- * A hash table from ids, such as the offsets of messages or the hashes of keys, to slots, in two
- * typed arrays: no object and no string for an id.
+ * A hash table from ids, such as message offsets or key hashes, to slots. It uses two typed arrays,
+ * and allocates nothing per id.
  *
- * Open addressing with linear probing, at most half full. Where an id is removed, later ids of the
- * cluster move back, so that no markers are left and the table never needs cleaning.
+ * Open addressing with linear probing, at most half full. Removal shifts later ids of the cluster
+ * back, so there are no tombstones to clean up.
  *
  * @module
  */
@@ -13,13 +13,13 @@ import { NO_NUMBERS, NO_WORDS } from "./nothing.ts";
 
 const EMPTY = -1;
 const CAPACITY_MIN = 16;
-/** 2^32 divided by the golden ratio: ids that are neighbours get places far apart. */
+/** 2^32 divided by the golden ratio, which spreads consecutive ids far apart. */
 const SPREAD = 0x9e37_79b1;
 
-/** What `find` gives for an id that is not there. */
+/** The result of `find` for a missing id. */
 export const NO_SLOT = 0x7fff_ffff;
 
-/** Maps ids (safe integers from 0) to slots (32 bits). */
+/** Maps ids (non-negative safe integers) to 32-bit slots. */
 export class SlotIndex {
   #keys = NO_NUMBERS;
   #slots = NO_WORDS;
@@ -41,14 +41,14 @@ export class SlotIndex {
     }
   }
 
-  /** Adds an id that is not there. */
+  /** Adds an id, which must not be present. */
   add(id: number, slot: number): void {
     if ((this.#size + 1) * 2 > this.#keys.length) this.#grow();
     this.#insert(id, slot);
     this.#size++;
   }
 
-  /** Removes an id that is there. */
+  /** Removes an id, which must be present. */
   remove(id: number): void {
     const keys = this.#keys;
     const slots = this.#slots;
@@ -59,7 +59,7 @@ export class SlotIndex {
       hole = (hole + 1) & mask;
     }
     for (let at = (hole + 1) & mask; keys[at] !== EMPTY; at = (at + 1) & mask) {
-      // An id may fill the hole, unless its home is behind the hole.
+      // An id may fill the hole, unless its home is after the hole.
       const home = this.#home(keys[at]!);
       if (((at - home) & mask) >= ((at - hole) & mask)) {
         keys[hole] = keys[at]!;
@@ -71,7 +71,7 @@ export class SlotIndex {
     this.#size--;
   }
 
-  /** Takes all ids out, and gives the memory back. */
+  /** Removes all ids, and frees the memory. */
   clear(): void {
     this.#keys = NO_NUMBERS;
     this.#slots = NO_WORDS;

@@ -1,10 +1,9 @@
 /**
- * Rising pairs of numbers as bytes, by the steps from each pair to the next: how far the offset
- * goes on, and how far the log index.
+ * Delta encoding for increasing pairs of an offset and a log index.
  *
- * Steps that repeat are written once, with a count in front: count, offset step, index step. Each
- * number takes as few bytes as it can: seven bits a byte, the lowest first; the high bit says that
- * more follow. A million messages that were published one by one take five bytes.
+ * Repeated steps are run-length encoded as: count, offset step, index step. Each number is a
+ * varint: seven bits per byte, lowest first, with the high bit as the continuation flag. A million
+ * messages published one by one take five bytes.
  *
  * @module
  */
@@ -13,19 +12,18 @@ import { invariant } from "./invariant.ts";
 import { NO_BYTES } from "./nothing.ts";
 
 const BYTES_MIN = 64;
-/** The longest that a step gets: three numbers of up to 53 bits. */
+/** The maximum size of a step: three numbers of up to 53 bits. */
 const STEP_BYTES_MAX = 3 * 8;
 
-/** Makes bytes of steps. */
+/** Encodes steps. */
 export class StepWriter {
   #bytes = NO_BYTES;
   #length = 0;
-  /** How often the last step has come. */
+  /** The repeat count of the current step. */
   #count = 0;
   #offsetStep = 0;
   #indexStep = 0;
 
-  /** Adds a step. */
   add(offsetStep: number, indexStep: number): void {
     if (offsetStep !== this.#offsetStep || indexStep !== this.#indexStep) {
       this.#flush();
@@ -35,7 +33,7 @@ export class StepWriter {
     this.#count++;
   }
 
-  /** Gives the bytes. The writer can be used again. */
+  /** Returns the bytes, and resets the writer for reuse. */
   finish(): Uint8Array {
     this.#flush();
     const bytes = this.#bytes.slice(0, this.#length);
@@ -65,22 +63,22 @@ export class StepWriter {
   }
 }
 
-/** Gives the steps back, one by one. */
+/** Decodes steps, one at a time. */
 export class StepReader {
   readonly #bytes: Uint8Array;
   #at = 0;
-  /** How many steps like the last one are still to come. */
+  /** The remaining repeats of the current step. */
   #left = 0;
-  /** Filled by `next`: how far the offset goes on. */
+  /** Set by `next`. */
   offsetStep = 0;
-  /** Filled by `next`: how far the log index goes on. */
+  /** Set by `next`. */
   indexStep = 0;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
   }
 
-  /** Goes to the next step, if there is one. */
+  /** Advances to the next step. Returns `false` at the end. */
   next(): boolean {
     if (this.#left-- > 0) return true;
     if (this.#at === this.#bytes.length) return false;

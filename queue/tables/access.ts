@@ -1,25 +1,25 @@
 /**
- * Who may do what: users, their tokens and their permissions.
+ * Authentication and authorization: users, tokens and permissions.
  *
- * A permission is a verb and the queues that it is about, as in `publish=orders.*`. Without queues it is about all of
- * them. `*` stands for any characters.
+ * A permission is a verb and a queue pattern, as in `publish=orders.*`. Without a pattern, it
+ * covers all queues. `*` matches any characters.
  *
- * | verb      | allows                                                                            |
- * | --------- | --------------------------------------------------------------------------------- |
- * | `publish` | to publish messages, now or by a schedule                                         |
- * | `consume` | to receive messages, to settle them, and to look at them                          |
- * | `manage`  | to make, change, pause, purge, replay and delete queues                           |
- * | `monitor` | to see queues, their numbers and the nodes, and no message                        |
- * | `admin`   | everything, users included; it is about the whole cluster and takes no queues     |
+ * | verb      | allows                                                          |
+ * | --------- | --------------------------------------------------------------- |
+ * | `publish` | publishing messages, directly or by a schedule                  |
+ * | `consume` | receiving, settling and peeking at messages                     |
+ * | `manage`  | creating, updating, pausing, purging, replaying, deleting queues |
+ * | `monitor` | viewing queues, their statistics and the nodes, but no messages |
+ * | `admin`   | everything, including users; cluster-wide, so takes no pattern  |
  *
- * `join=1` is for a new node of a cluster, and about no queue: that many nodes may join with it. Nodes take it from
+ * `join=1` lets that many new nodes join the cluster, and covers no queue. It is accepted from
  * feature level 2 on.
  *
- * Whoever has one of them for a queue sees that the queue is there, and its numbers. Whoever may publish or consume may
- * do so before there is the queue, and makes it.
+ * Any permission on a queue lets a user see the queue and its statistics. Publishing to or
+ * consuming from a missing queue creates it.
  *
- * Answers to requests are for who has asked: a reply queue belongs to the user in its name (`reply_queue.ts`). No
- * permission but `admin` is about those of others, whatever queues it names.
+ * A reply queue belongs to the user in its name (`reply_queue.ts`). Only `admin` covers the reply
+ * queues of other users, whatever pattern a permission has.
  *
  * @module
  */
@@ -37,18 +37,17 @@ import { nameProblem } from "../format/queue_name.ts";
 import { isReplyQueue, isReplyQueueOf } from "../format/reply_queue.ts";
 import { hasFeature } from "../format/feature_level.ts";
 
-/** What users can be allowed. */
 export const VERBS = ["publish", "consume", "manage", "monitor", "admin"] as const;
 export type Verb = (typeof VERBS)[number];
 
-/** Splits a permission. */
+/** Splits a permission into its verb and queue pattern. */
 function parts(permission: string): [verb: string, queues: string | undefined] {
   const at = permission.indexOf("=");
   return at < 0 ? [permission, undefined] : [permission.slice(0, at), permission.slice(at + 1)];
 }
 
 /**
- * Says what is wrong with a permission, `undefined` where nothing is.
+ * Validates a permission. Returns an error message, or `undefined` if it is valid.
  *
  * @example
  * ```ts
@@ -74,16 +73,16 @@ export function permissionProblem(permission: string): string | undefined {
   return nameProblem(`The queue in the permission ${quoted}`, queues);
 }
 
-/** How many nodes may join by a permission; `undefined` if it is about something else. */
+/** The count of a `join` permission; `undefined` for any other permission. */
 function joinsBy(permission: string): number | undefined {
   const [, count] = /^join=(0|[1-9]\d{0,3})$/.exec(permission) ?? [];
   return count === undefined ? undefined : Number(count);
 }
 
 /**
- * Says what is wrong with the name of a user, `undefined` where nothing is.
+ * Validates a user name. Returns an error message, or `undefined` if it is valid.
  *
- * Names are shown in logs and tables, and written in shells.
+ * Names appear in logs, tables and shell commands.
  */
 export function userNameProblem(name: string): string | undefined {
   // Some letters are invisible.
@@ -95,7 +94,10 @@ export function userNameProblem(name: string): string | undefined {
     "dots, dashes, underscores and @, and begins with a letter or a digit";
 }
 
-/** Whether a name fits a pattern, in which `*` stands for any characters. Takes linear time for each star at most. */
+/**
+ * Whether a name matches a pattern in which `*` matches any characters. Takes at most linear time
+ * per `*`.
+ */
 export function matches(pattern: string, name: string): boolean {
   const [first, ...rest] = pattern.split("*") as [string, ...string[]];
   const last = rest.pop();
@@ -112,26 +114,26 @@ export function matches(pattern: string, name: string): boolean {
 }
 
 /**
- * The users of a cluster. Shard 0 changes them, and every other shard has a copy, so that its leader can decide by its
- * own log.
+ * The users of a cluster. Shard 0 changes them, and every other shard has a copy, so that its
+ * leader can authorize requests from its own log.
  *
- * Each change has a revision. By these, the keeper knows what a copy lacks.
+ * Each change has a revision, from which the keeper determines what a copy lacks.
  */
 export class AccessTable {
   readonly #users = new Map<string, StoredUser>();
   /** By user: the revision of the last change. */
   readonly #changedAt = new Map<string, number>();
   #revision = 0;
-  /** The revision of the last removal: older copies have users that are gone. */
+  /** The revision of the last removal. Older copies contain deleted users. */
   #removedAt = 0;
   /** By hash. */
   readonly #tokens = new Map<string, { readonly user: string; readonly endsAtMs: number }>();
   /** By access key id: the tokens that are keys for the SQS API. Copies have none. */
   readonly #keys = new Map<string, { readonly hash: string; readonly secret: string }>();
-  /** By user, verb and queue: what was asked before. */
+  /** Caches the results of `allows`, by verb, user and queue. */
   readonly #answers = new Map<string, boolean>();
 
-  /** Whether there are no users: then everybody may do everything. */
+  /** Whether there are no users, in which case everything is allowed without authentication. */
   get isOpen(): boolean {
     return this.#users.size === 0;
   }
@@ -140,7 +142,7 @@ export class AccessTable {
     return this.#users.size;
   }
 
-  /** Counts the changes. A copy has the revision that it was made of. */
+  /** Incremented by each change. A copy has the revision that it was last updated to. */
   get revision(): number {
     return this.#revision;
   }
@@ -154,37 +156,42 @@ export class AccessTable {
     return this.listWithSecrets().map(withoutSecrets);
   }
 
-  /** The same, for what is stored elsewhere and shown to nobody. */
+  /** Like `list`, with secrets. For storage only, never for display. */
   listWithSecrets(): StoredUser[] {
     return [...this.#users.values()].sort((a, b) => a.name < b.name ? -1 : 1);
   }
 
-  /** What a copy lacks that has the users of a revision. */
+  /** The changes that a copy at this revision lacks. */
   changesSince(revision: number): UserChanges {
     const since = revision < this.#removedAt ? 0 : revision;
     const users = this.list().filter(({ name }) => this.#changedAt.get(name)! > since);
     return { since, revision: this.#revision, users };
   }
 
-  /** Whether somebody has the token with this hash, or had it until its end. */
+  /** Whether any user has the token with this hash, even if it has expired. */
   hasToken(tokenHash: string): boolean {
     return this.#tokens.has(tokenHash);
   }
 
-  /** Who has the token with this hash; `undefined` if nobody, or not any more at this date. */
+  /**
+   * The owner of the token with this hash; `undefined` if it is unknown, or expired at this date.
+   */
   login(tokenHash: string, dateMs: number): string | undefined {
     const token = this.#tokens.get(tokenHash);
     return token === undefined || token.endsAtMs <= dateMs ? undefined : token.user;
   }
 
-  /** Who has a key for the SQS API, and its secret; `undefined` where {@linkcode login} would refuse it. */
+  /**
+   * The owner and secret of a key for the SQS API; `undefined` if {@linkcode login} would reject
+   * it.
+   */
   findKey(accessKeyId: string, dateMs: number): AccessKey | undefined {
     const key = this.#keys.get(accessKeyId);
     const user = key && this.login(key.hash, dateMs);
     return user === undefined ? undefined : { user, secret: key!.secret };
   }
 
-  /** Whether a user may do something with a queue. */
+  /** Whether a user has a permission on a queue. */
   allows(user: string, verb: Verb, queue: string): boolean {
     const question = `${verb} ${user} ${queue}`;
     const known = this.#answers.get(question);
@@ -199,24 +206,30 @@ export class AccessTable {
     return answer;
   }
 
-  /** Whoever may publish to some queue may ask for answers, and has a queue for them. */
+  /**
+   * A user who may publish to any queue may also send requests, and so may use their own reply
+   * queues.
+   */
   #mayUseReplies(user: string, verb: Verb, queue: string): boolean {
     if (this.allowsSome(user, "admin")) return true;
     return (verb === "consume" || verb === "manage") && isReplyQueueOf(user, queue) &&
       this.allowsSome(user, "publish");
   }
 
-  /** Whether a user may do something with some queue, or is allowed something that is not about queues. */
+  /** Whether a user has a permission on at least one queue, or a cluster-wide one. */
   allowsSome(user: string, verb: Verb): boolean {
     return this.#permissions(user).some(([allowed]) => allowed === "admin" || allowed === verb);
   }
 
-  /** How many new nodes a user may still let in; `undefined` for whoever never could. Admins are not counted. */
+  /**
+   * How many more nodes a user may add; `undefined` without a `join` permission. Admins are not
+   * limited.
+   */
   joinsLeft(user: string): number | undefined {
     return this.#users.get(user)?.allow.map(joinsBy).find((count) => count !== undefined);
   }
 
-  /** A user has let a new node in. */
+  /** Decrements a user's `join` permission. */
   countJoin(name: string): void {
     const user = this.#users.get(name)!;
     const left = `join=${this.joinsLeft(name)! - 1}`;
@@ -224,12 +237,12 @@ export class AccessTable {
     this.put({ ...user, allow: [...others, left].sort() });
   }
 
-  /** Whether a user may know that a queue is there, and see its numbers. */
+  /** Whether a user may see a queue and its statistics. */
   sees(user: string, queue: string): boolean {
     return VERBS.some((verb) => this.allows(user, verb, queue));
   }
 
-  /** Adds a user, or takes the place of the one with that name. */
+  /** Adds or replaces a user. */
   put(user: StoredUser): void {
     this.#forget(user.name);
     this.#add(user, ++this.#revision);
@@ -240,9 +253,9 @@ export class AccessTable {
     this.#removedAt = ++this.#revision;
   }
 
-  /** Brings a copy up to date. */
+  /** Applies changes to a copy. */
   update({ since, revision, users }: UserChanges): void {
-    // Before any is added: a token may have moved from one user to another.
+    // Remove first, because a token may have moved from one user to another.
     for (const name of since === 0 ? [...this.#users.keys()] : users.map(({ name }) => name)) {
       this.#forget(name);
     }
@@ -250,7 +263,7 @@ export class AccessTable {
     this.#revision = revision;
   }
 
-  /** By what the revisions go on; `undefined` where there never was a user. */
+  /** The revision counters; `undefined` if there never was a user. */
   get numbers(): AccessNumbers | undefined {
     if (this.#revision === 0) return undefined;
     return { revision: this.#revision, removedAt: this.#removedAt };
@@ -315,23 +328,22 @@ export class AccessTable {
 
 /** A key for the SQS API. */
 export interface AccessKey {
-  /** Who has it. */
   readonly user: string;
-  /** The token, by which signatures are checked. */
+  /** The token, used to verify signatures. */
   readonly secret: string;
 }
 
-/** How many answers are remembered, for queues and users that are asked about again and again. */
+/** The size limit of the permission cache. */
 const ANSWERS_MAX = 10_000;
 
-/** Until when somebody can log in who may change users: `Infinity` is for good, `-Infinity` is nobody. */
+/** When the last admin token expires: `Infinity` for never, `-Infinity` if there is none. */
 export function adminsEndAtMs(users: readonly UserRecord[]): number {
   const ends = users.filter(({ allow }) => allow.includes("admin"))
     .flatMap(({ tokens }) => tokens.map(({ endsAtMs = Infinity }) => endsAtMs));
   return Math.max(-Infinity, ...ends);
 }
 
-/** Whether a user who was changed may do less now, or cannot log in with some token any more. */
+/** Whether a change removes a permission or token from a user, or shortens a token's validity. */
 export function hasLost(before: UserRecord, after: UserRecord | undefined): boolean {
   if (after === undefined) return true;
   return before.allow.some((permission) => !after.allow.includes(permission)) ||
@@ -341,7 +353,7 @@ export function hasLost(before: UserRecord, after: UserRecord | undefined): bool
     });
 }
 
-/** Says what is wrong with a user at a feature level, `undefined` where nothing is. */
+/** Validates a user at a feature level. Returns an error message, or `undefined` if it is valid. */
 export function userProblem(
   { name, allow, tokens }: UserRecord,
   level: number,

@@ -1,10 +1,8 @@
 /**
- * Which partition to look at next, as time brings something to it: leases end, messages are due or
- * expire.
+ * Tracks which partition has the next deadline: a lease expires, or a message is due or expires.
  *
- * Each partition that waits for something has one time here: when to look at it. That time is never
- * too late, but it may be early, as acks do not move it: then looking does. So an ack never touches
- * the heap.
+ * Each partition with a deadline has one check time here. That time is never late, but may be
+ * early: acks do not update it, the next check does. An ack therefore never touches the heap.
  *
  * @module
  */
@@ -12,21 +10,20 @@
 import { DeadlineHeap } from "../structures/deadline_heap.ts";
 import { invariant } from "../structures/invariant.ts";
 
-/** What the watch needs of a partition. */
 export interface Watched {
   readonly identity: { readonly id: number };
-  /** When time brings something to it, `undefined` for never. */
+  /** Its next deadline, if any. */
   readonly firstDeadlineMs: number | undefined;
-  /** When the watch looks at it, `Infinity` for never. Only the watch changes it. */
+  /** When the watch checks it; `Infinity` for never. Only the watch changes it. */
   watchedMs: number;
 }
 
-/** The partitions that wait for something, by when to look at them. */
+/** The partitions with a deadline, ordered by check time. */
 export class DeadlineWatch<T extends Watched> {
   readonly #heap = new DeadlineHeap();
   readonly #watched = new Map<number, T>();
 
-  /** Sees to it that a partition is looked at in time. Costs little where it is watched already. */
+  /** Ensures that a partition is checked in time. Cheap if it is already watched. */
   watch(partition: T): void {
     const { firstDeadlineMs, watchedMs } = partition;
     if (firstDeadlineMs === undefined || firstDeadlineMs >= watchedMs) return;
@@ -40,7 +37,7 @@ export class DeadlineWatch<T extends Watched> {
     this.#heap.delete(partition.identity.id);
   }
 
-  /** When time brings something to any partition, `undefined` for never. */
+  /** The next deadline of any partition. */
   firstDeadlineMs(): number | undefined {
     for (;;) {
       const partition = this.#first();
@@ -50,14 +47,14 @@ export class DeadlineWatch<T extends Watched> {
     }
   }
 
-  /** Finds a partition that time has brought something to. It is the first until that is done. */
+  /** A partition whose deadline has passed. It stays first until that deadline is processed. */
   due(nowMs: number): T | undefined {
-    // Mostly nothing is due. No partition has to be looked at for that, as no time here is too late.
+    // Fast path: no check time is late, so if none has passed, nothing is due.
     if ((this.#heap.firstDeadlineMs ?? Infinity) > nowMs) return undefined;
     return (this.firstDeadlineMs() ?? Infinity) > nowMs ? undefined : this.#first();
   }
 
-  /** Checks that each partition is watched if it waits for something. */
+  /** Checks that each partition with a deadline is watched. */
   checkInvariants(partitions: Iterable<T>): void {
     this.#heap.checkInvariants();
     invariant(this.#heap.size === this.#watched.size, "What is watched has a time");

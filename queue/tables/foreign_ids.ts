@@ -1,25 +1,29 @@
 /**
- * Ids of sessions and numbers of schedules are places in the log of their shard. So two shards give the same
- * ones. When a partition moves, those that it uses go along, and have to be told from those of the new shard.
+ * Session ids and schedule numbers are log indexes, so different shards assign the same ones. When
+ * a partition moves, its ids move with it, and must be distinguishable from those of the new shard.
  *
- * There, the upper digits of an id say which shard has given it. Back in its own shard it is what it was.
+ * In a foreign shard, the high bits of an id encode the shard that assigned it. Back in its home
+ * shard, it has its original value.
  *
  * @module
  */
 
-/** Above all places in a log, and low enough for the number of a shard beside it: see `limits_test.ts`. */
+/** Above all log indexes, and low enough to leave bits for a shard number: see `limits_test.ts`. */
 const HOME = 2 ** 43;
 
-/** The most shards whose ids can be told from each other. Half of what there is room for: the others are restored. */
+/**
+ * The maximum number of shards whose ids can be distinguished. Uses half of the range; the other
+ * half is for restored ids.
+ */
 export const HOMES_MAX = 510;
 
-/** Stands for the shards of a cluster of which a backup was made. */
+/** The pseudo-shard that represents the shards of a backed-up cluster. */
 export const BACKUP_HOME = HOMES_MAX;
 
-/** So many sessions or schedules of a partition can be restored. */
+/** The maximum number of sessions or schedules that can be restored per partition. */
 const RESTORED_MAX = 2 ** 17;
 
-/** What an id that a shard knows, `from`, is in another one. */
+/** Translates an id from shard `from` to shard `shard`. */
 export function idIn(shard: number, id: number, from: number): number {
   const home = id < HOME ? from : Math.floor(id / HOME) - 1;
   const own = id % HOME;
@@ -27,16 +31,16 @@ export function idIn(shard: number, id: number, from: number): number {
 }
 
 /**
- * The id of a session, or the number of a schedule, that comes back from a backup. Partitions have new ids then, which are
- * never used again, so nothing else has had it.
+ * The id of a session, or the number of a schedule, that is restored from a backup. It is unique
+ * because restored partitions get new ids, which are never reused.
  *
- * @param place From 0, among those of the partition.
+ * @param place The index among those of the partition, from 0.
  */
 export function restoredId(partitionId: number, place: number): number {
   return (BACKUP_HOME + 2) * HOME + partitionId * RESTORED_MAX + place % RESTORED_MAX;
 }
 
-/** Whether a shard knows an id from another one. */
+/** Whether an id was assigned by another shard. */
 export function isForeign(id: number): boolean {
   return id >= HOME;
 }

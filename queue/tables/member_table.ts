@@ -1,15 +1,17 @@
 /**
- * The nodes of the cluster. Shard 0 knows them.
+ * The cluster's member list, stored in shard 0.
  *
- * 1. `beginMembers` writes down who is there, once all nodes understand such a list.
- * 2. `addNode` gives a new node its number, `removeNode` lets a node go. Each makes a new revision.
- * 3. The leader of each shard brings the replicas of its shard in line with the list, and tells that by
- *    `followMembers`. When all shards have followed, the change is over: the node is a member, or gone.
+ * 1. `beginMembers` records the initial list, once all nodes support it.
+ * 2. `addNode` assigns an id to a new node, and `removeNode` starts removing one. Each increments
+ *    the revision.
+ * 3. The leader of each shard reconciles its replicas with the list, and reports that with
+ *    `followMembers`. When all shards have, the change is complete: the node is a member, or
+ *    removed.
  *
  * From feature level 3 on, a shard may follow a revision while joining nodes are still `missing` from it. Only those
  * nodes stay `joining`, so a failed join does not block later changes.
  *
- * Every command may come twice.
+ * Every command is idempotent.
  *
  * @module
  */
@@ -25,7 +27,6 @@ export type MemberCommand = CommandOf<
   "beginMembers" | "addNode" | "removeNode" | "moveNode" | "drainNode" | "followMembers"
 >;
 
-/** The nodes of the cluster, in shard 0. */
 export class MemberTable {
   #list: MemberList | undefined;
 
@@ -34,7 +35,9 @@ export class MemberTable {
     return this.#list;
   }
 
-  /** Carries out a command. `shardCount` is how many shards there are by now, 0 for as many as in the beginning. */
+  /**
+   * Applies a command. `shardCount` is the current shard count, or 0 if no shard was ever added.
+   */
   change(command: MemberCommand, shardCount: number): Reply {
     if (command.kind === "beginMembers") return this.#begin(command);
     const list = this.#list;
@@ -52,14 +55,13 @@ export class MemberTable {
     } else {
       const { isDrained = false, ...rest } = node;
       if (isDrained === command.isDrained) return OK;
-      // Leaders have to move.
+      // Increment the revision, because leadership must move.
       const next = { ...list, revision: list.revision + 1 };
       this.#set(next, command.isDrained ? { ...rest, isDrained: true } : rest);
     }
     return OK;
   }
 
-  /** Takes over the list of a snapshot. */
   restore(list: MemberList): void {
     this.#list = list;
   }
@@ -88,7 +90,9 @@ export class MemberTable {
     return OK;
   }
 
-  /** Gives a new node its number. One that asks again is known by its directory. */
+  /**
+   * Assigns an id to a new node. A retry is recognized by the incarnation of its data directory.
+   */
   #add(list: MemberList, { peerAddress, incarnation }: CommandOf<"addNode">): Reply {
     const known = list.nodes.find((node) => node.incarnation === incarnation);
     if (known !== undefined) {
@@ -113,7 +117,7 @@ export class MemberTable {
     return { kind: "nodeAdded", node };
   }
 
-  /** Begins to let a node go. One that is not there has gone. */
+  /** Starts removing a node. Succeeds if it is already removed. */
   #remove(list: MemberList, node: ListedNode | undefined): Reply {
     if (node === undefined || node.change === "leaving") return OK;
     if (list.nodes.every(({ id, change }) => id === node.id || change === "leaving")) {
@@ -126,8 +130,9 @@ export class MemberTable {
   }
 
   /**
-   * Notes how far a shard has come, and ends the changes that all shards have followed. A leader that says less than is
-   * known goes by an old list. It must not: a node to which it would give a vote may be gone.
+   * Records a shard's progress, and completes the changes that all shards have applied. A leader
+   * that reports an older revision than the recorded one is using a stale list. It is rejected,
+   * because it might make a removed node a voter.
    */
   #follow(
     list: MemberList,

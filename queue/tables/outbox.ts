@@ -1,10 +1,10 @@
 /**
- * Messages on their way from this shard to queues that may be in others: dead letters, messages that were
- * published together with an ack, copies for queues that are fed, and acked messages that go back to their partition.
+ * Messages in transit from this shard to queues in any shard: dead letters, messages published with
+ * an ack, fan-out copies, and replayed messages.
  *
- * A transfer says where the message is in the log of this shard, and where it goes. It holds no body, so the
- * entry stays in the log. A keeper beside the leader (`broker/keepers/outbox_keeper.ts`) brings transfers to the
- * shard of their target, in the order of their ids, and has them removed here when they have arrived:
+ * A transfer has a message's location in this shard's log, and its target. It has no body, so the
+ * entry stays in the log. A keeper on the leader (`broker/keepers/outbox_keeper.ts`) sends
+ * transfers to their target shard in id order, and removes them here once they are stored:
  *
  * ```text
  *   this shard                            shard of the target
@@ -13,10 +13,10 @@
  *   (removed) ◀── transferDone {7, 8} ◀───── "taken up to 8"
  * ```
  *
- * The target remembers, for each partition, the highest id that it has taken from each shard
- * (`transfer_marks.ts`). Messages up to that mark are not stored again. So every step may happen twice,
- * under different leaders. For that, the target of a transfer changes only after that target has rejected it for
- * good, because its key has moved (`reroute`).
+ * The target records the highest id that each partition has stored from each shard
+ * (`transfer_marks.ts`), and ignores messages up to that mark. Every step can therefore be
+ * repeated, even under different leaders. This requires that a transfer's target changes only after
+ * that target has permanently rejected it because its key has moved (`reroute`).
  *
  * @module
  */
@@ -27,14 +27,14 @@ import type { Death, Transfer, TransferTarget } from "../format/transfer.ts";
 /** The transfers to one partition. */
 export interface TransferLane {
   readonly target: TransferTarget;
-  /** In the order of their ids. */
+  /** Sorted by id. */
   readonly transfers: ReadonlyMap<number, Transfer>;
 }
 
 /**
  * The transfers of one shard.
  *
- * @example A message dies
+ * @example Dead-letter a message
  * ```ts
  * import { assertEquals } from "@std/assert";
  *
@@ -49,7 +49,7 @@ export interface TransferLane {
  */
 export class Outbox {
   readonly #capacity: number;
-  /** By id. Ids rise, so the order of insertion is the order of ids. */
+  /** By id. Ids increase, so insertion order is id order. */
   readonly #transfers = new Map<number, Transfer>();
   /** By target, each with its oldest transfer first. */
   readonly #lanes = new Map<string, { target: TransferTarget; transfers: Map<number, Transfer> }>();
@@ -67,31 +67,30 @@ export class Outbox {
     return this.#nextId;
   }
 
-  /** The id of the transfer that came last, 0 before the first. */
+  /** The id of the last transfer; 0 before the first. */
   get newestId(): number {
     return this.#nextId - 1;
   }
 
-  /** The transfers by partition. */
+  /** The transfers, grouped by target partition. */
   get lanes(): IteratorObject<TransferLane> {
     return this.#lanes.values();
   }
 
-  /** How many more transfers it takes. */
+  /** The remaining capacity. */
   get room(): number {
     return this.#capacity - this.#transfers.size;
   }
 
-  /** Finds the transfers to a partition, if there are any. */
+  /** The transfers to a partition, if any. */
   lane(target: TransferTarget): TransferLane | undefined {
     return this.#lanes.get(laneKey(target));
   }
 
   /**
-   * Takes over a message that died, for the dead-letter queue. The caller takes it out
-   * of its partition in the same command; its entry stays in the log for the outbox. Gives `false`
-   * when the outbox is full. Then the message stays where it is, waits for `FULL_RETRY_MS`, and
-   * dies later.
+   * Adds a dead letter. The caller removes the message from its partition in the same command; its
+   * entry stays in the log for the outbox. Returns `false` if the outbox is full. The message then
+   * stays where it is, and is retried after `FULL_RETRY_MS`.
    */
   bury(death: Death, deadLetterQueue: string): boolean {
     if (this.room <= 0) return false;
@@ -118,7 +117,8 @@ export class Outbox {
   }
 
   /**
-   * Takes over a message that was published with an ack, or a dead letter that is redriven. There must be room for it.
+   * Adds a message published with an ack, or a redriven dead letter. The caller must check the
+   * capacity.
    */
   post(
     target: TransferTarget,
@@ -132,9 +132,10 @@ export class Outbox {
   }
 
   /**
-   * How many more messages for a partition it takes that can wait where they are: copies, and dead letters that are
-   * redriven. Half of the outbox is kept free of them, and each partition has a small share of what is left of the other
-   * half. So partitions that take nothing always leave room for others. There will be room when something has arrived.
+   * The remaining capacity for a partition's deferrable messages: fan-out copies and redriven dead
+   * letters. They may use only half of the outbox, and each partition gets a small share of what is
+   * left of that half. Stalled partitions therefore never exhaust the capacity for others.
+   * Completed transfers free capacity.
    */
   roomFor(target: TransferTarget): number {
     const left = this.#capacity / 2 - this.#transfers.size;
@@ -142,7 +143,7 @@ export class Outbox {
     return Math.max(0, Math.ceil(left / LANES_WITH_ROOM - waiting));
   }
 
-  /** Takes over a copy for a queue that is fed. Gives `false` when there is no room. */
+  /** Adds a fan-out copy. Returns `false` if there is no capacity. */
   copy(target: TransferTarget, entryIndex: number, position: number): boolean {
     if (this.roomFor(target) === 0) return false;
     this.#add({ id: this.#nextId++, target, entryIndex, position, as: "copy" });
@@ -150,8 +151,8 @@ export class Outbox {
   }
 
   /**
-   * Takes over an acked message that goes back to its partition. Gives `false` when there is no
-   * room: half of the outbox is kept free of these messages.
+   * Adds a replayed message. Returns `false` if there is no capacity: replays may use only half of
+   * the outbox.
    */
   revive(target: TransferTarget, offset: number, entryIndex: number, position: number): boolean {
     if (this.#transfers.size * 2 >= this.#capacity) return false;
@@ -161,8 +162,8 @@ export class Outbox {
   }
 
   /**
-   * A dead letter has arrived that was a request: now it goes to who has asked. Does nothing if the transfer is gone, as
-   * that was done before.
+   * Forwards a dead-lettered request to the requester, once the dead letter is stored. Idempotent:
+   * does nothing if the transfer no longer exists.
    */
   answer(id: number, target: TransferTarget): void {
     const transfer = this.#transfers.get(id);
@@ -176,9 +177,10 @@ export class Outbox {
   }
 
   /**
-   * Moves transfers to the lane of another partition. They keep their ids, and so their order, unless that partition has
-   * stored a higher id (`takenId`) and would discard them as repeats. Only a keeper of an older version, or a recovery from
-   * a lost majority, causes that. Transfers that are no longer in the lane of `from` are skipped.
+   * Moves transfers to the lane of another partition. They keep their ids, and so their order,
+   * unless that partition has stored a higher id (`takenId`) and would discard them as duplicates.
+   * Only a keeper of an older version, or a recovery from a lost majority, causes that. Transfers
+   * that are no longer in the lane of `from` are skipped.
    */
   reroute(from: TransferTarget, partition: number, ids: readonly number[], takenId: number): void {
     const target = { queue: from.queue, partition };
@@ -201,14 +203,14 @@ export class Outbox {
     this.#lanes.set(laneKey(target), { target, transfers });
   }
 
-  /** Whether a partition with a higher number than the target has no room for more copies. */
+  /** Whether any partition with a higher number than the target has no capacity for copies. */
   isFullAbove({ queue, partition }: TransferTarget): boolean {
     return this.lanes.some(({ target }) =>
       target.queue === queue && target.partition > partition && this.roomFor(target) === 0
     );
   }
 
-  /** Removes a transfer that has arrived, unless that was done before. */
+  /** Removes a completed transfer. Idempotent. */
   done(id: number): void {
     const transfer = this.#transfers.get(id);
     if (transfer === undefined) return;
@@ -219,12 +221,12 @@ export class Outbox {
     if (transfers.size === 0) this.#lanes.delete(key);
   }
 
-  /** Goes over the transfers in the order of their ids. */
+  /** The transfers, sorted by id. */
   values(): IterableIterator<Transfer> {
     return this.#transfers.values();
   }
 
-  /** The oldest entry of the log that a transfer needs, `undefined` where there is none. */
+  /** The oldest log entry that a transfer needs, if any. */
   get firstEntryIndex(): number | undefined {
     let first: number | undefined;
     for (const { entryIndex } of this.#transfers.values()) {
@@ -237,12 +239,11 @@ export class Outbox {
     this.#nextId = nextId;
   }
 
-  /** Adds a transfer of a snapshot. They come in the order of their ids. */
+  /** Restores a transfer from a snapshot. Transfers come sorted by id. */
   restore(transfer: Transfer): void {
     this.#add(transfer);
   }
 
-  /** Checks everything that must hold between two commands. */
   checkInvariants(): void {
     invariant(this.#transfers.size <= this.#capacity, "An outbox holds no more than it may");
     let lastId = 0;
@@ -278,13 +279,13 @@ export class Outbox {
   }
 }
 
-/** So many partitions can hold up messages before the others have half as much room. */
+/** Roughly how many partitions can stall before the others have half their capacity. */
 const LANES_WITH_ROOM = 50;
 
-/** How long a message waits that should die while the outbox is full. */
+/** The retry delay for a message that cannot be dead-lettered because the outbox is full. */
 export const FULL_RETRY_MS = 1_000;
 
-/** Tells one partition that messages go to from the others. */
+/** The map key for a target partition. */
 export function laneKey({ queue, partition }: TransferTarget): string {
   return `${partition}/${queue}`;
 }

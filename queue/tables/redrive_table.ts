@@ -1,5 +1,5 @@
 /**
- * The running redrives of a shard, and the last ones that have ended.
+ * The running redrives of a shard, and the most recently ended ones.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { Redrive } from "../format/redrive.ts";
 export const ENDED_REDRIVES_MAX = 10;
 
 export class RedriveTable {
-  /** By partition, in the order in which they began. */
+  /** By partition, in start order. */
   readonly #redrives = new Map<number, readonly Redrive[]>();
   /** By partition. Has no empty lists, so that an idle shard has nothing to iterate over. */
   readonly #running = new Map<number, readonly Redrive[]>();
@@ -29,12 +29,12 @@ export class RedriveTable {
     return this.list(partitionId).find((redrive) => redrive.id === id);
   }
 
-  /** Lists those of a partition, in the order in which they began. */
+  /** The redrives of a partition, in start order. */
   list(partitionId: number): readonly Redrive[] {
     return this.#redrives.get(partitionId) ?? [];
   }
 
-  /** Adds a redrive, or replaces it. */
+  /** Adds or replaces a redrive. */
   put(redrive: Redrive): void {
     const { partitionId, id } = redrive;
     const all = [...this.list(partitionId)];
@@ -58,7 +58,7 @@ export class RedriveTable {
     this.#running.delete(partitionId);
   }
 
-  /** Lists all, by partition, in the order in which they began. */
+  /** All redrives, by partition, in start order. */
   capture(): Redrive[] {
     return [...this.#redrives].sort(([a], [b]) => a - b).flatMap(([, redrives]) => redrives);
   }

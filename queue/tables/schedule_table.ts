@@ -1,5 +1,5 @@
 /**
- * The schedules of a shard, and which of them is due first.
+ * The schedules of a shard, indexed by due time.
  *
  * @module
  */
@@ -11,23 +11,23 @@ import type { Schedule } from "../format/schedule.ts";
 
 export class ScheduleTable {
   readonly #limits: MachineLimits;
-  /** By number, in the order in which they were made, or came from other shards. */
+  /** By number, in order of creation or arrival. */
   readonly #schedules = new Map<number, Schedule>();
   /** Numbers by partition and id. */
   readonly #numbers = new Map<number, Map<string, number>>();
-  /** The schedules that will be due, by number. */
+  /** The due times, by schedule number. */
   readonly #due = new DeadlineHeap();
 
   constructor(limits: MachineLimits) {
     this.#limits = limits;
   }
 
-  /** When the first schedule is due, `undefined` for never. */
+  /** The earliest due time, if any. */
   get firstDueMs(): number | undefined {
     return this.#due.firstDeadlineMs;
   }
 
-  /** Tells which limit allows no more schedules of a partition, if one is reached. */
+  /** The limit that prevents another schedule for a partition, if any. */
   fullAt(partitionId: number): { readonly what: string; readonly limit: number } | undefined {
     const { schedulesPerPartition, schedulesPerShard } = this.#limits;
     if ((this.#numbers.get(partitionId)?.size ?? 0) >= schedulesPerPartition) {
@@ -39,27 +39,24 @@ export class ScheduleTable {
     return undefined;
   }
 
-  /** Finds a schedule by its id, which people chose. */
+  /** Looks up a schedule by its user-chosen id. */
   find(partitionId: number, id: string): Schedule | undefined {
     const number = this.#numbers.get(partitionId)?.get(id);
     return number === undefined ? undefined : this.#schedules.get(number);
   }
 
-  /** Finds a schedule by its number. */
+  /** Looks up a schedule by its number. */
   get(number: number): Schedule | undefined {
     return this.#schedules.get(number);
   }
 
-  /** Lists the schedules of a partition, in the order in which they were made. */
+  /** The schedules of a partition, in creation order. */
   list(partitionId: number): Schedule[] {
     const numbers = [...this.#numbers.get(partitionId)?.values() ?? []];
     return numbers.map((number) => this.#schedules.get(number)!);
   }
 
-  /**
-   * Goes over the schedules that are due, in the order in which they were made. Costs as much as
-   * there are schedules, if any is due.
-   */
+  /** Yields the due schedules in creation order. Scans all schedules if any is due. */
   *dueBy(nowMs: number): Generator<Schedule, void> {
     if ((this.firstDueMs ?? Infinity) > nowMs) return;
     for (const schedule of this.#schedules.values()) {
@@ -67,7 +64,7 @@ export class ScheduleTable {
     }
   }
 
-  /** Adds a schedule, or replaces it. */
+  /** Adds or replaces a schedule. */
   put(schedule: Schedule): void {
     const { partitionId, id, number } = schedule;
     let numbers = this.#numbers.get(partitionId);
@@ -81,7 +78,10 @@ export class ScheduleTable {
     else this.#due.set(number, dueMs);
   }
 
-  /** The calendar has gone back: schedules may be due earlier than they wait for. */
+  /**
+   * Marks schedules as stale after the wall clock was set back: they may be due before their
+   * `nextMs`.
+   */
   doubt(isMeant: (schedule: Schedule) => boolean = () => true): void {
     for (const schedule of this.capture()) {
       if (!schedule.paused && isMeant(schedule)) this.put({ ...schedule, isStale: true });
@@ -100,12 +100,11 @@ export class ScheduleTable {
     for (const schedule of this.list(partitionId)) this.remove(schedule);
   }
 
-  /** Lists all schedules, in the order in which they came. */
+  /** All schedules, in order of creation or arrival. */
   capture(): Schedule[] {
     return [...this.#schedules.values()];
   }
 
-  /** Checks the schedules and what is due. */
   checkInvariants(lives: (partitionId: number) => boolean): void {
     this.#due.checkInvariants();
     let due = 0;
@@ -125,7 +124,7 @@ export class ScheduleTable {
   }
 }
 
-/** When the keeper has to see to a schedule, `undefined` for never. */
+/** When the keeper must next process a schedule, if ever. */
 function dueMsOf({ paused, nextMs, isStale }: Schedule): number | undefined {
   if (paused) return undefined;
   return isStale ? 0 : nextMs || undefined;
