@@ -1,5 +1,5 @@
 /**
- * The broker: a node of the cluster, made of consensus, queues and storage.
+ * The broker: a cluster node, built from the consensus, queue and storage modules.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The file of a backup: how it begins, and the blocks that it consists of.
+ * The backup file format: a two-line header, followed by blocks.
  *
  * ```text
  * flowmq backup 1 5a3c0f12                the format version, and a CRC-32C of these two lines
@@ -16,10 +16,11 @@
  * 24     the data, packed by Zstandard
  * ```
  *
- * First come the states of all shards, as parts of a snapshot, and then the entries of their logs that these states need.
- * So whoever reads the file knows of every queue before the first message comes. Parts and records are never divided.
+ * The states of all shards come first, as snapshot parts, followed by the log entries that they
+ * reference. A reader therefore knows every queue before the first message. Parts and records never
+ * span blocks.
  *
- * Each checksum goes on from the one before. So no block can be missing, or stand in another place.
+ * The checksums are chained, so a missing or reordered block is detected.
  *
  * @module
  */
@@ -30,7 +31,7 @@ import { encodeUtf8, readU32, writeU32 } from "../../wire/mod.ts";
 /** The version of the layout above. */
 export const backupVersion = 1;
 
-/** What the file says of itself in its second line. Every version of the format has `program`. */
+/** The metadata in the second line. Every version of the format has `program`. */
 export interface BackupHead {
   /** The version of FlowMQ that wrote it. */
   readonly program: string;
@@ -39,9 +40,11 @@ export interface BackupHead {
   /** In milliseconds since the epoch. */
   readonly takenMs: number;
   readonly clusterId: string;
-  /** How many shards there are in it. */
+  /** The number of shards in the backup. */
   readonly shards: number;
-  /** The names and patterns that its queues were chosen by. Without them it has all queues, and the users. */
+  /**
+   * The names and patterns that selected its queues. If absent, it has all queues and the users.
+   */
   readonly queues?: readonly string[];
 }
 
@@ -53,22 +56,22 @@ export const BlockKind = {
   end: 3,
 } as const;
 
-/** What stands before the data of a block. */
+/** The header of a block. */
 export interface BlockHead {
   readonly kind: number;
   readonly shard: number;
   readonly packedBytes: number;
   readonly bytes: number;
-  /** Of the packed data. */
+  /** The checksum of the compressed data. */
   readonly crc: number;
 }
 
 export const blockHeadBytes = 24;
 
-/** Where the checksum of the head itself is. */
+/** The offset of the header's own checksum. */
 const headCrcAt = 20;
 
-/** Makes the two lines that a backup begins with. Gives their checksum, too: the first block goes on from there. */
+/** Encodes the two header lines. Also returns their checksum, which seeds the first block's. */
 export function encodeBackupHead(
   head: BackupHead,
   version: number = backupVersion,
@@ -80,12 +83,12 @@ export function encodeBackupHead(
   return { bytes: encodeUtf8(`${start}${crcText}\n${line}`), crc };
 }
 
-/** The checksum of the first line up to there, and of the second. */
+/** The checksum of the first line's prefix and the second line. */
 export function linesCrc(start: string, secondLine: Uint8Array): number {
   return crc32c(secondLine, crc32c(encodeUtf8(start)));
 }
 
-/** Writes the head of a block. `seed` is the checksum of what is before it. Gives that of the head. */
+/** Encodes a block header, and returns it with its checksum. `seed` is the previous checksum. */
 export function encodeBlockHead(head: BlockHead, seed: number): { bytes: Uint8Array; crc: number } {
   const bytes = new Uint8Array(blockHeadBytes);
   writeU32(bytes, 0, head.kind);
@@ -98,7 +101,7 @@ export function encodeBlockHead(head: BlockHead, seed: number): { bytes: Uint8Ar
   return { bytes, crc };
 }
 
-/** Reads the head of a block, and its checksum; `undefined` if that is wrong. */
+/** Decodes a block header and its checksum; `undefined` if the checksum is wrong. */
 export function decodeBlockHead(
   bytes: Uint8Array,
   seed: number,

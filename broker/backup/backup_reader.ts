@@ -1,8 +1,8 @@
 /**
- * Reads the file of a backup (`backup_format.ts`) from beginning to end, as it comes: from a disk, or through a pipe.
+ * Reads a backup file (`backup_format.ts`) as a stream, from a disk or a pipe.
  *
- * Every byte is checked before anything is made of it, and at the end, that no message is missing. Of the messages only
- * one block is in memory; of the states as much as a node has of them.
+ * Every byte is verified before it is used, and a final check confirms that no message is missing.
+ * Only one block of messages is in memory at a time. The states take as much memory as on a node.
  *
  * @module
  */
@@ -38,25 +38,25 @@ import {
   linesCrc,
 } from "./backup_format.ts";
 
-/** The two lines at the beginning are never longer. */
+/** The maximum size of a header line. */
 const headBytesMax = 1 << 20;
 
-/** A file is no backup, or none that this program can read. */
+/** The file is not a backup, or this version cannot read it. */
 export class BackupFileError extends Error {
   override name = "BackupFileError";
 }
 
-/** A message on its way to another queue. */
+/** A message in transit to another queue. */
 export interface BackupTransfer {
-  /** The shard that it comes from, which has its entry. */
+  /** The source shard, whose log has the message. */
   readonly shard: number;
   readonly transfer: Transfer;
 }
 
-/** Some entries of the log of a shard. */
+/** A run of log entries from one shard. */
 export interface BackupEntries {
   readonly shard: number;
-  /** In the order of their indexes, which have gaps. They are good for as long as somebody has them. */
+  /** In index order, with gaps. They stay valid after the next block is read. */
   readonly entries: readonly RecordEntry[];
 }
 
@@ -86,7 +86,7 @@ export class BackupReader {
   /** The state of each shard at the moment of the backup. */
   readonly machines: readonly ShardMachine[];
   readonly #blocks: BlockReader;
-  /** The first block behind the states. */
+  /** The first block after the states. */
   readonly #first: Block;
   readonly #states: readonly StateReader[];
 
@@ -107,8 +107,9 @@ export class BackupReader {
    * Reads the states of all shards.
    *
    * @param source The bytes of the file, in pieces of any size.
-   * @param name What errors call the file.
-   * @throws {BackupFileError} If it is no backup, damaged, cut off, or of a later version.
+   * @param name The file's name in error messages.
+   * @throws {BackupFileError} If the file is not a backup, corrupt, truncated, or from a later
+   *   version.
    */
   static async open(
     source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
@@ -129,8 +130,8 @@ export class BackupReader {
   }
 
   /**
-   * Lists the messages that had left a queue and were not in another one yet. A transfer may be in the outbox of its shard
-   * although its target has taken it: that is left out here.
+   * Lists the messages that were in transit between queues. Transfers that their target had already
+   * stored are omitted, even if they are still in the outbox.
    */
   *transfers(): Generator<BackupTransfer> {
     const catalog = this.machines[0]?.catalog;
@@ -146,10 +147,10 @@ export class BackupReader {
   }
 
   /**
-   * Reads the entries that the states need, shard by shard. It can be done once. The backup is whole when this has come to
-   * its end.
+   * Reads the entries that the states reference, shard by shard. Can be called once. The backup is
+   * fully verified when the iteration ends.
    *
-   * @throws {BackupFileError} If it is damaged or cut off.
+   * @throws {BackupFileError} If the file is corrupt or truncated.
    */
   async *entries(): AsyncGenerator<BackupEntries, void> {
     const counts = this.#states.map(() => 0);
@@ -170,9 +171,8 @@ export class BackupReader {
   }
 }
 
-/** Makes the machine of one shard, and notes which entries it needs. */
+/** Rebuilds the state machine of one shard, and collects the entries that it references. */
 class StateReader {
-  /** The entries that it needs. */
   readonly needed: IndexSet = new IndexSet();
   /** By partition and source shard: the newest transfer that has arrived. */
   readonly taken = new Map<string, number>();
@@ -204,14 +204,14 @@ class StateReader {
   }
 }
 
-/** Takes a file apart into its head and its blocks, and checks them. */
+/** Splits a file into its header and blocks, and verifies them. */
 class BlockReader {
   readonly #source: AsyncIterator<Uint8Array> | Iterator<Uint8Array>;
   readonly #name: string;
-  /** What has come and was not taken yet, and how long it is. */
+  /** The buffered input, and its length. */
   #pieces: Uint8Array[] = [];
   #bytes = 0;
-  /** What the next checksum goes on from. */
+  /** The seed of the next checksum. */
   #crc = 0;
 
   constructor(source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, name: string) {
@@ -243,7 +243,6 @@ class BlockReader {
     return head;
   }
 
-  /** Reads the next block. */
   async next(): Promise<Block> {
     const head = decodeBlockHead(await this.#take(blockHeadBytes), this.#crc);
     if (head === undefined) throw this.damaged("wrong checksum");
@@ -255,12 +254,12 @@ class BlockReader {
     return { kind: head.kind, shard: head.shard, bytes };
   }
 
-  /** Checks that nothing is behind the end. */
+  /** Checks that no data follows the end block. */
   async finish(): Promise<void> {
     if (this.#bytes > 0 || await this.#fill()) throw this.damaged("there is more behind its end");
   }
 
-  /** Makes something of checked bytes. If that fails all the same, the file says so. */
+  /** Decodes verified bytes, and reports a failure as a corrupt file. */
   check<T>(work: () => T): T {
     try {
       return work();
@@ -279,7 +278,7 @@ class BlockReader {
     );
   }
 
-  /** Takes the next bytes up to the end of a line, with that. */
+  /** Reads one line, including its line break. */
   async #line(): Promise<Uint8Array> {
     for (let looked = 0;;) {
       let before = 0;
@@ -289,12 +288,12 @@ class BlockReader {
         before += piece.length;
       }
       looked = before;
-      // Something else may have no lines at all.
+      // A file of another type may have no line breaks at all.
       if (this.#bytes > headBytesMax || !await this.#fill()) return await this.#take(this.#bytes);
     }
   }
 
-  /** Takes the next bytes. */
+  /** Reads exactly `count` bytes. */
   async #take(count: number): Promise<Uint8Array> {
     while (this.#bytes < count) {
       if (await this.#fill()) continue;

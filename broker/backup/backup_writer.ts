@@ -1,5 +1,5 @@
 /**
- * Writes the file of a backup (`backup_format.ts`), piece by piece.
+ * Writes a backup file (`backup_format.ts`) as a stream.
  *
  * @module
  */
@@ -9,20 +9,20 @@ import { crc32c } from "../../storage/mod.ts";
 import { concatBytes, emptyBytes } from "../../wire/mod.ts";
 import { type BackupHead, BlockKind, encodeBackupHead, encodeBlockHead } from "./backup_format.ts";
 
-/** A block has about so much in it, unless a single part or record is longer. */
+/** The target block size. A single part or record may exceed it. */
 const BLOCK_BYTES = 1 << 20;
 
-/** Takes the next bytes of the file. */
+/** Receives the next bytes of the file. */
 export type ByteSink = (bytes: Uint8Array) => Promise<void>;
 
-/** Writes one backup: the head, the states of all shards, their entries, the end. */
+/** Writes one backup: the header, the states of all shards, their entries, and the end block. */
 export class BackupWriter {
   readonly #sink: ByteSink;
-  /** What the next checksum goes on from. */
+  /** The seed of the next checksum. */
   #crc: number;
   #kind: number = BlockKind.state;
   #shard = 0;
-  /** What comes into the next block. */
+  /** The contents of the next block. */
   #pieces: Uint8Array[] = [];
   #bytes = 0;
 
@@ -38,15 +38,15 @@ export class BackupWriter {
   }
 
   /**
-   * Adds encoded parts of the state of a shard, or records of its log, in their order.
+   * Adds a shard's encoded state parts or log records, in order.
    *
-   * @param isCut The last of them goes on in the next bytes.
+   * @param isCut Whether the last one continues in the next call.
    */
   add(kind: "state" | "entries", shard: number, bytes: Uint8Array, isCut = false): Promise<void> {
     return this.#add(BlockKind[kind], shard, bytes, isCut);
   }
 
-  /** Writes the end. A file without it is not whole. */
+  /** Writes the end block. A file without it is incomplete. */
   async finish(): Promise<void> {
     await this.#flush();
     await this.#write(BlockKind.end, 0, emptyBytes);

@@ -1,5 +1,5 @@
 /**
- * Leaves out of the state of a shard what has to do with other queues than some, and all users.
+ * Filters a shard's state down to selected queues, and removes the users.
  *
  * @module
  */
@@ -13,13 +13,14 @@ import {
   type SnapshotPart,
 } from "../../queue/mod.ts";
 
-/** Whether somebody wants a queue. */
+/** Whether a queue is selected. */
 export type QueueChoice = (queue: string) => boolean;
 
 /**
- * Chooses queues by names and patterns, in which `*` stands for any characters. A queue's `.dead` queue is chosen with it.
+ * Selects queues by names and patterns, in which `*` matches any characters. A queue's `.dead`
+ * queue is selected with it.
  *
- * @param queues Where given, the dead-letter queues in their settings are chosen, too.
+ * @param queues If given, the dead-letter queues in their settings are selected too.
  */
 export function choiceOf(
   patterns: readonly string[],
@@ -52,8 +53,9 @@ export function partitionsOf(machine: ShardMachine, isChosen: QueueChoice): Set<
 }
 
 /**
- * Finds a chosen queue that is being activated after a restore, or changing over to another shard: it is whole in none of the two. Until then it is whole
- * where it comes from, however long its messages take.
+ * Finds a selected queue that is being activated after a restore, or is in the final step of a
+ * move, when neither shard has all of it. Before that step, the source shard has all of it, however
+ * long the copying takes.
  */
 export function changingOver(
   machine: ShardMachine,
@@ -75,9 +77,9 @@ export function changingOver(
 }
 
 /**
- * Passes on the parts that have to do with chosen queues. A machine can be made of these as of all.
+ * Yields the parts that belong to selected queues. The result is still a valid state.
  *
- * @param partitionIds Those of the chosen queues.
+ * @param partitionIds The partitions of the selected queues.
  */
 export function* chosenParts(
   parts: Iterable<SnapshotPart>,
@@ -85,7 +87,7 @@ export function* chosenParts(
   partitionIds: ReadonlySet<number>,
 ): Generator<SnapshotPart> {
   let count = 0;
-  /** Whether the parts that come now belong to a partition that was chosen. */
+  /** Whether the current parts belong to a selected partition. */
   let isWanted = false;
   for (const part of parts) {
     if (part.kind === "partition") isWanted = partitionIds.has(part.id);
@@ -98,7 +100,7 @@ export function* chosenParts(
   }
 }
 
-/** What is left of a part; `undefined` for nothing. */
+/** The selected portion of a part; `undefined` if there is none. */
 function chosenOf(
   part: Exclude<SnapshotPart, { kind: "end" }>,
   isChosen: QueueChoice,
@@ -113,7 +115,7 @@ function chosenOf(
     }
     case "users":
     case "moved":
-    // What moves is still whole where it comes from.
+    // A moving partition is still complete in its source shard.
     case "departure":
     case "arrival":
     case "carried":

@@ -1,13 +1,14 @@
 /**
- * What a shard does for backups.
+ * A shard's part in taking a backup.
  *
- * All shards have to be caught at moments that fit together: a message that has left one of them must not be missing in
- * the other, nor be in both. So for a few milliseconds the leaders **put off** what other shards ask of them. Once all of
- * them do, each writes a mark into its log, and goes on. What came before a mark then follows only from what came before
- * the marks of the others. Publishers and consumers are not held up.
+ * The shards must be captured as a consistent cut: a message in transit between two of them must be
+ * neither lost nor duplicated. For a few milliseconds, the leaders therefore **defer** commands
+ * from other shards. Once all of them do, each writes a mark into its log and resumes. Everything
+ * before a mark then depends only on entries before the other marks. Publishers and consumers are
+ * not delayed.
  *
- * A replica that was asked to **captures** its state when it applies the mark, and keeps it, with the log that it needs,
- * until the backup has been read, or its client has gone.
+ * On request, a replica **captures** its state when it applies the mark. It keeps the capture, and
+ * the log that it references, until the backup has been read or its client disconnects.
  *
  * @module
  */
@@ -20,29 +21,29 @@ import type { RunningShard } from "../common/running_shard.ts";
 import type { QueueChoice } from "./chosen_queues.ts";
 import { type CapturedKind, type CapturePiece, StateCapture } from "./state_capture.ts";
 
-/** A leader goes on after this time if nobody says so, in milliseconds. */
+/** A leader resumes after this time even if it is not released. */
 const HOLD_MS_MAX = 2_000;
 
-/** How long a replica waits for a mark, in milliseconds. */
+/** How long a replica waits for a mark. */
 const MARK_MS_MAX = 10_000;
 
-/** How often it is looked whether anybody still reads, in milliseconds. */
+/** How often abandoned captures are checked for. */
 const CHECK_MS = 1_000;
 
-/** The most captures of a shard that are awaited or kept: each one keeps the log. */
+/** The maximum number of pending or open captures per shard. Each one pins the log. */
 const CAPTURES_MAX = 4;
 
-/** A leader that puts off what other shards ask for. */
+/** The state of a leader that is deferring commands from other shards. */
 interface Hold {
   readonly mark: number;
   readonly term: number;
   readonly timer: TimerId;
 }
 
-/** Told that the state was captured, or why not. */
+/** Called with the capture, or the reason for the failure. */
 export type CaptureCallback = (captured: StateCapture | string) => void;
 
-/** A state that is to be captured, or was. */
+/** A pending or open capture. */
 interface Reading {
   readonly link: ClientLink;
   readonly isChosen: QueueChoice | undefined;
@@ -51,7 +52,6 @@ interface Reading {
   capture?: StateCapture;
 }
 
-/** See the module comment. */
 export class ShardBackups {
   readonly #shard: RunningShard;
   readonly #host: ShardHost;
@@ -62,7 +62,7 @@ export class ShardBackups {
   readonly #readings = new Map<number, Reading>();
   #timer: TimerId | undefined;
 
-  /** @param logIsFree Called when the log is not needed any more for a backup. */
+  /** @param logIsFree Called when a backup no longer pins the log. */
   constructor(shard: RunningShard, host: ShardHost, logIsFree: () => void) {
     this.#shard = shard;
     this.#host = host;
@@ -71,7 +71,10 @@ export class ShardBackups {
 
   // On the leader.
 
-  /** Puts off what other shards ask for, for two seconds at most. Returns `false` while another backup begins. */
+  /**
+   * Defers commands from other shards, for at most two seconds. Returns `false` if another backup
+   * is starting.
+   */
   hold(mark: number): boolean {
     const { term } = this.#shard;
     if (this.#hold !== undefined && this.#hold.term === term) return this.#hold.mark === mark;
@@ -81,7 +84,7 @@ export class ShardBackups {
     return true;
   }
 
-  /** Takes something that another shard asks for, to do it later. Returns `false` if it can be done now. */
+  /** Queues another shard's command during a hold. Returns `false` if it can run now. */
   putOff(work: () => void): boolean {
     if (this.#hold === undefined) return false;
     this.#putOff.push(work);
@@ -89,8 +92,8 @@ export class ShardBackups {
   }
 
   /**
-   * Proposes the mark, and then goes on. Returns `false` if something may have come in between, as the time was over, or
-   * another node has led.
+   * Proposes the mark, and resumes. Returns `false` if the hold was broken by a timeout or a
+   * failover.
    */
   release(mark: number, propose: () => void): boolean {
     if (this.#hold?.mark !== mark || this.#hold.term !== this.#shard.term) return false;
@@ -123,18 +126,18 @@ export class ShardBackups {
     this.#timer ??= this.#host.clock.setTimeout(() => this.#check(), CHECK_MS);
   }
 
-  /** A mark was applied: the machine has the state right after it. */
+  /** Call right after a mark is applied. */
   applied(mark: number): void {
     const reading = this.#readings.get(mark);
     if (reading === undefined) return;
     const { clock, log } = this.#host;
     reading.capture = new StateCapture(this.#shard, clock, reading.isChosen);
-    // Whoever has a backup knows every message.
+    // Logged because a backup exposes every message.
     log.info("A backup is read", { shard: this.#shard.id, client: reading.link.name });
     reading.done(reading.capture);
   }
 
-  /** Reads on in a captured state. Gives the reason if there is nothing to read any more. */
+  /** Reads the next piece of a capture. Returns an error message if the capture is gone. */
   async read(mark: number, kind: CapturedKind): Promise<CapturePiece | string> {
     const capture = this.#readings.get(mark)?.capture;
     const lost = `Node ${this.#host.nodeId} has given up the backup`;
@@ -156,7 +159,10 @@ export class ShardBackups {
     for (const mark of [...this.#readings.keys()]) this.#forget(mark);
   }
 
-  /** Gives up what nobody reads. A full disk needs the room of the log: publishing goes before a backup. */
+  /**
+   * Drops abandoned captures. A low disk drops all of them, because publishing takes priority over
+   * a backup.
+   */
   #check(): void {
     const { clock, disk, log } = this.#host;
     this.#timer = undefined;

@@ -1,8 +1,8 @@
 /**
- * The state of a replica at one entry of its log, which a client reads for a backup: first the parts of the state, then
- * the entries that these need.
+ * A replica's state at one log index, which a client reads for a backup: first the state parts,
+ * then the entries that they reference.
  *
- * The entries have messages that may be acked meanwhile. So the log keeps them until the capture is released.
+ * Those messages may be acked meanwhile, so the entries are pinned until the capture is released.
  *
  * @module
  */
@@ -16,26 +16,25 @@ import { Slices } from "../common/slices.ts";
 import { LiveSetBuilder } from "../snapshots/live_set.ts";
 import { chosenParts, partitionsOf, type QueueChoice } from "./chosen_queues.ts";
 
-/** About how much is read at a time. */
+/** The target size of a piece. */
 const PIECE_BYTES = 512 << 10;
 
-/** A longer part or record is cut. */
+/** A larger part or record is split. */
 const PIECE_BYTES_MAX = 4 << 20;
 
-/** What is read of a capture. */
+/** The two sections of a capture. */
 export type CapturedKind = "state" | "entries";
 
 /** The next bytes of a capture. */
 export interface CapturePiece {
   readonly bytes: Uint8Array;
-  /** The next piece goes on within a part or a record. */
+  /** Whether the last part or record continues in the next piece. */
   readonly isCut: boolean;
   readonly entriesLeft?: number;
-  /** There is no more of this kind. */
+  /** Whether this section has ended. */
   readonly isLast: boolean;
 }
 
-/** See the module comment. */
 export class StateCapture {
   /** Messages that wait or are leased in the chosen queues. */
   readonly messages: number;
@@ -47,12 +46,12 @@ export class StateCapture {
   #entries: Iterator<number> | undefined;
   #entriesRead = 0;
   #isReleased = false;
-  /** The end of what was too long for a piece. */
+  /** The remainder of data that was too large for one piece. */
   #rest: Uint8Array = emptyBytes;
-  /** Pieces are read one after the other. */
+  /** Serializes reads. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  /** Takes hold of the state that the machine has now. */
+  /** Captures the current state. */
   constructor(shard: RunningShard, clock: Clock, isChosen?: QueueChoice) {
     const { machine, store } = shard;
     this.#shard = shard;
@@ -67,7 +66,7 @@ export class StateCapture {
     );
   }
 
-  /** It was released, or another log has taken the place of the one that it needs. */
+  /** Whether the capture was released, or its log was replaced. */
   get isOver(): boolean {
     return this.#isReleased || this.#log.isStale;
   }
@@ -78,9 +77,9 @@ export class StateCapture {
   }
 
   /**
-   * Reads on: the state up to its end, then the entries.
+   * Reads the next piece: all of the state first, then the entries.
    *
-   * @throws {CorruptRecordError} If an entry is damaged.
+   * @throws {CorruptRecordError} If an entry is corrupt.
    */
   read(kind: CapturedKind): Promise<CapturePiece> {
     const piece = this.#turn.then(() => this.#read(kind));

@@ -1,11 +1,12 @@
 /**
- * Decides which address of a node its clients are told.
+ * Chooses the address that a node advertises to clients.
  *
- * A node may listen on all addresses of its machine (`0.0.0.0`, `::`). It does not know which of them a client can
- * reach, and for the client these names mean its own machine. So a connected client is told the address by which it
- * came, and clients of other nodes get the address at which those nodes reach this one.
+ * A node may listen on a wildcard address (`0.0.0.0`, `::`), which is useless to a remote client. A
+ * connected client then gets the address that it connected to, and clients of other nodes get the
+ * host at which those nodes reach this one.
  *
- * A node with a certificate tells a name where it knows one, as most certificates are for names.
+ * A node with a certificate advertises a hostname if it knows one, because most certificates are
+ * issued for names.
  *
  * @module
  */
@@ -15,17 +16,17 @@ import type { NodeConfig } from "../common/config.ts";
 import { isAddress } from "../../runtime/platforms/dial_first.ts";
 import type { Address } from "../../runtime/runtime.ts";
 
-/** What decides where clients reach a node. */
+/** The settings that determine the advertised address. */
 interface Place extends Pick<NodeConfig, "cluster" | "listen" | "nodeId"> {
   readonly advertise?: Address | undefined;
-  /** There where the node has a certificate. */
+  /** Set if the node has a certificate. */
   readonly tls?: unknown;
 }
 
 /**
- * The address that clients of other nodes are told.
+ * The address advertised to clients of other nodes.
  *
- * @param bound The address that the node listens on, with the port that it got.
+ * @param bound The listen address, with the bound port.
  */
 export function advertisedAddress(config: Place, bound: Address): Address {
   const named = namedAddress(config, bound);
@@ -34,7 +35,7 @@ export function advertisedAddress(config: Place, bound: Address): Address {
   return { hostname: isWildcard(self) ? "127.0.0.1" : self.hostname, port: named.port };
 }
 
-/** Whether a client that is connected is told the address by which it came. */
+/** Whether a connected client is given the address that it connected to. */
 export function tellsWayIn(config: Place, bound: Address): boolean {
   return isWildcard(namedAddress(config, bound));
 }
@@ -46,7 +47,7 @@ function namedAddress(config: Place, bound: Address): Address {
   return name === undefined ? bound : { hostname: name, port: bound.port };
 }
 
-/** Where the other nodes reach this one. */
+/** This node's peer address. */
 function selfIn({ cluster, nodeId }: Place): Address {
   return cluster.find(({ id }) => id === nodeId)!.peerAddress;
 }

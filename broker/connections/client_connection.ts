@@ -1,6 +1,6 @@
 /**
- * One client's connection to this node: reads its frames, says hello, hands requests on, and ends it
- * when the client breaks the protocol.
+ * One client connection: reads frames, performs the handshake, routes requests, and closes on a
+ * protocol violation.
  *
  * @module
  */
@@ -27,38 +27,37 @@ import type { Logger } from "../common/logger.ts";
 import type { PortConnection } from "../listeners/port.ts";
 import type { ClientLogins } from "./logins.ts";
 
-/** What the node does with a connection. */
+/** The node's side of a connection. */
 export interface ConnectionEvents extends RequestRouter {
-  /** Waits until the node has room for more work; called after each read. */
+  /** Backpressure: resolves when the node can accept more requests. Called after each read. */
   room(link: ClientLink): Promise<void> | undefined;
   readonly logins: ClientLogins;
 }
 
 /**
- * A connection on which nothing comes for so long is given up, in milliseconds: clients ping far more often, so the
- * machine at the other end has died. So is a connection that takes nothing of what waits for it.
+ * The idle timeout. Clients ping far more often, so this much silence means that the remote machine
+ * is down. It also applies to a client that reads none of its pending bytes.
  */
 const SILENCE_MS_MAX = 30_000;
 
-/** When this node has not read a connection for so long, for want of room, its client has given it up. */
+/** After backpressure has paused reading for this long, the client has abandoned the connection. */
 const PAUSE_MS_MAX = 60_000;
 
 /**
- * A client that holds memory for a long frame, while others wait for that memory, has to send something this often,
- * in milliseconds.
+ * A client that holds memory for a large frame must send something this often while others wait for
+ * that memory.
  */
 const STALL_MS_MAX = 5_000;
 
-/** How long a client has to read why its connection ends, in milliseconds. */
+/** How long a client has to read the final error. */
 const FAREWELL_MS_MAX = 5_000;
 
 /** A client that sends more than this after its error is not listening, and only costs CPU time. */
 const FAREWELL_BYTES_MAX = 24 * 1024 * 1024;
 
-/** How often a client hears from its node while it sends a long frame, in milliseconds. */
+/** How often the node signals liveness to a client that is sending a large frame. */
 const PART_INTERVAL_MS = 1_000;
 
-/** A connection of a client. */
 export class ClientConnection implements ClientLink {
   readonly name: string;
   readonly relayed = false;
@@ -73,25 +72,28 @@ export class ClientConnection implements ClientLink {
   readonly #clock: Clock;
   readonly #log: Pick<Logger, "warn" | "debug">;
   readonly #via: PortConnection | undefined;
-  /** When something was last heard. */
+  /** When the client last showed activity. */
   #heardAtMs: number;
-  /** When the client last took some of the bytes that waited for it, or none waited. */
+  /** When the client last read pending bytes, or had none pending. */
   #tookAtMs: number;
-  /** How many bytes it had taken at the last check. */
+  /** The total bytes that it had read at the last check. */
   #takenBytes = 0;
-  /** The node has no room for more requests, and does not read the connection. */
+  /** Set while backpressure pauses reading. */
   #isPaused = false;
-  /** When the client last heard from its node during a long frame. */
+  /** When the last liveness pong was sent during a large frame. */
   #partToldAtMs = 0;
   #greeted = false;
-  /** At the last check. Who has lost the login has until the next one to read the last answers. */
+  /**
+   * As of the last check. A client whose token becomes invalid has until the next check to read its
+   * last responses.
+   */
   #wasLoggedIn = true;
-  /** The client has said hello with a token that is looked for. */
+  /** Set while the hello's token is being looked up. */
   #loggingIn: Promise<void> | undefined;
-  /** What came together with that hello. */
+  /** Frames that arrived together with that hello. */
   readonly #early: Frame[] = [];
   #closed = false;
-  /** Closes the connection of a client that was told why it ends. */
+  /** Closes the connection after the final error has been sent. */
   #farewell: TimerId | undefined;
 
   constructor(
@@ -142,8 +144,8 @@ export class ClientConnection implements ClientLink {
   }
 
   /**
-   * Closes the connection if its client is late with its hello, has fallen silent, takes nothing, or has lost its
-   * login.
+   * Closes the connection if the hello is overdue, the client is silent or not reading, or its
+   * token is no longer valid.
    */
   check(): void {
     if (this.#closed) return;
@@ -152,7 +154,7 @@ export class ClientConnection implements ClientLink {
     this.#wasLoggedIn = isLoggedIn;
     const nowMs = this.#clock.monotonic();
     const { takenBytes, waitingBytes } = this.#writer;
-    // A slow client is alive as long as it takes some of the bytes that wait for it.
+    // A slow client counts as alive while it keeps reading.
     if (takenBytes > this.#takenBytes) this.#heardAtMs = nowMs;
     if (takenBytes > this.#takenBytes || waitingBytes === 0) this.#tookAtMs = nowMs;
     this.#takenBytes = takenBytes;
@@ -192,7 +194,7 @@ export class ClientConnection implements ClientLink {
     return failure;
   }
 
-  /** Tells a client that it is not served, and closes the connection. Never rejects. */
+  /** Sends a final error, and closes the connection. Never rejects. */
   async turnAway(code: number, message: string, correlationId = 0): Promise<void> {
     void this.#sayLast(encodeError({ code, message, maybeApplied: false }, 0, correlationId));
     await this.#hearOut();
@@ -204,7 +206,7 @@ export class ClientConnection implements ClientLink {
     if (this.#greeted) return this.#events.request(this, frame);
     if (this.#loggingIn !== undefined) return void this.#early.push(frame);
     const hello = decodeRequest(frame.type, frame.payload);
-    // Somebody only wants to know whether this node is there.
+    // A ping before the hello is a liveness probe.
     if (hello?.kind === "ping") {
       return void this.#sayLast(encodeReply({ kind: "pong" }, 0, frame.correlationId));
     }
@@ -237,7 +239,7 @@ export class ClientConnection implements ClientLink {
     this.send(encodeReply({ kind: "welcome", ...welcome }, 0, correlationId));
   }
 
-  /** Takes the client if this node learns of its token in time. Nothing more is read meanwhile. */
+  /** Accepts the client if its token reaches this node in time. Reading pauses meanwhile. */
   async #logIn(correlationId: number): Promise<void> {
     const denial = await this.#events.logins.denial(this.tokenHash, this.name);
     if (this.#closed) return;
@@ -249,9 +251,7 @@ export class ClientConnection implements ClientLink {
     for (const frame of this.#early.splice(0)) this.#receive(frame);
   }
 
-  /**
-   * The client's pings are stuck behind its long frame, and get no answer: this pong shows that the node is there.
-   */
+  /** Sends an unsolicited pong, because the client's pings are stuck behind its large frame. */
   #tellOfPart(): void {
     const nowMs = this.#clock.monotonic();
     if (!this.#greeted || nowMs - this.#partToldAtMs < PART_INTERVAL_MS) return;
@@ -266,7 +266,7 @@ export class ClientConnection implements ClientLink {
     if (this.#loggingIn !== undefined) return this.#loggingIn.then(again);
     const turn = this.#frameRoom.want(this, longFrameBytes);
     if (turn !== undefined) return turn.then(again);
-    // If the client takes nothing for too long, `check()` ends the wait.
+    // If the client reads nothing for too long, `check()` ends the wait.
     if (this.#writer.waitingBytes > WAITING_BYTES_MAX.client) {
       return this.#writer.flushed().then(again);
     }
@@ -286,7 +286,7 @@ export class ClientConnection implements ClientLink {
     void this.#sayLast(encodeError({ code, message, maybeApplied: false }, 0, 0));
   }
 
-  /** Sends a last frame, and gives the client a moment to read it and to end the connection itself. */
+  /** Sends a final frame, and gives the client time to read it and close the connection. */
   async #sayLast(frame: Uint8Array): Promise<void> {
     this.send(frame);
     this.#leave();
@@ -296,9 +296,7 @@ export class ClientConnection implements ClientLink {
     await this.#stream.closeWrite().catch(() => this.close());
   }
 
-  /**
-   * Reads and drops what still comes: if a connection is closed with unread bytes, the system drops the last frame.
-   */
+  /** Drains the input, because closing a socket with unread bytes can discard the last frame. */
   async #hearOut(): Promise<void> {
     const dropped = new Uint8Array(16 * 1024);
     try {
@@ -306,7 +304,7 @@ export class ClientConnection implements ClientLink {
         left -= await this.#stream.read(dropped) ?? left;
       }
     } catch {
-      // The client has closed the connection before it got everything.
+      // The client closed the connection early.
     }
     await this.#writer.flushed();
   }

@@ -13,7 +13,6 @@ import type { Logger } from "../common/logger.ts";
 import { hostOf, type PortConnection } from "../listeners/port.ts";
 import type { OpenPort, Ports } from "../listeners/ports.ts";
 
-/** What the listener needs to know of its node. */
 export interface ClientListenerHost extends ConnectionEvents {
   readonly welcome: Welcome;
   readonly ports: Ports;
@@ -35,12 +34,11 @@ export class ClientListener {
     this.#throttle = new LogThrottle(host.clock);
   }
 
-  /** How many connections there are. */
   get count(): number {
     return this.#connections.size;
   }
 
-  /** Accepts connections from now on. */
+  /** Starts accepting connections. */
   open(listener: Listener): void {
     this.#port = this.#host.ports.open("client", listener, (via) => this.serve(via.stream, via));
   }
@@ -53,7 +51,7 @@ export class ClientListener {
   async serve(stream: AcceptedStream, via?: PortConnection): Promise<unknown> {
     if (this.#isClosed) return stream.close();
     const { welcome, clock, log } = this.#host;
-    // Any stranger can cause these warnings, so each host gets one per minute.
+    // Any unauthenticated client can cause these warnings, so each host gets one per minute.
     const warn: Logger["warn"] = (message, fields) => {
       if (this.#throttle.allows(`${hostOf(stream.remoteAddress)} ${message}`)) {
         log.warn(message, fields);
@@ -76,23 +74,23 @@ export class ClientListener {
     return failure;
   }
 
-  /** Closes the connections whose clients have died, or are not logged in any more; called again and again. */
+  /** Closes connections that are dead or no longer authenticated. Call periodically. */
   check(): void {
     for (const connection of [...this.#connections]) connection.check();
   }
 
-  /** Accepts no more connections, and keeps those that are there. */
+  /** Stops accepting connections, and keeps the open ones. */
   stop(): void {
     this.#isClosed = true;
     void this.#port?.close();
   }
 
-  /** Ends all connections, whose clients can connect again. */
+  /** Closes all connections. Clients can reconnect. */
   disconnect(): void {
     for (const connection of [...this.#connections]) connection.close();
   }
 
-  /** Ends everything, and waits until the address of the listener is free. */
+  /** Closes everything, and waits until the listen address is released. */
   async close(): Promise<void> {
     this.stop();
     this.disconnect();

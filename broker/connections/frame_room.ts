@@ -1,17 +1,17 @@
 /**
- * Shares out memory for long frames that are coming in among all clients of a node.
+ * A memory budget for large incoming frames, shared by all clients of a node.
  *
- * A frame of a few hundred kilobytes fits into the buffer that each connection has. A longer one gets memory of its
- * own before the rest of it is read, and keeps that until it is whole. When all memory is in use, further connections
- * wait for their turn and are not read. A client may be slow; but if it holds memory that others wait for, and sends
- * nothing, {@linkcode ClientConnection} ends its connection.
+ * A frame of a few hundred kilobytes fits into each connection's own buffer. A larger one reserves
+ * memory before the rest of it is read, and holds it until the frame is complete. When the budget
+ * is exhausted, further connections queue and are not read. {@linkcode ClientConnection}
+ * disconnects a client that sends nothing while it holds memory that others are waiting for.
  *
  * @module
  */
 
 import { frameBytesMax } from "../../wire/mod.ts";
 
-/** How much memory there is for long frames: enough for sixteen of the longest. */
+/** The budget: sixteen frames of the maximum size. */
 const LONG_FRAMES_BYTES_MAX: number = 16 * frameBytesMax;
 
 interface Waiting {
@@ -19,36 +19,34 @@ interface Waiting {
   readonly resolve: () => void;
 }
 
-/** The connections that have memory for a long frame, and those that wait for some. */
 export class FrameRoom {
   #freeBytes: number;
   readonly #held = new Map<object, number>();
-  /** In the order in which they are served. */
+  /** In FIFO order. */
   readonly #waiting = new Map<object, Waiting>();
 
-  /** @param bytesMax How much memory there is; no frame may be longer. */
+  /** @param bytesMax The budget. No frame may be larger. */
   constructor(bytesMax: number = LONG_FRAMES_BYTES_MAX) {
     this.#freeBytes = bytesMax;
   }
 
-  /** Whether a connection waits for memory that others have. */
+  /** Whether any connection is waiting for memory. */
   get isWanted(): boolean {
     return this.#waiting.size > 0;
   }
 
-  /** Whether a connection has memory for a long frame. */
   isHeldBy(connection: object): boolean {
     return this.#held.has(connection);
   }
 
-  /** Whether a connection waits for memory. */
   isAwaitedBy(connection: object): boolean {
     return this.#waiting.has(connection);
   }
 
   /**
-   * Asks for memory for the frame that is coming in; 0 gives back the memory of the one before. Returns `undefined`
-   * if the connection may go on at once. Otherwise the promise resolves when it may, or when it was closed.
+   * Reserves memory for an incoming frame; 0 releases the previous reservation. Returns `undefined`
+   * if reading can continue now, or a promise that resolves when it can or the connection is
+   * closed.
    */
   want(connection: object, bytes: number): Promise<void> | undefined {
     const heldBytes = this.#held.get(connection) ?? 0;
@@ -62,7 +60,7 @@ export class FrameRoom {
     return new Promise((resolve) => this.#waiting.set(connection, { bytes, resolve }));
   }
 
-  /** A connection has ended. */
+  /** Releases a connection's reservation, or cancels its wait. */
   release(connection: object): void {
     this.#freeBytes += this.#held.get(connection) ?? 0;
     this.#held.delete(connection);

@@ -1,5 +1,6 @@
 /**
- * The clients that other nodes relay to this one: to the leader each is a client like any other. See `relay.ts`.
+ * The receiving end of a relay. The leader treats each relayed client like a direct one. See
+ * `relay.ts`.
  *
  * @module
  */
@@ -26,10 +27,10 @@ class RelayedLink implements ClientLink {
   readonly #node: NodeId;
   readonly #connectionId: number;
   readonly #ended: () => void;
-  /** Set while the client takes no more deliveries; resolves when that is over. */
+  /** Set while deliveries to the client are paused; resolves when they resume. */
   #pause: PromiseWithResolvers<void> | undefined;
 
-  /** @param ended Told when an answer could not be sent. */
+  /** @param ended Called when a response could not be sent. */
   constructor(
     { connections, isLastHop }: RelayHost,
     node: NodeId,
@@ -53,7 +54,7 @@ class RelayedLink implements ClientLink {
     return this.#pause?.promise ?? this.#connections.flushed(this.#node);
   }
 
-  /** The other node says whether the client can take more deliveries. */
+  /** Applies the relaying node's flow control signal. */
   noteRoom(hasRoom: boolean): void {
     if (!hasRoom) this.#pause ??= Promise.withResolvers();
     else {
@@ -62,7 +63,6 @@ class RelayedLink implements ClientLink {
     }
   }
 
-  /** The client has left. */
   end(): void {
     this.closed = true;
     this.noteRoom(true);
@@ -75,7 +75,7 @@ class RelayedLink implements ClientLink {
     const parts = [encodeRelayHead(address, length), head];
     if (body !== undefined) parts.push(body);
     if (this.#connections.send(this.#node, parts)) return;
-    // There is no connection back: the client must not wait for answers that cannot come.
+    // There is no return connection, so end the relay rather than leave the client waiting.
     this.#ended();
   }
 
@@ -96,17 +96,17 @@ export class IncomingRelay {
     this.#host = host;
   }
 
-  /** Learns by which token a client has logged in. */
+  /** Records a relayed client's token. */
   login(node: NodeId, address: RelayAddress, tokenHash: string): void {
     this.#link(node, address).tokenHash = tokenHash;
   }
 
-  /** Learns whether a client can take more deliveries. */
+  /** Pauses or resumes deliveries to a relayed client. */
   noteRoom(node: NodeId, { connectionId }: RelayAddress, hasRoom: boolean): void {
     this.#links.get(node)?.get(connectionId)?.noteRoom(hasRoom);
   }
 
-  /** Takes a client's frame from the node that relays it. If it is malformed, only that client's relay ends. */
+  /** Handles a relayed client's frame. A malformed one ends only that client's relay. */
   receive(node: NodeId, address: RelayAddress, bytes: Uint8Array): void {
     const link = this.#link(node, address);
     // The other node does not know yet that this one has ended the relay.
@@ -119,7 +119,7 @@ export class IncomingRelay {
     }
   }
 
-  /** The link of a client, made with its first frame. */
+  /** Returns a client's link, creating it on first use. */
   #link(node: NodeId, address: RelayAddress): RelayedLink {
     const { connectionId } = address;
     let links = this.#links.get(node);
@@ -141,7 +141,7 @@ export class IncomingRelay {
     this.#host.closed(link);
   }
 
-  /** The stream from or to `node` broke: all its clients start over. */
+  /** Ends all relays from `node` after a peer stream broke. Its clients reconnect. */
   endAll(node: NodeId): void {
     const links = this.#links.get(node);
     if (links === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * Which clients a node takes, by its own copy of the users. What they may do is decided by the leader of each shard
- * (`permits.ts`).
+ * Authenticates clients against this node's copy of the users. Each shard's leader handles
+ * authorization (`permits.ts`).
  *
  * @module
  */
@@ -21,9 +21,8 @@ import { type Denial, loginDenial } from "../clients/permissions.ts";
 import { isServed } from "../shard/readiness.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 
-/** What this takes of the node. */
 export interface LoginsHost {
-  /** The shard that has the users, once it is open. */
+  /** A shard that has the users, once it is open. */
   userShard():
     | RunningShard
     | undefined;
@@ -33,14 +32,14 @@ export interface LoginsHost {
   /** See `NodeConfig`. */
   readonly adminTokenHash: string | undefined;
   readonly peerLogin?: PeerLogin | undefined;
-  /** Where clients connect. */
+  /** The client listen address. */
   readonly address: Address;
 }
 
-/** How often an unknown token is looked for again, in milliseconds. */
+/** How often an unknown token is looked up again. */
 const RETRY_MS = 50;
 
-/** For those who may come again. */
+/** A retryable error. */
 const UNSURE: Denial = {
   name: "noLeader",
   message: "This node does not know all users yet: try again, or another node",
@@ -53,7 +52,7 @@ export const NO_KEY: Denial = {
     "flowmq token add USER --sqs makes",
 };
 
-/** The id is not told: people mistake it for the secret. */
+/** Omits the key ID, because users confuse it with the secret. */
 export const WRONG_KEY: Denial = {
   name: "loginFailed",
   message:
@@ -65,24 +64,23 @@ const WRONG_SIGNATURE: Denial = {
   message: "The signature of a request does not fit its access key",
 };
 
-/** Says which clients are taken. */
+/** Authenticates clients. */
 export interface ClientLogins {
-  /** Whether a client with this token is taken now. */
+  /** Whether a client with this token is currently accepted. */
   holds(tokenHash: string | undefined): boolean;
-  /** Who has a token; `undefined` where nobody has, as in an open cluster. */
+  /** The token's user; `undefined` if there is none, as in an open cluster. */
   userOf(tokenHash: string | undefined): string | undefined;
   /**
-   * Says why a client is not taken, `undefined` if it is. A token may be so new that this node does not know it yet:
-   * it gets some time, and guessing takes long.
+   * Returns why a client is rejected; `undefined` if it is accepted. An unknown token is retried
+   * for a while, because it may not have replicated here yet. The delay also slows down guessing.
    *
-   * @param address Where the client comes from, as `host:port`.
+   * @param address The client's address, as `host:port`.
    */
   denial(tokenHash: string | undefined, address: string): Promise<Denial | undefined>;
 }
 
-/** See the module comment. */
 export class Logins implements ClientLogins {
-  /** How many clients were refused since the node started. */
+  /** Failed logins since the node started. */
   failed = 0;
   readonly #host: LoginsHost;
   readonly #throttle: LogThrottle;
@@ -93,7 +91,7 @@ export class Logins implements ClientLogins {
     this.#throttle = new LogThrottle(host.clock);
   }
 
-  /** Whether clients on other machines can do everything without a login. */
+  /** Whether remote clients have full access without authentication. */
   get isExposed(): boolean {
     return !isLoopback(this.#host.address) && this.holds(undefined);
   }
@@ -109,8 +107,8 @@ export class Logins implements ClientLogins {
   }
 
   /**
-   * Warns once if strangers can do everything here; called again and again, as the node has to learn first whether there
-   * are users.
+   * Warns once if the node is exposed without authentication. Call periodically, because the node
+   * must first learn whether there are users.
    */
   warnIfOpen(): void {
     const { address, log } = this.#host;
@@ -124,7 +122,7 @@ export class Logins implements ClientLogins {
     );
   }
 
-  /** Whether the users are known here as they are now, or were a moment ago. */
+  /** Whether this node's copy of the users is up to date, or nearly so. */
   get isCurrent(): boolean {
     const first = this.#host.userShard();
     return first !== undefined && first.machine.appliedIndex > 0 && isServed(first);
@@ -136,7 +134,7 @@ export class Logins implements ClientLogins {
     return this.#host.userShard()?.machine.access.login(tokenHash, calendar.now());
   }
 
-  /** Tells a client that was taken who it is, and all that it may do. */
+  /** Returns an authenticated client's user and permissions. */
   who(tokenHash: string | undefined): ReplyOf<"whoAmIReply"> {
     const user = this.userOf(tokenHash);
     const access = this.#host.userShard()?.machine.access;
@@ -154,9 +152,9 @@ export class Logins implements ClientLogins {
   }
 
   /**
-   * Finds out who signs requests by an access key, which gets the same time as a token.
+   * Looks up an access key, with the same grace period as a token.
    *
-   * @returns The key; `undefined` where nobody needs one.
+   * @returns The key; `undefined` if none is required.
    */
   async findKey(
     accessKeyId: string | undefined,
@@ -179,13 +177,13 @@ export class Logins implements ClientLogins {
     return this.#refuse(accessKeyId === undefined ? NO_KEY : WRONG_KEY, address);
   }
 
-  /** Refuses a signature that does not fit its key. Guessing takes long. */
+  /** Records an invalid signature, after a delay that slows down guessing. */
   async refuseSignature(address: string): Promise<void> {
     await sleep(this.#host.clock, STRANGERS.loginMsMax);
     this.#refuse(WRONG_SIGNATURE, address);
   }
 
-  /** Waits a while for something that this node may be about to hear of. Returns whether it did. */
+  /** Polls briefly for state that may be about to replicate here. Returns whether it arrived. */
   async #learns(isKnown: () => boolean): Promise<boolean> {
     const { clock } = this.#host;
     const endMs = clock.monotonic() + STRANGERS.loginMsMax;

@@ -1,5 +1,5 @@
 /**
- * The clients of this node whose requests go to others. See `relay.ts`.
+ * The sending end of a relay: forwards this node's client requests to other nodes. See `relay.ts`.
  *
  * @module
  */
@@ -17,22 +17,23 @@ import { WAITING_BYTES_MAX } from "../common/config.ts";
 import type { RelayConnections, RelayHost } from "./relay_host.ts";
 import { hasFeature } from "../../queue/mod.ts";
 
-/** With more than this of requests waiting to be relayed, this node stops reading the clients that sent them. */
+/**
+ * Above this backlog of relayed requests, the node stops reading from the clients that sent them.
+ */
 const REQUEST_BYTES_MAX = 4 << 20;
 
-/** The clients of this node whose requests go to others. */
 export class OutgoingRelay {
   readonly #connections: RelayConnections;
   readonly #levels: RelayHost["levels"];
   #nextId: number;
   readonly #idOf = new Map<ClientLink, number>();
   readonly #linkOf = new Map<number, ClientLink>();
-  /** By client: which node serves it for each shard; a question about a node counts as shard `-node`. */
+  /** By client and shard: the node that serves it. A request about a node uses the key `-node`. */
   readonly #nodesOf = new Map<ClientLink, Map<number, NodeId>>();
-  /** The bytes of all requests that wait to be sent. */
+  /** The bytes of all unsent requests. */
   #requestBytes = 0;
   readonly #roomWaiters: (() => void)[] = [];
-  /** Clients that have too much waiting for them to get more deliveries. */
+  /** Clients whose deliveries are paused because of their backlog. */
   readonly #slow = new Set<ClientLink>();
 
   constructor({ connections, levels, random }: RelayHost) {
@@ -46,9 +47,9 @@ export class OutgoingRelay {
     return this.#forward(link, to, frame, frame.shard);
   }
 
-  /** Sends a client's question about a node to that node, whatever it leads. */
+  /** Sends a client's request about a node to that node, regardless of leadership. */
   ask(link: ClientLink, to: NodeId, frame: Frame): boolean {
-    // Not a shard: no change of leader ends the relay.
+    // The key is not a shard, so no failover ends this relay.
     return this.#forward(link, to, frame, -to);
   }
 
@@ -59,8 +60,8 @@ export class OutgoingRelay {
     ) {
       return false;
     }
-    // Answers come on the stream that the other node dials. Without one they would be lost, and the client would
-    // wait for ever: no stream can break that would end the relay.
+    // Responses use the stream that the other node dials. Without it they would be lost, and with
+    // no stream to break, the client would wait forever.
     if (!this.#connections.hears(to)) return false;
     let id = this.#idOf.get(link);
     if (id === undefined) {
@@ -70,7 +71,7 @@ export class OutgoingRelay {
       this.#nodesOf.set(link, new Map());
     }
     const nodes = this.#nodesOf.get(link)!;
-    // A node that is starting drops everything: who asks it again is introduced again.
+    // A starting node drops all frames, so repeat the introduction with each request about a node.
     if (nodes.get(about) !== to || about < 0) {
       if (!this.#introduce(link, id, to)) return false;
       nodes.set(about, to);
@@ -83,30 +84,35 @@ export class OutgoingRelay {
     return true;
   }
 
-  /** Tells a node who the client is, if it understands that; `false` if it has not said so yet. */
+  /**
+   * Sends the client's token to a node that supports it. Returns `false` if the node's level is not
+   * known yet.
+   */
   #introduce({ tokenHash }: ClientLink, id: number, to: NodeId): boolean {
     if (tokenHash === undefined) return true;
     const level = this.#levels.of(to);
     if (level === undefined) return false;
-    // With a node of level 0 in it, the cluster has no users.
+    // A cluster with a node at level 0 has no users.
     return !hasFeature(level, "users") ||
       this.#connections.send(to, [encodeRelayLogin(id, tokenHash)]);
   }
 
-  /** Back-pressure for a client whose requests are relayed; `undefined` if there is room for more. */
+  /** Backpressure for a client whose requests are relayed; `undefined` if it can continue. */
   room(link: ClientLink): Promise<void> | undefined {
     if (this.#requestBytes <= REQUEST_BYTES_MAX || !this.#idOf.has(link)) return undefined;
     return new Promise((resolve) => this.#roomWaiters.push(resolve));
   }
 
-  /** An answer or deliveries for a client of this node. */
+  /** Passes a response or deliveries to a client of this node. */
   answer(connectionId: number, frame: Uint8Array): void {
     const link = this.#linkOf.get(connectionId);
     link?.send(frame);
     if (link !== undefined && link.waitingBytes > WAITING_BYTES_MAX.deliveries) this.#pause(link);
   }
 
-  /** Has the nodes that serve a client hold their deliveries back until it has taken those that wait here. */
+  /**
+   * Pauses a client's deliveries at the nodes that serve it, until its backlog here has drained.
+   */
   #pause(link: ClientLink): void {
     if (this.#slow.has(link)) return;
     this.#slow.add(link);
@@ -127,16 +133,16 @@ export class OutgoingRelay {
     }
   }
 
-  /** The leader ended a relay: so does the client's connection. */
+  /** Closes a client's connection because the leader ended its relay. */
   closeLink(connectionId: number): void {
     const link = this.#linkOf.get(connectionId);
     if (link === undefined) return;
     link.close();
-    // The node's own internal client goes on after a close, and must not count on this relay any more.
+    // The internal client survives a close, and must not reuse this relay.
     this.linkClosed(link);
   }
 
-  /** A client of this node has left: tells the nodes that serve it. */
+  /** Notifies the nodes that serve a client that it has disconnected. */
   linkClosed(link: ClientLink): void {
     const id = this.#idOf.get(link);
     if (id === undefined) return;
@@ -149,22 +155,24 @@ export class OutgoingRelay {
     this.#nodesOf.delete(link);
   }
 
-  /** The stream to or from `node` broke: its clients start over. */
+  /**
+   * Disconnects the clients relayed to `node` after a peer stream broke, so that they reconnect.
+   */
   closeAll(node: NodeId): void {
     this.#closeWhere((nodes) => [...nodes.values()].includes(node));
   }
 
   /**
-   * Another node leads the shard now. The one before may have fallen silent, and would leave its clients waiting
-   * for ever: they start over.
+   * Disconnects the clients relayed to a shard's previous leader, which may be unresponsive and
+   * leave them waiting forever.
    */
   leaderMoved(shard: number, leader: NodeId): void {
     this.#closeWhere((nodes) => (nodes.get(shard) ?? leader) !== leader);
   }
 
   /**
-   * Counts a request until it has been sent. Raft's messages on the same stream do not count: while a follower
-   * catches up, some always wait.
+   * Counts a request until it has been sent. Raft messages on the same stream are excluded, because
+   * some are always queued while a follower catches up.
    */
   async #count(to: NodeId, bytes: number): Promise<void> {
     this.#requestBytes += bytes;

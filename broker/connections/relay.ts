@@ -1,15 +1,15 @@
 /**
- * Lets any node serve any client: a request for a shard that another node leads travels there over the peer
- * stream, as the client sent it, and the answers come back the same way.
+ * Lets any node serve any client. A request for a shard that another node leads is forwarded
+ * unchanged over the peer stream, and responses return the same way.
  *
- * The node that the client is connected to numbers its connections and wraps their frames; to the leader a
- * {@linkcode RelayedLink} is a client like any other. The numbers begin at a random place: so a node that has
- * restarted does not take an answer to an old connection for one of its own.
+ * The client's node numbers its connections and wraps their frames. The leader treats a
+ * {@linkcode RelayedLink} like any other client. The numbers start at a random value, so that a
+ * restarted node does not accept a response meant for an old connection.
  *
- * A relay ends with the client's connection, or with the peer stream. In that case the client's connection is
- * closed, as nobody knows what was lost: the client connects and attaches anew.
+ * A relay ends with the client's connection or with the peer stream. In the latter case frames may
+ * have been lost, so the client's connection is closed, and the client reconnects and reattaches.
  *
- * Thread 0 of a node and the others relay to each other in the same way.
+ * Thread 0 and the other threads of a node relay to each other in the same way.
  *
  * @module
  */
@@ -37,7 +37,7 @@ export class Relays {
     this.#incoming = new IncomingRelay(host);
   }
 
-  /** Takes a frame that has to do with a relay; `false` if it is something else. */
+  /** Handles a relay frame. Returns `false` for any other frame. */
   receive(from: NodeId, { type, payload }: Frame): boolean {
     switch (type) {
       case PeerFrameType.relayFrame: {
@@ -64,7 +64,7 @@ export class Relays {
     }
   }
 
-  /** The stream to or from a node broke: all clients that are relayed over it start over. */
+  /** Ends all relays with a node after a peer stream broke. The clients reconnect. */
   endAll(node: NodeId): void {
     this.#incoming.endAll(node);
     this.outgoing.closeAll(node);

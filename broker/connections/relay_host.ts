@@ -1,5 +1,5 @@
 /**
- * What relays need of the node, or of the thread, that they are in.
+ * The interfaces that relays need from their node or thread.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type { PeerSender } from "../peers/peer_network.ts";
 export interface RelayConnections extends PeerSender {
   /** Whether the other end can send to this one. */
   hears(from: NodeId): boolean;
-  /** Resolves when all frames for the other end have gone out, or are lost. */
+  /** Resolves when all frames for the other end have been sent or lost. */
   flushed(to: NodeId): Promise<void>;
   waitingBytes(to: NodeId): number;
 }
@@ -21,13 +21,13 @@ export interface RelayConnections extends PeerSender {
 /** The other ends of a relay. */
 export interface RelayEnds {
   readonly connections: RelayConnections;
-  /** The highest feature level that an end understands; `undefined` where it has not said so yet. */
+  /** The highest feature level that an end supports; `undefined` until it has announced one. */
   readonly levels: { of(end: NodeId): number | undefined };
-  /** Whether requests that have come over this relay may be relayed no further. */
+  /** Whether requests that arrive over this relay must not be relayed again. */
   readonly isLastHop: boolean;
 }
 
-/** What is done with the clients that come over a relay, and what is known of the other ends. */
+/** The router for relayed clients, and the state of the other ends. */
 export interface RelayHost extends RequestRouter, RelayEnds {
   readonly random: () => number;
   readonly log: Logger;

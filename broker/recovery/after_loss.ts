@@ -1,14 +1,14 @@
 /**
- * Prepares the state of a shard for going on after a loss.
+ * Prepares a shard's state for recovery after a loss of quorum.
  *
- * The replicas that survive may lack the last entries of their shards, each some others. So one shard may know of things
- * by numbers that another one has forgotten, and would give again:
+ * Each surviving replica may lack a different number of its shard's last entries. One shard may
+ * therefore have seen IDs that another has forgotten and would reuse:
  *
- * - transfers from the outbox: the shard of their target would take new ones for repeats, and drop them;
- * - partitions and queues: a new queue would get into a partition that is there already;
- * - revisions of queues and of users: the other shards would ignore changes as old ones.
+ * - outbox transfers: the target shard would drop new ones as duplicates;
+ * - partitions and queues: a new queue would get a partition that already exists;
+ * - queue and user revisions: the other shards would ignore changes as outdated.
  *
- * Therefore all of these numbers go on far ahead.
+ * All of these counters are therefore advanced by a large margin.
  *
  * @module
  */
@@ -23,11 +23,11 @@ const TRANSFERS_AHEAD = 2 ** 32;
 const NUMBERS_AHEAD = 1_000_000;
 
 /**
- * Makes the machine with which a shard goes on.
+ * Returns the state machine with which a shard resumes.
  *
- * @param machine That after the last entry of the log. It must have applied one.
+ * @param machine The state after the last log entry. At least one entry must have been applied.
  * @param term The term of that entry.
- * @param members For shard 0: the nodes of the cluster from now on.
+ * @param members For shard 0: the new member list.
  * @param shardCount How many shards are recovered. A pending addition of more is canceled.
  */
 export function machineAfterLoss(
@@ -60,7 +60,7 @@ export function machineAfterLoss(
             nextPartitionId: catalog.nextPartitionId + NUMBERS_AHEAD,
           },
         }),
-        // Copies are made anew as a whole: they may have users that this shard does not know.
+        // Force a full copy, because other shards may have users that this one does not know.
         ...(access && machine.shard === 0 && {
           access: {
             revision: access.revision + NUMBERS_AHEAD,

@@ -1,12 +1,13 @@
 /**
- * Carries out on one survivor what the survivors have decided (`recovery_plan.ts`).
+ * Executes a recovery plan (`recovery_plan.ts`) on one survivor.
  *
- * The node does not run. Its replicas from which shards go on become the only members of these, and it gives up all
- * others, as if their disk had been lost: it gets new ones from the other survivors. All names of replicas are new.
- * So nothing that a lost node says reaches them if it comes back: it speaks to replicas that are gone.
+ * The node must be stopped. Each replica that the plan chose as a source becomes the sole member of
+ * its shard. The node discards its other replicas, and rebuilds them from the other survivors. All
+ * replicas get new IDs, so a lost node that returns only addresses replicas that no longer exist.
  *
- * Each shard is done or not. Whoever is interrupted does all of it again. Shard 0 comes last, as it has the list of the
- * nodes: as long as that has lost ones, there is something left to do.
+ * Each shard is converted atomically, and an interrupted recovery is rerun from the start. Shard 0
+ * comes last because it holds the member list: while that lists lost nodes, the recovery is
+ * incomplete.
  *
  * @module
  */
@@ -21,17 +22,16 @@ import { machineAfterLoss } from "./after_loss.ts";
 import type { RecoveryPlan } from "./recovery_plan.ts";
 import type { Survivor } from "./survivor.ts";
 
-/** What it needs of the world. */
 export interface RecoveryRuntime extends Pick<NodeRuntime, "files" | "random" | "processId"> {
   readonly clock: Pick<Clock, "now">;
 }
 
 /**
- * See the module comment.
+ * Applies the plan to one node's data directory.
  *
  * @param path The data directory of the node.
  * @throws {DataDirectoryLockedError} If the node is running.
- * @throws {CorruptFileError | CorruptRecordError} If something is damaged.
+ * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
  * @throws {StorageFailedError} If the file system fails.
  */
 export async function recoverNode(
@@ -46,7 +46,7 @@ export async function recoverNode(
 
   async function goOnAlone(shard: number): Promise<void> {
     const shardPath = directory.shardDirectory(shard);
-    // Opening it cuts off what a crash has torn, and makes the rest durable.
+    // Opening the store truncates a torn tail, and syncs the rest.
     const store = await ShardStore.open(files, shardPath, {
       shard,
       replica: nodeId,
@@ -71,7 +71,7 @@ export async function recoverNode(
   }
 
   try {
-    // From here on, the history of this node is the one that counts.
+    // From here on, this node's history is authoritative.
     if (directory.meta.divergedShard !== undefined) {
       await directory.setOrigin({ divergedShard: null });
     }
@@ -81,7 +81,7 @@ export async function recoverNode(
     }
     if ((directory.meta.shards ?? 0) > sources.length) await directory.setShards(sources.length);
     for (const shard of [...sources.keys()].reverse()) {
-      // By its own copy of the list a node finds the others, and refuses those that are lost.
+      // The node uses its own copy of the list to find its peers and reject the lost ones.
       if (shard === 0) await directory.setMembers(members, firstShards);
       if (sources[shard] === nodeId) await goOnAlone(shard);
       else await directory.giveUp(shard);

@@ -1,13 +1,15 @@
 /**
- * Decides how a cluster goes on that has lost most of its nodes.
+ * Plans the recovery of a cluster that has lost its quorum.
  *
- * Each shard goes on from one survivor: the one whose last entry has the latest term, and of those the one with the
- * longest log. Raft elects by the same rule. So that log has every entry that any survivor can know to be committed,
- * and all of its entries are kept, as each of them may be.
+ * Each shard resumes from one survivor: the one whose last entry has the latest term, and among
+ * those the longest log. Raft elects leaders by the same rule, so that log has every entry that any
+ * survivor can know to be committed. All of its entries are kept, because any of them may be
+ * committed.
  *
- * Every survivor decides alone, and comes to the same end, as the result depends on nothing but what the survivors have. If
- * one has done its part already, the others follow it. Should two decide differently all the same, by old news of each
- * other, then they become two clusters, which refuse each other.
+ * Each survivor plans independently and reaches the same result, which depends only on the
+ * survivors' data. If one has already been recovered, the others follow it. If two still plan
+ * differently because of outdated information about each other, they become two clusters that
+ * reject each other.
  *
  * @module
  */
@@ -21,31 +23,30 @@ import { goesOnFrom } from "../cluster/cluster_identity.ts";
 import { clusterIdsOf, type ClusterMember } from "../common/config.ts";
 import { RecoveryError, type SurvivingShard, type Survivor } from "./survivor.ts";
 
-/** See the module comment. */
 export interface RecoveryPlan {
-  /** By shard: the node whose replica goes on. */
+  /** By shard: the node whose replica is the source. */
   readonly sources: readonly NodeId[];
-  /** The nodes of the cluster from then on. */
+  /** The new member list. */
   readonly members: MemberList;
-  /** How many shards the cluster began with. */
+  /** The cluster's initial shard count. */
   readonly firstShards: number;
-  /** The nodes that some survivor counts in, and that are no survivors, in the order of their numbers. */
+  /** The nodes that some survivor lists as members but that are not survivors, in ID order. */
   readonly leftOut: readonly ListedNode[];
-  /** The survivors that have yet to do their part. */
+  /** The survivors that have not been recovered yet. */
   readonly pending: readonly NodeId[];
 }
 
-/** A replica from which a shard can go on. */
+/** A replica from which a shard can resume. */
 interface Source {
   readonly survivor: Survivor;
   readonly has: SurvivingShard;
 }
 
 /**
- * Makes the plan.
+ * Computes the recovery plan.
  *
- * @param cluster What the nodes were started with, for a cluster that has no list of its nodes yet.
- * @throws {RecoveryError} If it cannot be done.
+ * @param cluster The `--cluster` value, for a cluster that has no member list yet.
+ * @throws {RecoveryError} If recovery is impossible.
  */
 export function planRecovery(
   unsorted: readonly Survivor[],
@@ -92,7 +93,7 @@ function checkSurvivors(survivors: readonly Survivor[]): void {
       if (other.node === one.node) {
         throw new RecoveryError(`Node ${one.node} is there twice: name each survivor once`);
       }
-      // Clusters that began with one node may have the same id: only their lists tell them apart.
+      // Clusters that began with one node may have the same ID, so compare their lists too.
       const [uid, otherUid] = [one.members?.uid, other.members?.uid];
       const isSame = one.clusterId === other.clusterId &&
         (uid === undefined || otherUid === undefined || uid === otherUid ||
@@ -103,12 +104,12 @@ function checkSurvivors(survivors: readonly Survivor[]): void {
   }
 }
 
-/** Whether a survivor has done its part, and another one has not. */
+/** Whether a survivor has already been recovered, and `other` has not. */
 function isAhead({ members }: Survivor, other: Survivor): boolean {
   return members !== undefined && goesOnFrom(members.uid, other.members?.uid ?? other.clusterId);
 }
 
-/** Finds the best replica of a shard. Of several that have the same, it is the first one. */
+/** Finds the most up-to-date replica of a shard. The first one wins a tie. */
 function sourceOf(survivors: readonly Survivor[], shard: number): Source | undefined {
   let best: Source | undefined;
   for (const survivor of survivors) {
@@ -131,7 +132,7 @@ function nothingOf(shard: number): never {
   );
 }
 
-/** The nodes of a cluster before the loss, as one of the survivors has them. */
+/** The member list before the loss, according to one survivor. */
 function listBefore(
   { clusterId, members }: Survivor,
   { survivors, shardCount, cluster }: {
@@ -157,7 +158,10 @@ function hasShard({ shards }: Survivor, id: number): boolean {
   return shards.some(({ shard }) => shard === id);
 }
 
-/** With what a cluster began that has not written it down: as many shards as fit its id, and the nodes of `--cluster`. */
+/**
+ * The initial configuration of a cluster that has not persisted it: the nodes of `--cluster`, and
+ * the shard count that matches its ID.
+ */
 function beginningOf(
   clusterId: string,
   cluster: readonly ClusterMember[] | undefined,
@@ -180,8 +184,8 @@ function beginningOf(
 }
 
 /**
- * Names the cluster that goes on from another one. The beginning tells from which (`goesOnFrom`). Nobody else can know the incarnations, so
- * the end is as good as a random text.
+ * The uid of the recovered cluster. Its prefix is the original uid (`goesOnFrom`). The suffix
+ * hashes the survivors' incarnations, which no one else knows, so it is effectively random.
  */
 function nextUid(uid: string, survivors: readonly Survivor[], sources: readonly Source[]): string {
   const words = [
@@ -193,7 +197,7 @@ function nextUid(uid: string, survivors: readonly Survivor[], sources: readonly 
   return `${uid}.${digest.slice(0, 16)}`;
 }
 
-/** A survivor that was about to leave is needed now. */
+/** Cancels a survivor's pending removal, because it is needed now. */
 function stay(node: ListedNode): ListedNode {
   const { change, since: _, ...rest } = node;
   return change === "leaving" ? rest : node;

@@ -1,5 +1,5 @@
 /**
- * Finds nodes that answer, among those that are taken for lost.
+ * Checks whether nodes that are presumed lost are still reachable.
  *
  * @module
  */
@@ -8,10 +8,10 @@ import type { ListedNode } from "../../queue/mod.ts";
 import { parseAddress } from "../../runtime/address.ts";
 import type { Dialer } from "../../runtime/runtime.ts";
 
-/** How long a node may take, in milliseconds: it may be far away. */
+/** The connection timeout, long enough for a distant node. */
 const ANSWER_MS_MAX = 3_000;
 
-/** Gives the nodes where something takes connections for other nodes. */
+/** Returns the nodes whose peer address accepts connections. */
 export async function findAnswering(
   nodes: readonly ListedNode[],
   dialer: Dialer,

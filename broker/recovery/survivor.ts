@@ -1,8 +1,8 @@
 /**
- * What a node has on its disk that was left over when most of its cluster was lost.
+ * Summarizes the data of a node that survived its cluster's loss of quorum.
  *
- * It can be carried to another machine as a line of text: the survivors have to agree on whose replicas go on, and
- * nothing connects them then but a person.
+ * The summary can be copied to another machine as one line of text. The survivors must agree on the
+ * source replicas, and at that point only the operator connects them.
  *
  * @module
  */
@@ -15,53 +15,52 @@ import { inspectShard, readMeta, ReadOnlyView, shardsIn } from "../../storage/mo
 import type { FileSystem } from "../../runtime/file_system.ts";
 import { LogReplay } from "../snapshots/log_replay.ts";
 
-/** A shard, as a survivor has it. */
+/** A survivor's replica of one shard. */
 export interface SurvivingShard {
   readonly shard: number;
-  /** Of the last entry of its log. */
+  /** The term and index of the last log entry. */
   readonly term: number;
   readonly index: number;
   /** The date of that entry, in milliseconds since the epoch. */
   readonly atMs: number;
-  /** How many messages wait, or are with consumers. */
+  /** The number of waiting or leased messages. */
   readonly messages: number;
 }
 
-/** See the module comment. */
 export interface Survivor {
   readonly node: NodeId;
   /** Its data directory, on its own machine. */
   readonly directory: string;
   readonly clusterId: string;
-  /** Of its data directory. */
+  /** The incarnation of its data directory. */
   readonly incarnation: string;
-  /** How many shards the cluster began with; absent where only `--cluster` tells. */
+  /** The cluster's initial shard count; absent if it must be derived from `--cluster`. */
   readonly firstShards?: number;
   /** How many shards of the cluster may hold data. A node that was still joining has fewer. */
   readonly shardCount: number;
-  /** Those of which it has something, ascending. */
+  /** The shards for which it has data, in ascending order. */
   readonly shards: readonly SurvivingShard[];
-  /** The nodes of the cluster, as it counts them; absent if it knows of no list. */
+  /** Its member list; absent if it has none. */
   readonly members?: MemberList;
 }
 
-/** What was asked cannot be recovered, or not so. The message says what to do. */
+/** The requested recovery is impossible. The message suggests a fix. */
 export class RecoveryError extends Error {
   override readonly name = "RecoveryError";
 }
 
-/** How the text begins; a later version may write another one. */
+/** The prefix of the encoded summary. A later version may use a different one. */
 const TEXT_BEGIN = "fmqs1.";
 
-/** A text of so many bytes would be that of no cluster. */
+/** No real cluster has a summary this large. */
 const TEXT_BYTES_MAX = 1 << 20;
 
 /**
- * Looks into a data directory, and changes nothing. Reads all of its logs.
+ * Inspects a data directory without changing it. Reads all of its logs.
  *
- * @param files A view, if a node may be using the directory.
+ * @param files A read-only view, if a node may be using the directory.
  * @throws {RecoveryError} If it never belonged to a cluster.
- * @throws {CorruptFileError | CorruptRecordError} If something is damaged.
+ * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
  */
 export function lookAtSurvivor(files: FileSystem, directory: string): Survivor {
   const meta = readMeta(files, directory);
@@ -77,7 +76,7 @@ export function lookAtSurvivor(files: FileSystem, directory: string): Survivor {
     );
   }
   const { nodeId: node, clusterId, firstShards, incarnation } = meta;
-  // While a node does its part of a recovery, its own copy of the list is ahead of what it has done.
+  // During a recovery, the meta file's copy of the list is updated before the replicas are.
   const { shards, members, workingShards } = replayShards(files, directory, meta.members);
   const shardCount = Math.max(
     firstShards ?? 0,
@@ -108,7 +107,7 @@ interface ReplayedShards {
  * Replays every log in a data directory.
  *
  * @param members The member list to return if the directory has no replica of shard 0.
- * @throws {CorruptFileError | CorruptRecordError} If something is damaged.
+ * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
  */
 export function replayShards(
   files: FileSystem,
@@ -119,7 +118,7 @@ export function replayShards(
   let workingShards: number | undefined;
   for (const shard of shardsIn(files, directory)) {
     const path = `${directory}/shard-${shard}`;
-    // The replay takes a damaged end for a torn one: this does not.
+    // The replay would treat a corrupt tail as a torn write; this check does not.
     if (inspectShard(files, path).configuration === undefined) continue;
     const replay = new LogReplay(files, path, shard);
     let { index, term } = replay.snapshot ?? { index: 0, term: 0 };
@@ -146,7 +145,7 @@ export function replayShards(
 /**
  * The date of the newest entry in any log of a data directory, which may be in use; 0 if there is none.
  *
- * @throws {CorruptFileError | CorruptRecordError} If something is damaged.
+ * @throws {CorruptFileError | CorruptRecordError} If any data is corrupt.
  */
 export function lastEntryAtMs(files: FileSystem, directory: string): number {
   using view = new ReadOnlyView(files, directory);
@@ -154,7 +153,7 @@ export function lastEntryAtMs(files: FileSystem, directory: string): number {
 }
 
 /**
- * Writes a survivor as one word.
+ * Encodes a survivor as a string without whitespace.
  *
  * @example
  * ```ts
@@ -178,7 +177,7 @@ export function writeSurvivor(survivor: Survivor): string {
 /**
  * Reads what {@linkcode writeSurvivor} wrote. The format has a checksum.
  *
- * @throws {RecoveryError} If it is something else, or a part is missing.
+ * @throws {RecoveryError} If the string is invalid or truncated.
  */
 export function parseSurvivor(text: string): Survivor {
   const word = text.replaceAll(/\s/g, "");

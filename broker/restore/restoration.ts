@@ -1,9 +1,10 @@
 /**
- * Brings what is in a backup into a cluster (`docs/design/backups.md`).
+ * Restores a backup into a cluster (`docs/design/backups.md`).
  *
- * First everything in the backup comes to rest: nobody holds a message, and none is on its way to another queue. Then each
- * partition arrives in the cluster as one does that moves from shard to shard: its messages, while they are read from the
- * file, and at the end its state, so that times go on from there. Nobody uses a queue before all are there.
+ * First the backup's state is quiesced: all leases are released, and messages in transit arrive.
+ * Each partition then enters the cluster as in a move between shards: its messages as they are read
+ * from the file, and its state last, so that its timers resume from there. No queue is usable until
+ * all are restored.
  *
  * @module
  */
@@ -18,17 +19,17 @@ import { type RestoreChoice, RestorePlan } from "./restore_plan.ts";
 import { type SavedEntry, SavedShard } from "./saved_shard.ts";
 import { type SavedTransfer, SavedTransfers } from "./saved_transfers.ts";
 
-/** What is read of a backup. */
+/** The contents of a backup. */
 export interface SavedCluster {
   /** The state of each shard. */
   readonly machines: readonly ShardMachine[];
-  /** The messages that had left a queue and were not in another one yet. */
+  /** The messages that were in transit between queues. */
   transfers(): Iterable<SavedTransfer>;
-  /** The entries that the states need: those of a shard in the order of their indexes. */
+  /** The entries that the states reference, in index order per shard. */
   entries(): AsyncIterable<{ readonly shard: number; readonly entries: readonly SavedEntry[] }>;
 }
 
-/** The cluster that takes it in. Each request may be repeated. */
+/** The target cluster. Every request is idempotent. */
 export interface RestoringCluster {
   restoreQueue(
     queue:
@@ -39,28 +40,32 @@ export interface RestoringCluster {
   endRestoration(restoration: string): Promise<void>;
 }
 
-/** A partition on its way from the backup into the cluster. */
+/** The progress of one partition's restore. */
 interface Journey {
   readonly from: SavedShard;
   readonly savedId: number;
   readonly queue: QueueInfo;
   readonly partition: PartitionInfo;
-  /** All messages below that are needed have arrived. */
+  /** All needed messages below this offset have arrived. */
   copiedTo: number;
 }
 
-/** Requests that are under way at a time. Mostly they are small, and wait for the disks. */
+/** The maximum number of concurrent requests. Most are small, and wait on disk syncs. */
 const UNDER_WAY_MAX = 512;
 
-/** So many places of messages are looked up at first: of most partitions, only a few messages are at hand. */
+/**
+ * The initial lookup size is small, because most partitions have only a few messages in the current
+ * block.
+ */
 const PLACES_FIRST = 128;
 const PLACES_MAX = 8_192;
 
-/** See the module comment. */
 export class Restorer {
-  /** What is restored. */
   plan: RestorePlan;
-  /** How many messages have arrived, and how many there are. Those between queues are counted at the end. */
+  /**
+   * The number of messages restored so far, and the total. Messages in transit are counted at the
+   * end.
+   */
   arrived = 0;
   messages: number;
   readonly #backup: SavedCluster;
@@ -68,7 +73,7 @@ export class Restorer {
   readonly #transfers: SavedTransfers;
   readonly #journeys: readonly Map<number, Journey>[];
 
-  /** Brings the backup to rest. */
+  /** Quiesces the backup's state. */
   constructor(backup: SavedCluster, choice: RestoreChoice) {
     this.#backup = backup;
     this.#shards = backup.machines.map((machine) => new SavedShard(machine));
@@ -90,9 +95,9 @@ export class Restorer {
   }
 
   /**
-   * Brings everything into the cluster.
+   * Runs the restore.
    *
-   * @param restoration A random text, by which the cluster tells this restoration from others.
+   * @param restoration A random ID that identifies this restore in the cluster.
    */
   async run(cluster: RestoringCluster, restoration: string): Promise<void> {
     await atATime(this.plan.queues, async ({ saved, name, settings, paused }) => {
@@ -113,7 +118,7 @@ export class Restorer {
       const ids = new Set(entries.map(({ data }) => commandPartitionId(data)));
       const journeys = [...ids].flatMap((id) => this.#journeys[shard]!.get(id) ?? []);
       const lastIndex = entries.at(-1)?.index ?? 0;
-      // All of them have no more messages than a block of the file.
+      // Together they have at most one block of messages.
       await atATime(journeys, (journey) => this.#bringMessages(cluster, journey, lastIndex));
     }
     this.#transfers.arrive();
@@ -140,7 +145,7 @@ export class Restorer {
       .reduce((sum, stats) => sum + (stats ? stats.ready + stats.leased + stats.delayed : 0), 0);
   }
 
-  /** Brings the messages of a partition that are in entries up to one. */
+  /** Sends a partition's messages from entries up to `lastIndex`. */
   async #bringMessages(
     cluster: RestoringCluster,
     journey: Journey,
@@ -163,7 +168,7 @@ export class Restorer {
     }
   }
 
-  /** Brings all else there is to know of a partition. Then it lives in the cluster. */
+  /** Sends the rest of a partition's state, which completes it in the cluster. */
   async #bringState(cluster: RestoringCluster, journey: Journey): Promise<void> {
     const { from, savedId: oldId, queue, partition } = journey;
     const { closedMs, calendarAheadMs, parts } = from.close(oldId);
@@ -180,7 +185,7 @@ export class Restorer {
   }
 }
 
-/** Something else has happened to a queue that is being restored. */
+/** A queue was changed or deleted during its restore. */
 class InterruptedError extends Error {
   override readonly name = "InterruptedError";
 
@@ -189,7 +194,7 @@ class InterruptedError extends Error {
   }
 }
 
-/** Does something about each, several at a time. The first error ends it. */
+/** Runs `work` for each item, with bounded concurrency. Rejects at the first error. */
 async function atATime<T>(all: readonly T[], work: (one: T) => Promise<void>): Promise<void> {
   const rest = all.values();
   const workers = Array.from({ length: Math.min(UNDER_WAY_MAX, all.length) }, async () => {

@@ -1,8 +1,8 @@
 /**
  * Which queues of a backup are restored, and under which names.
  *
- * A queue brings its dead letters along. Where it gets another name, so does the queue for these, and so do all settings
- * and headers that name one of them.
+ * A queue is restored with its dead letters. If it is renamed, so is its dead-letter queue, along
+ * with all settings and headers that name either.
  *
  * @module
  */
@@ -26,24 +26,26 @@ import {
   type PublishBatch,
 } from "../../wire/mod.ts";
 
-/** What somebody wants to have back. */
+/** The selection and options of a restore. */
 export interface RestoreChoice {
-  /** Names and patterns, in which `*` stands for any characters. Without them, it is everything. */
+  /**
+   * Names and patterns, in which `*` matches any characters. If absent, all queues are restored.
+   */
   readonly queues?: readonly string[];
-  /** The name that the only queue gets. */
+  /** A new name for the single selected queue. */
   readonly as?: string;
-  /** Whether the queues wait, and their schedules, also those that did not. */
+  /** Whether to pause all restored queues and their schedules. */
   readonly isPaused?: boolean;
   /** The cluster's queues. A dead-letter queue that they may share is replaced only if it is named. */
   readonly current?: readonly QueueInfo[];
 }
 
-/** Something that was asked for and cannot be done. */
+/** The requested selection is impossible. */
 export class RestoreChoiceError extends Error {
   override readonly name = "RestoreChoiceError";
 }
 
-/** A queue as it is to be. */
+/** A queue as it will be restored. */
 export interface PlannedQueue {
   readonly saved: QueueInfo;
   readonly name: string;
@@ -51,22 +53,24 @@ export interface PlannedQueue {
   readonly paused: boolean;
 }
 
-/** See the module comment. */
 export class RestorePlan {
   readonly queues: readonly PlannedQueue[];
   readonly pausesSchedules: boolean;
-  /** What is left out, and which restored queues send messages to queues that are not restored. */
+  /**
+   * Warnings about skipped queues, and about restored queues that send messages to queues outside
+   * the restore.
+   */
   readonly warnings: readonly string[];
-  /** By their names in the backup: the new names of queues that get one. */
+  /** The new names of renamed queues, by their names in the backup. */
   readonly #names: ReadonlyMap<string, string>;
 
   /**
    * @param saved The queues of the backup.
-   * @throws {RestoreChoiceError} If it has no such queue, or there are several for one name.
+   * @throws {RestoreChoiceError} If a name matches no queue, or `as` applies to several.
    */
   constructor(saved: readonly QueueInfo[], choice: RestoreChoice) {
     const { queues, as, isPaused = false } = choice;
-    // Nobody waits for answers any more that were on their way when the backup was made.
+    // Skip reply queues: no client is waiting for those replies any more.
     const usable = saved.filter(({ name, state }) => state !== "deleting" && !isReplyQueue(name));
     const all = usable.filter(({ restoration }) => restoration === undefined);
     const isWanted = queues === undefined ? () => true : choiceOf(queues, all);
@@ -127,11 +131,11 @@ export class RestorePlan {
       replacementProblem(current, restored);
   }
 
-  /** The name that a queue of the backup gets, `undefined` where it is not restored. */
+  /** The restored name of a queue in the backup; `undefined` if it is not restored. */
   readonly nameOf = (queue: string): string | undefined =>
     this.queues.find(({ saved }) => saved.name === queue)?.name;
 
-  /** Adds a message as it is where it is restored: a dead letter knows the new name of its queue. */
+  /** Adds a message to a batch, updating a dead letter's header if its queue is renamed. */
   readonly addMessage = (
     messages: PublishBatch,
     data: Uint8Array,
@@ -183,7 +187,7 @@ export class RestorePlan {
   }
 }
 
-/** Gives a queue another name, and with it the one for its dead letters. */
+/** Renames a queue, along with its dead-letter queue. */
 function newNames(queues: readonly QueueInfo[], as: string): ReadonlyMap<string, string> {
   const [only, ...others] = queues.length === 1
     ? queues

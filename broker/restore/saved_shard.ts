@@ -1,7 +1,7 @@
 /**
- * A shard as a backup has it: its machine, and the entries of its log that are at hand.
+ * A shard loaded from a backup: its state machine, and the log entries currently in memory.
  *
- * The machine can carry out more commands. By these, everything in the backup comes to rest before it is restored.
+ * Further commands can be applied to it, to quiesce the state before it is restored.
  *
  * @module
  */
@@ -18,17 +18,15 @@ import type { Entry } from "../../raft/mod.ts";
 import { decodeCommand, stampCommand } from "../../wire/mod.ts";
 import type { MessageSource } from "../keepers/packed_partition.ts";
 
-/** An entry of the log. */
 export type SavedEntry = Pick<Entry, "index" | "term" | "data">;
 
 const TICKS_MAX = 10_000;
 
-/** See the module comment. */
 export class SavedShard implements MessageSource {
   readonly machine: ShardMachine;
-  /** The entries that are being read. */
+  /** The entries of the current block. */
   #read = new Map<number, SavedEntry>();
-  /** Those that are needed later, and new ones. */
+  /** Entries that are needed later, and newly proposed ones. */
   readonly #kept = new Map<number, SavedEntry>();
   #lastIndex: number;
 
@@ -37,14 +35,14 @@ export class SavedShard implements MessageSource {
     this.#lastIndex = machine.appliedIndex;
   }
 
-  /** Has the next entries at hand, in place of those before. */
+  /** Replaces the current block's entries. */
   read(entries: readonly SavedEntry[]): void {
     this.#read = new Map(entries.map((entry) => [entry.index, entry]));
   }
 
-  /** Has an entry at hand until the end. */
+  /** Retains an entry until the restore ends. */
   keep({ index, term, data }: SavedEntry): void {
-    // The bytes around it would stay in memory, too.
+    // Copy the data, or the whole block would stay in memory.
     this.#kept.set(index, { index, term, data: data.slice() });
   }
 
@@ -58,13 +56,13 @@ export class SavedShard implements MessageSource {
     return logMs + this.machine.calendarAheadMs;
   }
 
-  /** Carries out a command. Time stands still. */
+  /** Applies a command without advancing time. */
   apply(command: Command): Reply {
     const meta = { index: ++this.#lastIndex, term: 0, timestampMs: this.machine.timestampMs };
     return this.machine.apply(meta, command, false);
   }
 
-  /** Carries out a command with messages. */
+  /** Applies an encoded command with messages. */
   propose(data: Uint8Array): Reply {
     stampCommand(data, this.machine.timestampMs);
     const reply = this.apply(decodeCommand(data));
@@ -72,7 +70,7 @@ export class SavedShard implements MessageSource {
     return reply;
   }
 
-  /** Has nobody hold a message any more, and nothing be due. What was held is ready again, which is no failure. */
+  /** Releases all leases without counting a failed attempt, and processes all due deadlines. */
   rest(): void {
     for (const { sessionId } of this.machine.sessions()) {
       this.apply({ kind: "closeSession", sessionId });
@@ -80,7 +78,7 @@ export class SavedShard implements MessageSource {
     const leased = this.machine.partitions().filter((partition) => partition.stats().leased > 0)
       .map(({ identity }) => identity.id).toArray();
     for (const id of leased) this.#endLooseLeases(id);
-    // Very many things that are due at once happen in portions.
+    // A tick does a bounded amount of work, so several may be needed.
     for (let left = TICKS_MAX; left > 0 && this.#isDue; left--) this.apply({ kind: "tick" });
   }
 
@@ -107,7 +105,10 @@ export class SavedShard implements MessageSource {
     }
   }
 
-  /** Makes a partition that the catalog knows and this shard does not: its queue was being made. */
+  /**
+   * Creates a partition that is in the catalog but not in this shard, because its queue was being
+   * created.
+   */
   ensurePartition(queue: QueueInfo, id: number): void {
     if (this.machine.identity(id) !== undefined) return;
     const { id: queueId, name: queueName, settings, revision } = queue;
@@ -116,15 +117,15 @@ export class SavedShard implements MessageSource {
     this.apply({ kind: "createPartition", ...partition, settings, revision });
   }
 
-  /** Lets a partition have any number of messages. */
+  /** Removes a partition's size limits. */
   liftLimits(partitionId: number): void {
     const { settings } = this.machine.identity(partitionId)!;
     this.#update(partitionId, { settings: { ...settings, maxMessages: 0, maxBytes: 0 } });
   }
 
-  /** Has a partition stand still, and gives all there is to know of it but the messages. */
+  /** Closes a partition, and returns its state without the messages. */
   close(partitionId: number): NonNullable<ReturnType<ShardMachine["departure"]>> {
-    // Only partitions that move can be closed.
+    // Only a moving partition can be closed.
     this.#update(partitionId, { movingTo: 0 });
     this.apply({ kind: "closePartition", partitionId });
     return this.machine.departure(partitionId)!;

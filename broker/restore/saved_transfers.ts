@@ -1,9 +1,9 @@
 /**
- * Messages that were on their way from queue to queue when a backup was made. They arrive before anything is restored, so
- * that each is in one queue.
+ * Completes the transfers that were in transit between queues when a backup was taken, so that each
+ * message is in exactly one queue before the restore.
  *
- * This happens as in a cluster (`broker/keepers/outbox_keeper.ts`), but in the machines of the backup. What has no queue
- * to go to is dropped, as there; for dead letters, a queue is made.
+ * This works as in a cluster (`broker/keepers/outbox_keeper.ts`), but on the backup's state
+ * machines. A message without a target queue is dropped; a missing dead-letter queue is created.
  *
  * @module
  */
@@ -28,7 +28,7 @@ import {
 import { addTransferred, isReturn } from "../keepers/outbox_keeper.ts";
 import type { SavedEntry, SavedShard } from "./saved_shard.ts";
 
-/** A message on its way, and the shard that it comes from. */
+/** A message in transit, and its source shard. */
 export interface SavedTransfer {
   readonly shard: number;
   readonly transfer: Transfer;
@@ -37,17 +37,16 @@ export interface SavedTransfer {
 /** Rerouted messages are numbered as if they came from this shard, so that no mark makes them count as repeats. */
 const REROUTED = 0xffff;
 
-/** See the module comment. */
 export class SavedTransfers {
   readonly #shards: readonly SavedShard[];
   readonly #transfers: readonly SavedTransfer[];
-  /** By shard: the entries that have the messages. */
+  /** By shard: the entries that hold the messages. */
   readonly #entries: readonly ReadonlySet<number>[];
-  /** By shard: the last transfer that is known. */
+  /** By shard: the ID of the last known transfer. */
   readonly #newestIds: number[];
   #reroutedId = 0;
 
-  /** Has everything in the shards come to rest but these transfers. */
+  /** Quiesces the shards, except for these transfers. */
   constructor(shards: readonly SavedShard[], transfers: Iterable<SavedTransfer>) {
     this.#shards = shards;
     this.#newestIds = shards.map(({ machine }) => machine.outbox.newestId);
@@ -64,19 +63,22 @@ export class SavedTransfers {
     this.#entries = entries;
   }
 
-  /** Keeps an entry if it has messages on their way. */
+  /** Retains an entry if it holds messages in transit. */
   notice(shard: number, entry: SavedEntry): void {
     if (this.#entries[shard]!.has(entry.index)) this.#shards[shard]!.keep(entry);
   }
 
-  /** Lets all arrive. By then, every entry must have come by. */
+  /** Delivers all transfers. Every entry must have been passed to `notice` first. */
   arrive(): void {
     for (let transfers = this.#transfers; transfers.length > 0; transfers = this.#newTransfers()) {
       for (const { shard, transfer } of transfers) this.#deliver(shard, transfer);
     }
   }
 
-  /** What has arrived may go on to a queue that is fed. */
+  /**
+   * Returns the transfers added since the last call: a delivered message may fan out to further
+   * queues.
+   */
   #newTransfers(): readonly SavedTransfer[] {
     return this.#shards.flatMap(({ machine: { outbox } }, shard) => {
       const before = this.#newestIds[shard]!;
@@ -107,7 +109,7 @@ export class SavedTransfers {
       const command = encodeTransfer({ partitionId: place.id, ...from, comesBack }, messages);
       let reply = shard.propose(command);
       if (reply.kind === "refused") {
-        // The queue is full, which must not cost a message.
+        // The queue is full, but the message must not be lost.
         shard.liftLimits(place.id);
         reply = shard.propose(command);
       }

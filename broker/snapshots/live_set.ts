@@ -1,5 +1,6 @@
 /**
- * Finds the entries of a shard's log that its machine still needs. The store keeps those, and may drop all others.
+ * Computes the live set: the log entries that a shard's state machine still references. The store
+ * keeps those, and may drop all others.
  *
  * @module
  */
@@ -8,12 +9,12 @@ import { LiveEntries, type ShardMachine, type SnapshotPart } from "../../queue/m
 import { IndexSet } from "../../storage/mod.ts";
 import type { Slices } from "../common/slices.ts";
 
-/** Gathers the entries from the parts of a snapshot, while these are written. */
+/** Builds the live set from the parts of a snapshot while they are written. */
 export class LiveSetBuilder {
   readonly set: IndexSet = new IndexSet();
   readonly #entries = new LiveEntries((index) => this.set.add(index));
 
-  /** Passes the parts on, and notes the entries that they refer to. */
+  /** Yields the parts unchanged, and records the entries that they reference. */
   *watch(parts: Iterable<SnapshotPart>): Generator<SnapshotPart> {
     for (const part of parts) {
       this.#entries.take(part);
@@ -23,15 +24,15 @@ export class LiveSetBuilder {
   }
 
   /**
-   * Does about a millisecond of the work that the parts have left, and returns whether there was any. When all parts
-   * were passed on and no work is left, the set is complete.
+   * Does about a millisecond of pending work, and returns whether there was any. The set is
+   * complete when all parts have been yielded and no work is left.
    */
   step(): boolean {
     return this.#entries.step();
   }
 }
 
-/** Finds the entries that a machine needs, in one go. */
+/** Computes a state machine's live set synchronously. */
 export function liveSetOf(machine: ShardMachine): IndexSet {
   const builder = new LiveSetBuilder();
   for (const _ of builder.watch(machine.capture().parts())) while (builder.step());
@@ -39,7 +40,7 @@ export function liveSetOf(machine: ShardMachine): IndexSet {
   return builder.set;
 }
 
-/** Finds the entries that captured parts of a machine need, with turns for others in between. */
+/** Computes the live set of captured parts in time slices. */
 export async function gatherLiveSet(
   parts: Iterable<SnapshotPart>,
   slices: Slices,

@@ -1,8 +1,8 @@
 /**
- * Applies the log of a shard on disk as a node would, without a node: for tools.
+ * Replays a shard's log offline, for tools.
  *
- * Only the cluster knows which entries are committed, so all of them are applied. A few at the end of the log may
- * never have been committed, and may be replaced by the next leader.
+ * Only the cluster knows which entries are committed, so all are applied. The last few may be
+ * uncommitted, and may be replaced by the next leader.
  *
  * @module
  */
@@ -20,19 +20,19 @@ import type { FileSystem } from "../../runtime/file_system.ts";
 import { commandTimestampMs, decodeCommand, MalformedFrameError } from "../../wire/mod.ts";
 import { openMachine } from "./machine_codec.ts";
 
-/** An entry of the log, and the machine's reply to it. */
+/** A log entry, and the state machine's reply to it. */
 export interface ReplayedEntry extends LocatedEntry {
-  /** The command in it; `undefined` for a change of members, and for the first entry of a term. */
+  /** `undefined` for a configuration change, and for the first entry of a term. */
   readonly command: Command | undefined;
-  /** The machine's reply; `undefined` if the snapshot has the entry already. */
+  /** `undefined` if the snapshot already covers the entry. */
   readonly reply: Reply | undefined;
 }
 
-/** Applies a log, once. */
+/** A single-use replay of one log. */
 export class LogReplay {
-  /** The replay begins with its state. */
+  /** The snapshot that the replay starts from. */
   readonly snapshot: StoredSnapshot | undefined;
-  /** Its state is that after the last entry that was yielded. */
+  /** The state after the last yielded entry. */
   readonly machine: ShardMachine;
   readonly #files: FileSystem;
   readonly #directory: string;
@@ -40,7 +40,7 @@ export class LogReplay {
   /**
    * Reads the snapshot, if there is one.
    *
-   * @throws {CorruptFileError} If a file is damaged.
+   * @throws {CorruptFileError} If a file is corrupt.
    */
   constructor(files: FileSystem, directory: string, shard: number) {
     this.#files = files;
@@ -51,10 +51,10 @@ export class LogReplay {
   }
 
   /**
-   * Yields the entries, each after it was applied. The data of an entry are valid until the next one.
+   * Applies and yields each entry. An entry's data is valid only until the next one.
    *
-   * @throws {CorruptRecordError} At a damaged record.
-   * @throws {CorruptFileError} At a damaged header.
+   * @throws {CorruptRecordError} At a corrupt record.
+   * @throws {CorruptFileError} At a corrupt header.
    */
   *entries(): Generator<ReplayedEntry, void> {
     const known = this.snapshot?.index ?? 0;
@@ -72,9 +72,9 @@ export class LogReplay {
     }
   }
 
-  /** Applies all entries. Returns the machine with the state after the last one. */
+  /** Applies all entries, and returns the resulting state machine. */
   finish(): ShardMachine {
-    for (const _ of this.entries()) { /* the machine follows */ }
+    for (const _ of this.entries()) { /* iterating applies each entry */ }
     return this.machine;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The state of a queue machine as bytes, for disk and for other nodes.
+ * Serializes the queue state machine, for disk and for other nodes.
  *
  * ```text
  *  0 u32 format version, 2
@@ -8,8 +8,8 @@
  *
  * `wire/commands/part_codec.ts` has the layout of a part.
  *
- * Parts are small: so neither side has all of a large state in memory, and others have their turn in between. The
- * store guards the bytes with a checksum.
+ * Parts are small, so neither side holds a large encoded state in memory, and other work can run in
+ * between. The store adds a checksum.
  *
  * @module
  */
@@ -31,18 +31,18 @@ const formatVersion = 2;
 const formatBytes = 4;
 
 /**
- * The most bytes that a part may have. Parts have some kilobytes, rarely megabytes. The limit is far above that,
- * since a state that was written and is then refused would be lost.
+ * The maximum size of a part. Parts are usually kilobytes, rarely megabytes. The limit is far
+ * higher, because a written state that is then rejected would be lost.
  */
 const partBytesMax = 1 << 30;
 
-/** The bytes are not the state of a machine, or of one that this program does not know. */
+/** The bytes are not a valid state, or are in an unknown format. */
 export class MalformedStateError extends Error {
   override name = "MalformedStateError";
 }
 
 /**
- * Encodes the state of a machine, in pieces: the format version, then one piece for each part.
+ * Encodes a state in pieces: the format version, then one piece per part.
  *
  * @example
  * ```ts
@@ -58,7 +58,8 @@ export function* encodeMachine(parts: Iterable<SnapshotPart>): Generator<Uint8Ar
   const format = new Uint8Array(formatBytes);
   writeU32(format, 0, formatVersion);
   yield format;
-  // Nodes compare their states by these bytes, and version 0.1.0 writes all settings.
+  // Nodes compare their states by these bytes, and version 0.1.0 writes all settings, including
+  // defaults.
   let omitsDefaults = false;
   for (const part of parts) {
     if (part.kind === "shard") omitsDefaults = (part.level ?? 0) > 0;
@@ -66,11 +67,11 @@ export function* encodeMachine(parts: Iterable<SnapshotPart>): Generator<Uint8Ar
   }
 }
 
-/** Makes the machine again, from bytes that come in pieces of any size. */
+/** Rebuilds a state machine from bytes that arrive in pieces of any size. */
 export class MachineDecoder {
   readonly #restorer: MachineRestorer;
   #hasFormat = false;
-  /** The bytes that have come, and where the next part begins in them. */
+  /** The buffered bytes, and the offset of the next part. */
   #bytes: Uint8Array = new Uint8Array(0);
   #at = 0;
 
@@ -78,7 +79,7 @@ export class MachineDecoder {
     this.#restorer = ShardMachine.restorer({ shard });
   }
 
-  /** Takes the next bytes, which must not change before all parts in them are restored. */
+  /** Adds the next bytes, which must not change until all parts in them are restored. */
   push(piece: Uint8Array): void {
     const rest = this.#bytes.subarray(this.#at);
     this.#bytes = rest.length === 0 ? piece : concatBytes([rest, piece]);
@@ -112,7 +113,7 @@ export class MachineDecoder {
   }
 
   /**
-   * Returns the machine, when all parts are restored.
+   * Returns the state machine, once all parts are restored.
    *
    * @throws {MalformedStateError} If bytes are missing, or there are too many.
    */
@@ -125,7 +126,7 @@ export class MachineDecoder {
 }
 
 /**
- * Makes a machine from its state.
+ * Decodes a complete state.
  *
  * @throws {MalformedStateError} If the bytes are not a state.
  */
@@ -139,10 +140,10 @@ export function decodeMachine(shard: number, pieces: Iterable<Uint8Array>): Shar
 }
 
 /**
- * Makes the machine that a shard on disk begins with.
+ * Creates the initial state machine of a shard on disk.
  *
- * @param state The state in its snapshot, whose checksum was right; `undefined` if there is no snapshot.
- * @throws {ForeignStateError} If this program does not understand the state.
+ * @param state The checksum-verified state from its snapshot; `undefined` if there is no snapshot.
+ * @throws {ForeignStateError} If this version cannot read the state.
  */
 export function openMachine(
   shard: number,
@@ -157,7 +158,10 @@ export function openMachine(
   }
 }
 
-/** Runs code that reads foreign bytes, and turns its errors into a {@linkcode MalformedStateError}. */
+/**
+ * Runs code that parses untrusted bytes, and converts its errors to
+ * {@linkcode MalformedStateError}.
+ */
 function asMalformed<T>(work: () => T): T {
   try {
     return work();

@@ -1,19 +1,21 @@
 /**
- * Takes a snapshot of a shard's machine every so many bytes and entries of log, and then gives back the space of
- * entries that are not needed any more.
+ * Takes periodic snapshots of a shard's state machine, and then reclaims the space of log entries
+ * that are no longer needed.
  *
- * To capture the state takes microseconds even with millions of messages: what grows with them is shared with the
- * machine, and not copied. It is then encoded and written in slices, between the turns of the shard's loop.
+ * Capturing the state takes microseconds even with millions of messages, because the large
+ * structures are shared with the state machine, not copied. The capture is then encoded and written
+ * in slices, between turns of the shard's loop.
  *
- * The interval between two snapshots grows with the state, so that snapshots are a small part of all that is written.
- * There are exceptions. While the disk is low, snapshots are taken early: acked messages must give their space back
- * before acks have used up the rest. And so they are while a follower takes no entries for want of room: a newer
- * snapshot may have room on its disk. The first one is taken as soon as a new replica waits for it.
+ * The interval grows with the state, so that snapshots stay a small fraction of all writes. There
+ * are three exceptions. While the disk is low, snapshots are taken early, to reclaim acked messages
+ * before acks use up the remaining space. The same applies while a follower drops entries for lack
+ * of space, since a newer snapshot may fit on its disk. And the first snapshot is taken as soon as
+ * a new replica needs it.
  *
- * An entry is not needed any more if no message in the snapshot is in it, and no follower is about to ask for it. A
- * follower that is a little behind is sent entries, which costs far less than a snapshot. Segments at the beginning
- * of the log are removed as a whole. Others in which few entries are needed are rewritten, slowly, with only those.
- * The needed entries are found while the snapshot is written.
+ * An entry is no longer needed if it holds no message of the snapshot, and no follower is about to
+ * request it. A follower that is slightly behind gets entries, which is far cheaper than a
+ * snapshot. Segments at the start of the log are deleted whole. Others with few live entries are
+ * rewritten at a limited rate. The live entries are computed while the snapshot is written.
  *
  * @module
  */
@@ -32,13 +34,12 @@ import { LiveSetBuilder } from "./live_set.ts";
 import { encodeMachine } from "./machine_codec.ts";
 import { Slices } from "../common/slices.ts";
 
-/** Told about the snapshots of a shard. */
 export interface SnapshotEvents {
-  /** The state was captured; the machine still has it. */
+  /** The state was captured, and the state machine is still at that index. */
   taken(index: number): void;
-  /** The log begins at this index now. */
+  /** The log now starts at this index. */
   compacted(firstIndex: number): void;
-  /** Segments were rewritten, with only the entries that are needed. */
+  /** Segments were rewritten with only their live entries. */
   rewritten(done: Rewritten): void;
   failed(error: unknown): void;
 }
@@ -46,31 +47,35 @@ export interface SnapshotEvents {
 /** How much is written at a time. */
 const PIECE_BYTES = 256 << 10;
 
-/** Small entries take longer to apply than their bytes say: after so many of them it is time, too. */
+/**
+ * A snapshot is also due after this many entries, because small entries take longer to apply than
+ * their size suggests.
+ */
 const ENTRIES_MAX = 65_536;
 
-/** How many times as long as the state the log from one snapshot to the next is, at least. */
+/** The minimum ratio of the log between two snapshots to the state size. */
 const LOG_PER_STATE = 4;
 
-/** The same while the disk is low. */
+/** The same ratio while the disk is low. */
 const LOG_PER_STATE_WHEN_LOW = 1 / 8;
 
 /**
- * While the disk is low, a snapshot is also taken after some time, as a few bytes of acks can free all of the disk.
- * To write the state again may then take so many bytes in a millisecond, on average.
+ * While the disk is low, snapshots are also time-based, because a few bytes of acks can free the
+ * whole disk. This limits their average write rate.
  */
 const STATE_BYTES_PER_MS_WHEN_LOW = 1_000;
 
-/** The shortest time between two snapshots while the disk is low, or had no room for the first, in milliseconds. */
+/**
+ * The minimum time between two snapshots while the disk is low, or after one failed on a full disk.
+ */
 const PAUSE_WHEN_LOW_MS = 2_000;
 
-/** A follower that lacks more than this many intervals of log gets a snapshot instead. */
+/** A follower that lags by more than this many snapshot intervals gets a snapshot instead. */
 const FOLLOWER_INTERVALS_MAX = 4;
 
-/** How much is read and written in a millisecond to rewrite segments: 32 MB a second, a small load for a disk. */
+/** The I/O rate limit for rewriting segments: 32 MB per second, a light load for a disk. */
 const REWRITE_BYTES_PER_MS = 32 << 10;
 
-/** The snapshots of one shard. */
 export class SnapshotKeeper {
   readonly #store: ShardStore;
   readonly #raft: Raft;
@@ -78,20 +83,20 @@ export class SnapshotKeeper {
   readonly #intervalBytes: number;
   readonly #events: SnapshotEvents;
   #bytesApplied = 0;
-  /** What had been applied before the snapshot that is being written. */
+  /** The applied bytes that the snapshot in progress covers. */
   #bytesCaptured = 0;
-  /** Whether this node or a follower lacked room at the last check. */
+  /** Whether this node or a follower was low on disk space at the last check. */
   #isShort = false;
   #busy = false;
-  /** Whether space is being given back, and whether to begin again after that. */
+  /** Whether space is being reclaimed, and whether to run again afterwards. */
   #reclaiming = false;
   #reclaimAgain = false;
-  /** When the last snapshot was begun. */
+  /** When the last snapshot started. */
   #begunMs = 0;
   /** The earliest time for the next snapshot, because the disk is low or was full; 0 if there is none. */
   #pauseEndMs = 0;
 
-  /** @param intervalBytes How much is applied from one snapshot to the next, as long as the state is small. */
+  /** @param intervalBytes The applied bytes between two snapshots, while the state is small. */
   constructor(
     store: ShardStore,
     raft: Raft,
@@ -106,24 +111,25 @@ export class SnapshotKeeper {
     this.#events = events;
   }
 
-  /** So many entries were applied, with so many bytes. */
+  /** Counts applied entries toward the next snapshot. */
   applied(entries: number, bytes: number): void {
     this.#bytesApplied += bytes + entries * this.#intervalBytes / ENTRIES_MAX;
   }
 
-  /** The machine was replaced by that of another node's snapshot. */
+  /** Resets the count after another node's snapshot was installed. */
   restored(): void {
     this.#bytesApplied = this.#bytesCaptured = 0;
   }
 
   /**
-   * Takes a snapshot if it is time. Called at the end of a turn, when the state is that of the last applied entry.
+   * Takes a snapshot if one is due. Call at the end of a turn, when the state matches the last
+   * applied entry.
    */
   check(machine: ShardMachine, isDiskLow: boolean): void {
     const isShort = isDiskLow || this.#raft.hasStuckFollower;
     const hasBecomeShort = isShort && !this.#isShort;
     this.#isShort = isShort;
-    // Entries that were kept for followers go at once: there may be no room for another snapshot.
+    // Drop the entries kept for followers now, because there may be no space for another snapshot.
     if (hasBecomeShort) this.reclaim().catch((error) => this.#events.failed(error));
     if (this.#busy) return;
     if (!this.#isDue(isDiskLow, isShort) && !this.#raft.lacksSnapshot) return;
@@ -151,7 +157,8 @@ export class SnapshotKeeper {
   }
 
   /**
-   * A snapshot could not be written. If the disk is full, the node goes on: its log is complete without the snapshot.
+   * Handles a failed snapshot. A full disk is not fatal, because the log is complete without the
+   * snapshot.
    */
   #failed(error: unknown, writer: SnapshotInProgress | undefined): void {
     if (!(error instanceof DiskFullError)) return this.#events.failed(error);
@@ -172,12 +179,12 @@ export class SnapshotKeeper {
         this.#clock.monotonic() - this.#begunMs >= stateBytes / STATE_BYTES_PER_MS_WHEN_LOW;
   }
 
-  /** How much is applied from the newest snapshot to the next, unless the disk is low. */
+  /** The applied bytes until the next snapshot, unless the disk is low. */
   get #interval(): number {
     return Math.max(this.#intervalBytes, LOG_PER_STATE * this.#stateBytes);
   }
 
-  /** How long the newest snapshot is. */
+  /** The size of the newest snapshot. */
   get #stateBytes(): number {
     return this.#store.storedSnapshot?.bytes ?? 0;
   }
@@ -201,13 +208,13 @@ export class SnapshotKeeper {
     writer.write(concatBytes(pieces));
     const kept = await writer.finish(live.set, () => slices.pause());
     this.#busy = false;
-    // The snapshot was given up for that of another node, which may never have become whole.
+    // This snapshot was abandoned for another node's, which may never complete.
     if (!kept) this.#bytesApplied += this.#bytesCaptured;
-    // Not awaited: a failure from here on is none of the snapshot.
+    // Not awaited: a later failure is not a failure of the snapshot.
     else this.reclaim().catch((error) => this.#events.failed(error));
   }
 
-  /** Gives back the space of entries that are not needed: removes segments at the beginning, then rewrites others. */
+  /** Reclaims the space of unneeded entries: deletes leading segments, then rewrites others. */
   async reclaim(): Promise<void> {
     this.#reclaimAgain = true;
     if (this.#reclaiming) return;
@@ -238,9 +245,9 @@ export class SnapshotKeeper {
   }
 
   /**
-   * The last entry that all followers have which are there and not far behind. Unless room is short, a follower that
-   * lacks less than half of the log is not far behind: a snapshot would be more to send, and by the time it has
-   * arrived, the follower would lack as much again.
+   * The last entry that all reachable, nearly current followers have. Unless disk space is low, a
+   * follower that lacks less than half of the log counts as nearly current: a snapshot would be
+   * larger, and by the time it arrived, the follower would lag as much again.
    */
   #lastUnneeded(): number {
     let last = Infinity;

@@ -1,14 +1,13 @@
 /**
- * Receives snapshots of a shard, with the log that they need.
+ * Receives a shard's snapshots, with the log entries that they reference.
  *
- * Chunks are written as they come, to a directory beside the shard's log, and acked when they are on disk. If
- * the connection breaks, the part that has come is kept for a while: this leader or another one may offer the
- * very same snapshot again, and is then told where to go on.
+ * Chunks are written to a staging directory as they arrive, and acked once on disk. If the
+ * connection breaks, the partial transfer is kept for a while, and resumes if any leader offers the
+ * same snapshot again.
  *
- * Nothing of it counts before all of it has been checked: every record has its checksum and its place in the
- * order of indexes and terms, the state has a checksum as a whole and must be one that a machine can be made
- * of, and the entries are those that this machine needs. Only then the core gets the leader's message, and
- * decides.
+ * Nothing is used until everything is verified: each record's checksum and its order by index and
+ * term, the state's checksum, that the state decodes, and that the entries are exactly those it
+ * references. Only then does the Raft core get the leader's message and decide.
  *
  * @module
  */
@@ -35,23 +34,23 @@ import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { Slices } from "../common/slices.ts";
 
-/** Chunks that may wait to be written: more than a sender ever has on its way. */
+/** The maximum number of unwritten chunks: more than a sender ever has in flight. */
 const CHUNKS_WAITING_MAX = 64;
 
-/** How long a part of a snapshot is kept for which the rest does not come, in milliseconds. */
+/** How long a stalled partial transfer is kept. */
 const KEPT_MS = 60_000;
 
-/** How often a sender is told that all it has sent is still being checked, in milliseconds. */
+/** How often the sender is notified that verification is still running. */
 const CHECKING_MS = 1_000;
 
-/** A snapshot that is on its way here. */
+/** An incoming snapshot. */
 interface Arrival {
   from: NodeId;
   begin: SnapshotBegin;
   staged: StagedShard | undefined;
-  /** Bytes of the state and then entries that are on disk. */
+  /** The progress on disk: bytes of the state, then a count of entries. */
   position: number;
-  /** The position behind everything. */
+  /** The final position. */
   readonly end: number;
   waiting: SnapshotChunk[];
   /** Chunks are being written. */
@@ -59,13 +58,13 @@ interface Arrival {
   /** The sender waits for an ack. */
   ackDue: boolean;
   ackedAtMs: number;
-  /** It is of no use any more. If chunks are being written, the files are removed after that. */
+  /** Set once the transfer is abandoned. Its files are removed after any write in progress. */
   dropped: boolean;
-  /** Gives it up if nothing more comes. */
+  /** Abandons the transfer if it stalls. */
   timer: TimerId | undefined;
 }
 
-/** Takes in the snapshots of one shard, one at a time. */
+/** Receives the snapshots of one shard, one at a time. */
 export class SnapshotReceiver {
   readonly #shard: RunningShard;
   readonly #host: ShardHost;
@@ -77,7 +76,7 @@ export class SnapshotReceiver {
     this.#host = host;
   }
 
-  /** A leader offers a snapshot. */
+  /** Handles a leader's offer of a snapshot. */
   begin(from: NodeId, begin: SnapshotBegin): void {
     if (this.#closed) return;
     const shard = this.#shard;
@@ -120,7 +119,6 @@ export class SnapshotReceiver {
     this.#work(arrival);
   }
 
-  /** A piece of a snapshot. */
   chunk(from: NodeId, chunk: SnapshotChunk): void {
     const arrival = this.#arrival;
     if (arrival?.from !== from || arrival.begin.transfer !== chunk.transfer) return;
@@ -132,14 +130,14 @@ export class SnapshotReceiver {
     this.#work(arrival);
   }
 
-  /** The connection from a node broke: the rest may come later, on another one. */
+  /** The connection from a node broke. The transfer may resume on another one. */
   lost(from: NodeId): void {
     if (this.#arrival?.from !== from) return;
     this.#arrival.waiting = [];
     this.#keep(this.#arrival);
   }
 
-  /** Gives a snapshot up if nothing comes for long: a sender that does not lead any more just stops. */
+  /** Restarts the stall timer. A sender that loses leadership stops without notice. */
   #keep(arrival: Arrival): void {
     this.#stopWaiting(arrival);
     arrival.timer = this.#host.clock.setTimeout(() => {
@@ -148,7 +146,7 @@ export class SnapshotReceiver {
     }, KEPT_MS);
   }
 
-  /** Stops receiving. The next start removes the files of a snapshot that has not arrived as a whole. */
+  /** Stops receiving. The next start removes the files of an incomplete snapshot. */
   close(): void {
     this.#closed = true;
     const arrival = this.#arrival;
@@ -159,7 +157,7 @@ export class SnapshotReceiver {
     this.#arrival = undefined;
   }
 
-  /** Writes the chunks that wait, unless that is going on already. */
+  /** Writes the pending chunks, unless a write is already in progress. */
   #work(arrival: Arrival): void {
     if (arrival.busy) return;
     arrival.busy = true;
@@ -191,7 +189,7 @@ export class SnapshotReceiver {
     while (!arrival.dropped) {
       const chunk = arrival.waiting.shift();
       if (chunk === undefined) break;
-      // Sent before the sender knew where to go on.
+      // Sent before the sender knew where to resume.
       if (chunk.transfer !== arrival.begin.transfer || chunk.position !== arrival.position) {
         continue;
       }
@@ -219,13 +217,16 @@ export class SnapshotReceiver {
     }
   }
 
-  /** Acks all but the last byte now and then: a long check would be taken for silence. */
+  /**
+   * Periodically acks all but the last position, so that a long verification does not time out the
+   * sender.
+   */
   #tellProgress(arrival: Arrival): void {
     if (this.#host.clock.monotonic() - arrival.ackedAtMs < CHECKING_MS) return;
     this.#acknowledge(arrival, arrival.end - 1);
   }
 
-  /** Everything has arrived: checks it as a whole, and hands it over. */
+  /** Verifies the complete snapshot, and offers it to the installer. */
   async #complete(arrival: Arrival, staged: StagedShard): Promise<void> {
     const slices = new Slices(this.#host.clock, () => this.#tellProgress(arrival));
     const isGood = await staged.finish(arrival.begin.stateCrc, () => slices.pause());
@@ -290,8 +291,8 @@ function metadataOf({ message, neededIndex }: SnapshotBegin): ShardSnapshotMetad
 }
 
 /**
- * Whether two offers are of the very same stream. Which entries are in it follows from the state, and
- * entries that are committed are the same everywhere.
+ * Whether two offers describe the same stream. The state determines the entries, and committed
+ * entries are identical on all nodes.
  */
 function isSame(a: SnapshotBegin, b: SnapshotBegin): boolean {
   const { index, term } = a.message.snapshot.metadata;

@@ -1,15 +1,14 @@
 /**
- * Sends snapshots of a shard to followers that are further behind than the log reaches.
+ * Sends a shard's snapshots to followers that need entries the log no longer has.
  *
- * A transfer has the newest snapshot on disk and the entries of the log that it needs, read as they lie there:
- * so the follower gets the messages, and the machine that knows which of them are alive. Both stay on this
- * node's disk until the transfer is over. Its bytes follow from the snapshot alone, so another node can go on
- * where this one ended. Only a few chunks are on their way at a time, each sent when the follower has written
- * an earlier one: the stream is as fast as the slower disk, and appends and heartbeats never wait for more than
- * those few.
+ * A transfer consists of the newest snapshot on disk and the log entries that it references, so the
+ * follower gets both the state and the live messages. Both are pinned on disk until the transfer
+ * ends. The bytes depend only on the snapshot, so another node can resume the transfer. Only a few
+ * chunks are in flight, each sent once the follower has written an earlier one. The transfer thus
+ * runs at the speed of the slower disk, and delays appends and heartbeats by at most those chunks.
  *
- * Every transfer ends with a report to the core, whatever happens. A transfer that broke off is offered again
- * by the core's next attempt, and the follower says where to go on.
+ * The outcome of every transfer is reported to the Raft core. After a failure the core offers the
+ * snapshot again, and the follower reports where to resume.
  *
  * @module
  */
@@ -29,27 +28,27 @@ import type { RunningShard } from "../common/running_shard.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import { Slices } from "../common/slices.ts";
 
-/** Chunks that are on their way at a time. */
+/** The maximum number of chunks in flight. */
 const CHUNKS_MAX = 4;
 
-/** A follower that has not taken anything for so long gets no more, in milliseconds. */
+/** A transfer is abandoned after this long without an ack. */
 const SILENCE_MS_MAX = 10_000;
 
-/** How often that is checked, in milliseconds. */
+/** How often that timeout is checked. */
 const CHECK_MS = 1_000;
 
 interface Transfer {
   readonly number: number;
-  /** The node that it goes to, and which of its replicas. */
+  /** The target node and replica. */
   readonly to: NodeId;
   readonly replica: ReplicaId;
   readonly pin: PinnedSnapshot;
-  /** The position behind everything. */
+  /** The final position. */
   readonly end: number;
-  /** The follower has said where to begin. */
+  /** Set once the follower has reported where to start. */
   begun: boolean;
   position: number;
-  /** The positions at which the chunks end that are on their way. */
+  /** The end positions of the chunks in flight. */
   readonly underWay: number[];
   readonly startedAtMs: number;
   heardAtMs: number;
@@ -64,7 +63,7 @@ export class SnapshotSender {
   readonly #transfers = new Map<number, Transfer>();
   #number = 0;
 
-  /** @param chunkBytes How big a chunk is, unless a single record is bigger. */
+  /** @param chunkBytes The chunk size. A single record may exceed it. */
   constructor(
     shard: RunningShard,
     host: ShardHost,
@@ -118,7 +117,7 @@ export class SnapshotSender {
     this.#host.log.info("Sending a snapshot", { shard, to, index, stateBytes });
   }
 
-  /** A follower says how far it has got. */
+  /** Handles a follower's progress report. */
   acknowledged(from: NodeId, ack: SnapshotAck): void {
     const transfer = this.#transfers.get(ack.transfer);
     if (transfer?.to !== from || ack.position > transfer.end) return;
@@ -137,16 +136,16 @@ export class SnapshotSender {
     }
   }
 
-  /** A follower does not want a snapshot, or found it damaged. */
+  /** Handles a follower that declined a snapshot or found it corrupt. */
   aborted(from: NodeId, number: number): void {
     const transfer = this.#transfers.get(number);
     if (transfer?.to !== from) return;
-    // The follower says nothing more, and to check a long state takes a while.
+    // No more acks will come, and verifying a large state takes time.
     this.#host.clock.clearTimeout(transfer.timer);
     void this.#check(transfer);
   }
 
-  /** Checks whether the snapshot on this node's own disk is damaged. */
+  /** Verifies this node's own copy of the snapshot. */
   async #check(transfer: Transfer): Promise<void> {
     const slices = new Slices(this.#host.clock);
     try {
@@ -173,7 +172,7 @@ export class SnapshotSender {
     for (const transfer of this.#transfers.values()) this.#release(transfer);
   }
 
-  /** Sends chunks until enough are on their way. */
+  /** Sends chunks until the window is full. */
   #fill(transfer: Transfer): void {
     const { to, pin, underWay, end } = transfer;
     while (underWay.length < CHUNKS_MAX && transfer.position < end) {
@@ -191,7 +190,6 @@ export class SnapshotSender {
     }
   }
 
-  /** Reads the next chunk. */
   #read({ pin, position }: Transfer): Uint8Array[] {
     const { bytes: stateBytes } = pin.stored;
     if (position < stateBytes) return [pin.read(position, this.#chunkBytes)];
@@ -223,7 +221,7 @@ export class SnapshotSender {
     this.#shard.snapshotSent(replica, delivered);
   }
 
-  /** Forgets a transfer. Returns whether it was still going on. */
+  /** Releases a transfer. Returns whether it was still active. */
   #release(transfer: Transfer): boolean {
     if (!this.#transfers.delete(transfer.number)) return false;
     this.#host.clock.clearTimeout(transfer.timer);

@@ -1,9 +1,9 @@
 /**
  * Hashes the state of a shard at marks in its log, so that replicas can be compared.
  *
- * A mark is an entry that every replica applies. A node that was asked for the hash at a mark captures the state of
- * its machine right after that entry, as for a snapshot, and hashes it in pieces, with other work in between. A node
- * that was not asked does nothing: so marks cost nothing when a log is applied anew.
+ * A mark is an entry that every replica applies. If a hash was requested for it, the node captures
+ * its state right after that entry, as for a snapshot, and hashes it in time slices. Otherwise it
+ * does nothing, so marks cost nothing in a log replay.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import type { Clock, TimerId } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { encodeMachine } from "./machine_codec.ts";
 
-/** Told the hash, or `undefined` if this node will not work it out. */
+/** Called with the hash, or `undefined` if this node will not compute it. */
 type HashCallback = (hash: MarkedHash | undefined) => void;
 
 /** The hash of the state after an entry. */
@@ -24,13 +24,13 @@ export interface MarkedHash {
   readonly hash: string;
 }
 
-/** The most marks that are waited for: each one costs a walk through the whole state. */
+/** The maximum number of pending marks. Each one costs a pass over the whole state. */
 const MARKS_MAX = 8;
 
-/** How long a mark is waited for, in milliseconds. */
+/** How long to wait for a mark. */
 const WAIT_MS_MAX = 60_000;
 
-/** How much is hashed before others have their turn. */
+/** The bytes hashed between two yields. */
 const PIECE_BYTES = 1 << 20;
 
 interface Waiting {
@@ -38,18 +38,18 @@ interface Waiting {
   readonly timer: TimerId;
 }
 
-/** The hashes of one shard that were asked for. */
+/** The pending hash requests of one shard. */
 export class StateHashes {
   readonly #clock: Clock;
   readonly #waiting = new Map<number, Waiting>();
-  /** States that are being hashed. */
+  /** The number of states being hashed. */
   #busy = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Asks for the hash at a mark that is not in the log yet. */
+  /** Requests the hash at a mark that is not in the log yet. */
   want(mark: number, done: HashCallback): void {
     const known = this.#waiting.get(mark);
     if (known !== undefined) return void known.done.push(done);
@@ -58,7 +58,7 @@ export class StateHashes {
     this.#waiting.set(mark, { done: [done], timer });
   }
 
-  /** A mark was applied: the machine has the state right after it. */
+  /** Call right after a mark is applied. */
   applied(mark: number, index: number, term: number, machine: ShardMachine): void {
     const waiting = this.#waiting.get(mark);
     if (waiting === undefined) return;
@@ -84,7 +84,7 @@ export class StateHashes {
     for (const done of waiting.done) done(undefined);
   }
 
-  /** The checksum and the length of the state: enough to tell a replica that differs from the others. */
+  /** The state's checksum and length, which is enough to detect a diverged replica. */
   async #hash(parts: Iterable<Uint8Array>): Promise<string> {
     let crc = 0;
     let bytes = 0;

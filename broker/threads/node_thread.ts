@@ -1,8 +1,9 @@
 /**
- * One thread of a node: its shards, and all that these have around them, from the room on the disk to their clients.
+ * One thread of a node: its shards and their supporting services, from disk monitoring to client
+ * connections.
  *
- * Every thread is made of this. The first one (`node.ts`) also has the addresses of the node, its data directory and the
- * other threads (`shard_thread.ts`).
+ * Every thread (`shard_thread.ts`) is built on this. Thread 0 (`node.ts`) also owns the node's
+ * addresses, its data directory and the other threads.
  *
  * @module
  */
@@ -35,10 +36,10 @@ import type { Shard } from "../shard/shard.ts";
 import { measure, type MeasureRequest, type ShardMeasures } from "../shard/shard_measures.ts";
 import { type RunnerHost, ShardRunner } from "../shard/shard_runner.ts";
 
-/** How often connections are looked at that may have lost their client, or their login, in milliseconds. */
+/** How often connections are checked for timeouts and invalid tokens. */
 const CONNECTION_CHECK_MS = 400;
 
-/** What is not the same in each thread. */
+/** The parts that differ between threads. */
 export interface ThreadHost extends
   Pick<
     RunnerHost,
@@ -51,39 +52,37 @@ export interface ThreadHost extends
     | "replaced"
     | "fail"
   > {
-  /** Its number. Thread 0 speaks for the node. */
+  /** The thread's number. Thread 0 represents the node. */
   readonly thread: number;
-  /** Where clients come in. */
+  /** The client listen address. */
   readonly listen: Address;
   readonly peers: PeerConnections;
-  /** Which cluster this is. */
   readonly cluster: KnownCluster;
-  /** The feature level that this node tells others. */
+  /** The feature level that this node announces. */
   level(): number;
-  /** What other nodes are told, once the shards may run. */
+  /** The node state to announce, once the shards may run. */
   standing(): NodeStanding | undefined;
   readonly passOn: RequestHost["passOn"];
-  /** The disk is nearly full, or not any more. */
+  /** Called when the disk becomes low or recovers. */
   diskChanged?(): void;
-  /** Whether there is more to do than the shards of this thread know. */
+  /** Whether there is work outside this thread's shards. */
   isBusy?(): boolean;
-  /** Resolves when other threads take more requests; `undefined` if they do. */
+  /** Resolves when other threads accept more requests; `undefined` if they already do. */
   roomElsewhere?(): Promise<void> | undefined;
 }
 
-/** What there is to measure of a thread. */
+/** The metrics of one thread. */
 export interface ThreadMeasures {
-  /** Connections of clients. */
+  /** The number of client connections. */
   readonly clients: number;
   readonly shards: readonly ShardMeasures[];
 }
 
-/** See the module comment. */
 export class NodeThread {
-  /** What is done again and again. */
+  /** Periodic work. */
   readonly rounds: Rounds;
   readonly disk: DiskSpace;
-  /** What the other nodes have told, and what they are told. */
+  /** The state received from peers, and the state announced to them. */
   readonly known: ClusterKnowledge;
   readonly standing: OwnStanding;
   readonly runner: ShardRunner;
@@ -108,7 +107,7 @@ export class NodeThread {
     this.#host = host;
     this.#relayHost = { random, log };
     this.rounds = new Rounds(clock, () => this.#restMs);
-    // All threads have the same news, and one of them says so.
+    // All threads see the same events, so only thread 0 logs them.
     const newsLog = thread === 0 ? log : silentLogger;
     const isConnected = (node: NodeId) => peers.connected(node);
     this.known = new ClusterKnowledge(nodeId, members, clock, newsLog, isConnected, host.level);
@@ -209,7 +208,7 @@ export class NodeThread {
     });
   }
 
-  /** A shard that has the users: new ones do not yet. */
+  /** A shard that has the users. Shards that are still being added do not. */
   get userShard(): Shard | undefined {
     for (const shard of this.runner.list()) if (shard.id < this.#host.shardCount()) return shard;
     return undefined;
@@ -223,9 +222,9 @@ export class NodeThread {
   }
 
   /**
-   * Gives up connections that are dead, from now on.
+   * Starts closing dead connections periodically.
    *
-   * @param first Done before each look at them.
+   * @param first Runs before each check.
    */
   watchConnections(first: () => void): void {
     this.rounds.every(CONNECTION_CHECK_MS, () => {
@@ -236,13 +235,13 @@ export class NodeThread {
     this.rounds.every(PING_INTERVAL_MS, () => this.#host.peers.check());
   }
 
-  /** Looks how much room there is on the disk, now and again and again. */
+  /** Checks the free disk space now and periodically. */
   watchDisk(): void {
     this.disk.check();
     this.rounds.every(DISK_CHECK_MS, () => this.disk.check(), DISK_REST_MS);
   }
 
-  /** Lets the shards run that are open. */
+  /** Starts the opened shards. */
   start(): void {
     this.known.begin(this.rounds);
     this.runner.start(this.rounds);
@@ -253,13 +252,13 @@ export class NodeThread {
     return { clients: this.clients.count, shards };
   }
 
-  /** Another node has told its standing. */
+  /** Handles a peer's node state. */
   heard(from: NodeId, standing: PeerStanding): void {
     this.known.heard(from, standing);
     this.runner.heard(from, standing);
   }
 
-  /** Ends everything but the shards, which may be closed from now on. */
+  /** Stops everything except the shards, which can then be closed. */
   async stop(): Promise<void> {
     this.rounds.close();
     this.disk.close();
@@ -270,13 +269,16 @@ export class NodeThread {
     await Promise.all(closed);
   }
 
-  /** How long there is nothing to do unless somebody asks for something, in milliseconds. */
+  /** How long the thread can stay idle unless a request arrives. */
   get #restMs(): number {
     if (this.disk.isLow || this.#host.isBusy?.()) return 0;
     return Math.min(restMsMax(this.#host.members.ids.length), this.runner.restMs);
   }
 
-  /** Clients are not read while more waits than can be committed, or relayed, nor while the users are being changed. */
+  /**
+   * Backpressure: reading from a client pauses while commits or relays are congested, or users are
+   * being changed.
+   */
   #roomFor(link: ClientLink): Promise<void> | undefined {
     let room = this.#host.roomElsewhere?.();
     for (const shard of this.runner.list()) {

@@ -1,10 +1,11 @@
 /**
  * A thread of a node that runs some of its shards.
  *
- * Each shard has its log, its Raft, its machine and its deliveries in one thread and shares nothing. The clients that
- * need these shards connect to this thread, and so does the same thread of other nodes (`thread_peers.ts`). Where that
- * cannot be, thread 0 (`node.ts`) relays their frames as one node does to another. What this thread knows of the cluster
- * it learns from the same news as thread 0.
+ * A shard's log, Raft core, state machine and deliveries live in one thread, and share nothing.
+ * Clients of these shards connect to this thread directly, as does the same thread of each peer
+ * (`thread_peers.ts`). Where that is impossible, thread 0 (`node.ts`) relays their frames, as one
+ * node does for another. This thread learns the cluster state from the same announcements as thread
+ * 0.
  *
  * @module
  */
@@ -47,13 +48,13 @@ import type {
 } from "./thread_messages.ts";
 import { ThreadPeers } from "./thread_peers.ts";
 
-/** The thread that can reach everybody. */
+/** Thread 0, which can reach all nodes and threads. */
 const FIRST = 0;
 
-/** In place of the thread to which clients are relayed. */
+/** A relay target that stands for this thread. */
 const HERE = -1;
 
-/** How often this thread tells what has changed with its shards, in milliseconds. */
+/** How often this thread reports changes in its shards. */
 const NEWS_MS = 20;
 
 type Ports = Omit<MessageFromShards & { readonly kind: "ports" }, "kind">;
@@ -61,9 +62,9 @@ type OpenMessage = MessageToShards & { readonly kind: "open" };
 type NextMessage = Exclude<MessageToShards, OpenMessage>;
 
 /**
- * Runs shards as thread 0 says.
+ * Runs shards under the control of thread 0.
  *
- * @param observer Watches the shards from inside.
+ * @param observer Observes shard internals.
  */
 export function runShardThread(
   port: ThreadPort,
@@ -71,7 +72,7 @@ export function runShardThread(
   observer?: ShardObserver,
 ): void {
   let thread: ShardThread | undefined;
-  /** What has become of other nodes before the shards are to be opened. */
+  /** Messages that arrived before the first `open`. */
   const early: NextMessage[] = [];
   port.listen((message) => {
     const told = message as MessageToShards;
@@ -99,18 +100,18 @@ class ShardThread {
   readonly #thread: NodeThread;
   readonly #peers: ThreadPeers;
   readonly #relays: Relays;
-  /** What thread 0 has told of the node; `undefined` until the shards may run. */
+  /** The node state from thread 0; `undefined` until the shards may run. */
   #standing: NodeStanding | undefined;
-  /** How many shards clients may use; 0 until they may come to this thread. */
+  /** How many shards clients may use; 0 until this thread may accept clients. */
   #openShards = 0;
-  /** This thread has taken a port for clients, or takes none any more. */
+  /** Set once this thread has opened its client port, or must no longer open one. */
   #hasListened = false;
   #clientPort = 0;
   #acceptsPeers = false;
   #peerPort = 0;
-  /** Wait until thread 0 has changed the data directory's own file. */
+  /** Callbacks that wait for thread 0 to update the data directory's meta file. */
   readonly #noted: (() => void)[] = [];
-  /** By shard: what was told last. */
+  /** By shard: the last reported state. */
   readonly #told = new Map<number, string>();
   #toldPorts: Ports = { clientPort: 0, peerPort: 0, failedLogins: 0 };
 
@@ -139,7 +140,8 @@ class ShardThread {
     const peers = new ThreadPeers(config, members, runtime, thread, hello, {
       received: (from, frame) => this.#receive(from, frame),
       noticed: (event, node) => {
-        // A replica trusts others once it knows their clocks, and what they knew when they started (`reminders.ts`).
+        // A replica trusts peers once it knows their clocks and their initial terms
+        // (`reminders.ts`).
         if (event === "connected") this.#thread.standing.tell(node);
         this.#notice(event, node);
       },
@@ -161,9 +163,10 @@ class ShardThread {
       standing: () => this.#standing,
       passOn: (link, frame, shard) => this.#passOn(link, frame, shard),
       leaderMoved: (shard, leader) => {
-        // Clients whose requests went through thread 0 to another node start over, or they would wait for ever.
+        // Clients relayed through thread 0 to another node must reconnect, or they would wait
+        // forever.
         if (leader === nodeId) this.#relays.outgoing.leaderMoved(shard, HERE);
-        // Thread 0 sees to the others.
+        // Thread 0 handles the other relays.
         this.#tellNews();
       },
       replaced: ({ id, replica }, later) => {
@@ -176,7 +179,7 @@ class ShardThread {
     members.watch(() => this.#acceptPeers());
   }
 
-  /** Begins to take the connections of other nodes, once there are some. */
+  /** Starts accepting peer connections, once the cluster has other nodes. */
   #acceptPeers(): void {
     if (this.#acceptsPeers || this.#members.others.length === 0) return;
     this.#acceptsPeers = true;
@@ -186,7 +189,7 @@ class ShardThread {
     this.#peers.start(listener);
   }
 
-  /** Opens shards, which do not run yet. */
+  /** Opens shards without starting them. */
   open({ shards, isFounder, sharing }: OpenMessage): void {
     this.#thread.runner.open(shards, isFounder, sharing).then(
       (replicas) => this.#say({ kind: "opened", replicas }),
@@ -194,7 +197,7 @@ class ShardThread {
     );
   }
 
-  /** Takes a message of thread 0. */
+  /** Handles a message from thread 0. */
   told(message: NextMessage): void {
     const { clients, known, runner } = this.#thread;
     switch (message.kind) {
@@ -236,13 +239,13 @@ class ShardThread {
     }
   }
 
-  /** Something has become of the connections to another node, here or in thread 0. */
+  /** Handles a peer connection event from this thread or thread 0. */
   #notice(event: PeerEvent, node: NodeId): void {
     if (event === "receivingLost" && !this.#peers.hears(node)) this.#thread.known.lost(node);
     this.#thread.runner.notice(event, node);
   }
 
-  /** Lets the shards run that are open. */
+  /** Starts the opened shards. */
   #run(standing: NodeStanding): void {
     const thread = this.#thread;
     const isFirst = this.#standing === undefined;
@@ -260,7 +263,7 @@ class ShardThread {
     if (peerTls !== undefined) this.#config.peerTls!.renew(peerTls);
   }
 
-  /** Begins to take clients once this thread knows who may come in. */
+  /** Starts accepting clients once this thread can authenticate them. */
   #acceptClients(): void {
     const { clients, logins } = this.#thread;
     if (this.#hasListened || this.#openShards === 0 || !logins.isCurrent) return;
@@ -271,7 +274,7 @@ class ShardThread {
     clients.open(listener);
   }
 
-  /** Listens beside a node's own address. Without that, thread 0 relays. */
+  /** Listens on an ephemeral port on the node's host. If that fails, thread 0 relays. */
   #listen({ hostname }: Address, tls: Renewable<ServerTls> | undefined): Listener | undefined {
     try {
       return this.#runtime.listen({ hostname, port: 0 }, tls);
@@ -282,19 +285,22 @@ class ShardThread {
     }
   }
 
-  /** A frame from thread 0, which may come from another node. */
+  /** Handles a frame from thread 0, which may originate from a peer. */
   #received(frame: Frame): void {
     if (this.#relays.receive(FIRST, frame)) return;
     this.#thread.runner.receive(...unwrapPeerFrame(frame));
   }
 
-  /** A frame that another node has sent to this thread. */
+  /** Handles a frame that a peer sent directly to this thread. */
   #receive(from: NodeId, frame: Frame): void {
     if (frame.type !== PeerFrameType.standing) return this.#thread.runner.receive(from, frame);
     this.#thread.heard(from, decodePeerStanding(frame.payload));
   }
 
-  /** Thread 0 knows who leads the shard of a request. What it has sent here goes no further. */
+  /**
+   * Relays a request to thread 0, which knows all leaders. A request that came from thread 0 is not
+   * relayed again.
+   */
   #passOn(link: ClientLink, frame: Frame, shard: Shard | undefined): void {
     if (!link.relayed) {
       if (this.#relays.outgoing.forward(link, FIRST, frame)) return;
@@ -308,7 +314,7 @@ class ShardThread {
     }
   }
 
-  /** Tells thread 0 what has changed. */
+  /** Reports changes to thread 0. */
   #tellNews(): void {
     const shards = [...this.#thread.runner.list()].map(newsOf).filter((news) => {
       const text = JSON.stringify(news);
@@ -325,7 +331,7 @@ class ShardThread {
   }
 
   #say(message: MessageFromShards): void {
-    // What was sent before stays before.
+    // Preserve the order of frames and messages.
     this.#first.flush();
     this.#port.post(message);
   }

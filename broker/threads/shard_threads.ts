@@ -1,6 +1,6 @@
 /**
- * The other threads of a node, as thread 0 sees them: they run shards, and reach nodes and clients through the
- * connections here where they have none of their own. See `shard_thread.ts`.
+ * Thread 0's view of the other threads. They run shards, and use thread 0's connections to peers
+ * and clients where they have none of their own. See `shard_thread.ts`.
  *
  * @module
  */
@@ -32,10 +32,10 @@ import { ThreadConnection } from "./thread_connection.ts";
 
 type OpenOrder = MessageToShards & { readonly kind: "open" };
 
-/** The module that such a thread runs. */
+/** The entry module of a shard thread. */
 const WORKER = import.meta.resolve("./shard_worker.ts");
 
-/** A shard that runs in another thread, as far as its last news tell. */
+/** A proxy for a shard in another thread, as of its last report. */
 export class DistantShard {
   readonly id: number;
   /** The number of its thread. */
@@ -85,12 +85,12 @@ export class DistantShard {
     return this.#news.status;
   }
 
-  /** Resolves when the shard takes more from clients. */
+  /** Resolves when the shard accepts client requests again. */
   room(): Promise<void> {
     return new Promise((resolve) => this.#roomWaiters.push(resolve));
   }
 
-  /** Somebody needs the leader. */
+  /** Wakes the shard if it is quiesced. */
   rouse(): void {
     if (this.isResting) this.#rouse();
   }
@@ -101,19 +101,17 @@ export class DistantShard {
   }
 }
 
-/** The node, as its other threads need it. */
 export interface ThreadsHost {
   readonly log: Logger;
-  /** All nodes. */
   readonly members: KnownMembers;
-  /** Takes what one of the threads relays for its keepers, and answers of its shards. */
+  /** Handles a thread's relay frame: a request from its keepers, or a response from its shards. */
   relayed(thread: number, frame: Frame): void;
-  /** Sends something to another node, or drops it. Says whether it was taken. */
+  /** Sends a frame to a peer, or drops it. Returns whether it was accepted. */
   send(to: NodeId, parts: readonly Uint8Array[]): boolean;
-  /** A shard is led by another node, or has woken up. */
+  /** Called when a shard's state changes, such as its leader or quiescence. */
   changed(shard: DistantShard): void;
   standing(): NodeStanding;
-  /** A thread is reached at another place. */
+  /** Called when a thread's ports change. */
   portsChanged(): void;
   setNewestReplica(replica: ReplicaId): Promise<void>;
   replaced(shard: ReplicaName, later: ReplicaId): void;
@@ -128,15 +126,14 @@ class Thread {
   readonly #shards = new Map<number, DistantShard>();
   /** The shards that are being opened. */
   #opening = Promise.withResolvers<ReadonlyMap<number, ReplicaTerm>>();
-  /** Wait for its measures. */
+  /** Pending `measure` calls. */
   readonly #measuring: ((measures: ThreadMeasures) => void)[] = [];
   readonly #closed = Promise.withResolvers<void>();
   #isOpen = false;
   clientPort = 0;
   peerPort = 0;
-  /** How many clients it has refused. */
   failedLogins = 0;
-  /** For how many shards it was told to serve clients. */
+  /** The shard count in the last `serve` message. */
   #servedShards = 0;
 
   constructor(number: number, port: ThreadPort, host: ThreadsHost) {
@@ -150,7 +147,7 @@ class Thread {
     );
   }
 
-  /** Opens shards, which do not run yet. Returns by shard what each replica knew. */
+  /** Opens shards without starting them. Returns each replica's initial term, by shard. */
   async open(order: OpenOrder): Promise<ReadonlyMap<number, ReplicaTerm>> {
     this.say(order);
     const replicas = await this.#opening.promise;
@@ -158,7 +155,7 @@ class Thread {
     return replicas;
   }
 
-  /** Lets the shards run that are open, and returns these. */
+  /** Starts the opened shards, and returns their proxies. */
   run(ids: readonly number[]): DistantShard[] {
     const shards = ids.map((id) => {
       return new DistantShard(id, this.number, () => this.say({ kind: "rouse", shard: id }));
@@ -168,12 +165,12 @@ class Thread {
     return shards;
   }
 
-  /** Has the thread tell other nodes what has changed. */
+  /** Makes the thread announce the current node state to its peers. */
   announce(): void {
     this.say({ kind: "run", standing: this.#host.standing() });
   }
 
-  /** Has the thread serve clients, once it runs a shard that they may use. */
+  /** Lets the thread serve clients, once it runs a shard that they may use. */
   serve(shardCount: number): void {
     if (shardCount === this.#servedShards) return;
     if (!this.#shards.keys().some((id) => id < shardCount)) return;
@@ -181,7 +178,7 @@ class Thread {
     this.say({ kind: "serve", shardCount });
   }
 
-  /** Measures the shards. A thread that is at its end does not answer. */
+  /** Measures the shards. A thread that is stopping does not respond. */
   async measure(request: MeasureRequest): Promise<ThreadMeasures[]> {
     if (!this.#isOpen) return [];
     this.say({ kind: "measure", request });
@@ -196,7 +193,7 @@ class Thread {
   }
 
   say(message: MessageToShards): void {
-    // What was sent before stays before.
+    // Preserve the order of frames and messages.
     this.connection.flush();
     this.#port.post(message);
   }
@@ -236,7 +233,7 @@ class Thread {
       case "newestReplica":
         return void host.setNewestReplica(message.replica).then(
           () => this.say({ kind: "noted" }),
-          // The thread may wait for that while it opens its shards.
+          // The thread may be waiting for this while it opens its shards.
           (error) => this.#failed(error),
         );
       case "replaced":
@@ -253,7 +250,7 @@ class Thread {
     }
   }
 
-  /** The thread has ended by itself. */
+  /** Handles an unexpected exit of the thread. */
   #ended(error: Error): void {
     const { stack } = error;
     this.#host.log.error("A thread has ended as of an unexpected error (a bug)", { stack });
@@ -261,35 +258,35 @@ class Thread {
     this.#closed.resolve();
   }
 
-  /** The thread cannot go on. It may still write, until it says that it is closed. */
+  /** Handles a fatal error in the thread. It may keep writing until it reports `closed`. */
   #failed(error: Error, shard?: ReplicaName): void {
     if (this.#isOpen) this.#host.fail(error, shard);
-    // Perhaps nobody waits for shards.
+    // There may be no pending `open` to handle the rejection.
     this.#opening.promise.catch(() => {});
     this.#opening.reject(error);
   }
 }
 
-/** How often threads are told at least what the clocks of other nodes say, in milliseconds. */
+/** Peer clock offsets are forwarded to the threads at least this often. */
 const CLOCK_NEWS_MS = 10_000;
 
-/** Clocks differ by something else if it is more than this, in milliseconds. */
+/** A larger change in an offset is forwarded immediately. */
 const CLOCK_CHANGE_MS = 100;
 
 function differs(a: number | undefined, b: number | undefined): boolean {
   return a === undefined || b === undefined ? a !== b : Math.abs(a - b) > CLOCK_CHANGE_MS;
 }
 
-/** All threads of a node but the first. A thread starts when there is a shard for it. */
+/** All threads except thread 0. A thread starts when there is a shard for it. */
 export class ShardThreads {
   readonly #config: NodeConfig;
   readonly #runtime: NodeRuntime;
   readonly #host: ThreadsHost;
   readonly #threads = new Map<number, Thread>();
   readonly #shards = new Map<number, DistantShard>();
-  /** Those that are open, and do not run yet. */
+  /** Shards that are open but not started. */
   #waiting: readonly number[] = [];
-  /** What a thread that starts has to know: which nodes can be reached, and what they told last, and when. */
+  /** The peer state to replay to a new thread: connections, node states and clocks. */
   readonly #connected = new Set<NodeId>();
   readonly #standings = new Map<
     NodeId,
@@ -299,10 +296,10 @@ export class ShardThreads {
     NodeId,
     { readonly difference: ClockDifference; readonly atMs: number; readonly ownMs: number }
   >();
-  /** Ends the renewal of keys. */
+  /** Unsubscribes from certificate renewals. */
   readonly #forget: readonly ((() => void) | undefined)[];
 
-  /** @param shards How many shards there probably are: their threads can start already. */
+  /** @param shards The expected shard count, so that their threads can start early. */
   constructor(config: NodeConfig, runtime: NodeRuntime, shards: number, host: ThreadsHost) {
     this.#config = config;
     this.#runtime = runtime;
@@ -323,7 +320,7 @@ export class ShardThreads {
     return id % this.#config.threads!;
   }
 
-  /** By thread: its ports, which the system has chosen; 0 where it has none besides those of the node. */
+  /** The ephemeral ports of each thread; 0 where it has none of its own. */
   get ports(): Pick<PeerStanding, "clientPorts" | "peerPorts"> {
     const threads = Array.from({ length: this.#config.threads! }, (_, i) => this.#threads.get(i));
     return {
@@ -332,12 +329,12 @@ export class ShardThreads {
     };
   }
 
-  /** How many clients these threads have refused. */
+  /** Failed logins across these threads. */
   get failedLogins(): number {
     return this.#threads.values().reduce((sum, thread) => sum + thread.failedLogins, 0);
   }
 
-  /** Has all threads serve clients, who may use so many shards. */
+  /** Lets all threads serve clients for the first `shardCount` shards. */
   serve(shardCount: number): void {
     for (const thread of this.#threads.values()) thread.serve(shardCount);
   }
@@ -364,12 +361,12 @@ export class ShardThreads {
     const nowMs = this.#runtime.clock.monotonic();
     for (const [node, { standing, atMs }] of this.#standings) {
       const { clockMs } = standing;
-      // Since then its clock has gone on.
+      // Advance the reading by the time since it was received.
       const now = clockMs === undefined ? {} : { clockMs: Math.round(clockMs + nowMs - atMs) };
       thread.say({ kind: "standing", node, standing: { ...standing, ...now } });
     }
     for (const [node, { difference, ownMs }] of this.#clocks) {
-      // The difference is to the clock of this machine, which may have been set since then.
+      // The offset is relative to this machine's clock, which may have been set since.
       const setByMs = this.#ownMs - ownMs;
       thread.say({ kind: "clock", node, difference: behind(difference, setByMs) });
     }
@@ -380,12 +377,12 @@ export class ShardThreads {
     return this.#shards.get(id);
   }
 
-  /** The shards that run. */
+  /** The running shards. */
   list(): MapIterator<DistantShard> {
     return this.#shards.values();
   }
 
-  /** Opens shards, which do not run yet. Returns by shard what each replica knew. */
+  /** Opens shards without starting them. Returns each replica's initial term, by shard. */
   async open(
     ids: readonly number[],
     order: Omit<OpenOrder, "kind" | "thread" | "config" | "keys" | "members" | "shards">,
@@ -412,7 +409,7 @@ export class ShardThreads {
     return new Map(opened.flatMap((replicas) => [...replicas]));
   }
 
-  /** Lets the shards run that are open. */
+  /** Starts the opened shards. */
   run(): void {
     for (const [thread, ids] of Map.groupBy(this.#waiting, (id) => this.#threadFor(id))) {
       for (const shard of thread.run(ids)) this.#shards.set(shard.id, shard);
@@ -420,13 +417,16 @@ export class ShardThreads {
     this.#waiting = [];
   }
 
-  /** All threads that run shards tell other nodes what has changed. */
+  /** Makes all threads that run shards announce the current node state. */
   announce(): void {
     const running = new Set(Array.from(this.#shards.values(), ({ thread }) => thread));
     for (const number of running) this.#threads.get(number)!.announce();
   }
 
-  /** Takes a frame of another node about a shard; `false` if no other thread runs it. */
+  /**
+   * Forwards a peer's frame to its shard's thread. Returns `false` if no other thread runs the
+   * shard.
+   */
   receive(from: NodeId, frame: Frame): boolean {
     const shard = this.#shards.get(frame.shard);
     if (shard === undefined) return false;
@@ -434,13 +434,13 @@ export class ShardThreads {
     return true;
   }
 
-  /** Another node has told its standing. */
+  /** Forwards a peer's node state. */
   heard(node: NodeId, standing: PeerStanding): void {
     this.#standings.set(node, { standing, atMs: this.#runtime.clock.monotonic() });
     this.#sayToAll({ kind: "standing", node, standing });
   }
 
-  /** Another node has told what its clock says. Threads need not hear of each small difference. */
+  /** Forwards a peer's clock offsets, skipping small changes. */
   clockIs(node: NodeId, difference: ClockDifference): void {
     const nowMs = this.#runtime.clock.monotonic();
     const known = this.#clocks.get(node);
@@ -452,7 +452,7 @@ export class ShardThreads {
     this.#sayToAll({ kind: "clock", node, difference });
   }
 
-  /** Something has become of the connections to another node. */
+  /** Forwards a peer connection event. */
   notice(event: PeerEvent, node: NodeId): void {
     if (event === "connected") this.#connected.add(node);
     else if (event === "sendingLost") this.#connected.delete(node);
@@ -486,7 +486,7 @@ export class ShardThreads {
   }
 }
 
-/** The same clock and calendar, from a clock that is ahead by so much. */
+/** The same offsets, relative to a local clock that was set forward by `ms`. */
 function behind({ clockMs, calendarMs }: ClockDifference, ms: number): ClockDifference {
   return {
     clockMs: clockMs - ms,
@@ -494,7 +494,7 @@ function behind({ clockMs, calendarMs }: ClockDifference, ms: number): ClockDiff
   };
 }
 
-/** What the shards need of the settings, without what cannot leave this thread. */
+/** The configuration without the fields that cannot cross threads. */
 function threadConfig(config: NodeConfig): ThreadConfig {
   const { log: _, waitsFor: _1, adminRequest: _2, tls: _3, peerTls: _4, observer: _5, ...plain } =
     config;

@@ -1,5 +1,5 @@
 /**
- * The module that a thread with shards runs.
+ * The entry module of a shard thread.
  *
  * @module
  */

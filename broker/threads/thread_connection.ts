@@ -1,9 +1,9 @@
 /**
- * The connection between two threads of a node, on which frames go.
+ * Carries frames between two threads of a node.
  *
- * All that is sent in one turn of the event loop goes over as one block, which is the only copy that is made: the other
- * thread reads the frames where they lie. Each message also says how much has arrived from the other side, so that both
- * know how much is under way.
+ * Everything sent in one turn of the event loop is copied once into a block, which the other thread
+ * reads in place. Each message also acknowledges the bytes received, so that both sides know how
+ * much is in flight.
  *
  * @module
  */
@@ -13,16 +13,15 @@ import type { ThreadPort } from "../../runtime/runtime.ts";
 import { Frame, readU32 } from "../../wire/mod.ts";
 import type { RelayEnds } from "../connections/relay_host.ts";
 
-/** A message that has frames in it. */
 export interface FramesMessage {
   readonly kind: "frames";
-  /** Whole frames, one behind the other. */
+  /** Complete frames, concatenated. */
   readonly block: ArrayBuffer;
-  /** How many bytes have come from the other thread so far. */
+  /** The total bytes received from the other thread. */
   readonly taken: number;
 }
 
-/** So much may have been taken without a word. */
+/** The most bytes that may be received without an acknowledgment. */
 const UNTOLD_BYTES_MAX = 64 << 10;
 
 /** One end of the connection. */
@@ -31,16 +30,16 @@ export class ThreadConnection {
   readonly #receive: (frame: Frame) => void;
   #waiting: Uint8Array[] = [];
   #isScheduled = false;
-  /** All bytes that were ever sent, and those that the other thread says it has taken. */
+  /** Total bytes sent, and total bytes acknowledged by the other thread. */
   #sentBytes = 0;
   #takenBytes = 0;
-  /** All bytes that have ever come, and those that the other thread knows of. */
+  /** Total bytes received, and total bytes acknowledged to the other thread. */
   #receivedBytes = 0;
   #toldBytes = 0;
-  /** In order, each with how much has to be taken first. */
+  /** In order, each with the acknowledged byte count that it waits for. */
   readonly #flushWaiters: { readonly atBytes: number; readonly resolve: () => void }[] = [];
 
-  /** @param receive Takes the frames of the other thread. */
+  /** @param receive Handles frames from the other thread. */
   constructor(port: Pick<ThreadPort, "post">, receive: (frame: Frame) => void) {
     this.#port = port;
     this.#receive = receive;
@@ -55,19 +54,19 @@ export class ThreadConnection {
     this.#schedule();
   }
 
-  /** About how many bytes the other thread has not taken yet. */
+  /** The approximate number of bytes in flight. */
   get waitingBytes(): number {
     return Math.max(0, this.#sentBytes - this.#takenBytes - UNTOLD_BYTES_MAX);
   }
 
-  /** Resolves when the other thread has taken about all that was sent so far. */
+  /** Resolves when the other thread has received approximately everything sent so far. */
   flushed(): Promise<void> {
     const atBytes = this.#sentBytes - UNTOLD_BYTES_MAX;
     if (atBytes <= this.#takenBytes) return Promise.resolve();
     return new Promise((resolve) => this.#flushWaiters.push({ atBytes, resolve }));
   }
 
-  /** Takes a message of the other thread. */
+  /** Handles a message from the other thread. */
   received({ block, taken }: FramesMessage): void {
     this.#takenBytes = taken;
     while (this.#flushWaiters.length > 0 && this.#flushWaiters[0]!.atBytes <= taken) {
@@ -83,7 +82,7 @@ export class ThreadConnection {
     if (this.#receivedBytes - this.#toldBytes >= UNTOLD_BYTES_MAX) this.#schedule();
   }
 
-  /** Sends what waits now: what is posted next comes behind it. */
+  /** Sends the buffered frames now, so that they precede the next posted message. */
   flush(): void {
     if (!this.#isScheduled) return;
     this.#isScheduled = false;
@@ -112,7 +111,7 @@ export class ThreadConnection {
   }
 }
 
-/** For relays to other threads: these are always there, and have the same version. */
+/** Relay ends for other threads, which are always connected and run the same version. */
 export function betweenThreads(
   connectionTo: (thread: number) => ThreadConnection,
 ): Omit<RelayEnds, "isLastHop"> {

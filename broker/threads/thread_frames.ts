@@ -1,6 +1,5 @@
 /**
- * Frames from and for other nodes on their way between two threads of a node: each is wrapped in one that says which
- * node it is.
+ * Wraps peer frames that pass between two threads of a node, adding the peer's node ID.
  *
  * @module
  */
@@ -26,7 +25,7 @@ export function wrapPeerFrame(node: NodeId, parts: readonly Uint8Array[]): Uint8
   return [head, ...parts];
 }
 
-/** The node that a frame is from or for, and that frame. */
+/** Returns the peer's node ID and the wrapped frame. */
 export function unwrapPeerFrame({ type, correlationId, payload }: Frame): [NodeId, Frame] {
   if (type !== PEER_FRAME) throw new Error(`A frame of type ${type} came from another thread`);
   return [correlationId, decodeFrame(payload)];

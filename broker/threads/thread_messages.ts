@@ -1,6 +1,6 @@
 /**
- * What the threads of a node tell each other, besides frames (`thread_connection.ts`). They run the same version, so that
- * these are plain objects.
+ * The control messages between a node's threads, in addition to frames (`thread_connection.ts`).
+ * All threads run the same version, so these are plain objects.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import type { PeerEvent } from "../shard/shard_runner.ts";
 import type { ThreadMeasures } from "./node_thread.ts";
 import type { FramesMessage } from "./thread_connection.ts";
 
-/** The settings of a node that its shards go by. */
+/** The node settings that shard threads need. */
 export type ThreadConfig = Pick<
   NodeConfig,
   | "nodeId"
@@ -41,27 +41,27 @@ export type ThreadConfig = Pick<
   | "peerSecret"
 >;
 
-/** What a node encrypts its connections with. */
+/** The node's TLS keys and certificates. */
 export interface ThreadKeys {
   readonly tls: ServerTls | undefined;
   readonly peerTls: PeerTls | undefined;
 }
 
-/** A shard, as the thread tells of it that runs it. */
+/** A shard's state, as reported by its thread. */
 export interface ShardNews {
   readonly status: ShardStatus;
   readonly isLeading: boolean;
   readonly hasBegunTerm: boolean;
-  /** So much waits that clients should not be read. */
+  /** Whether reading from clients should pause. */
   readonly isCongested: boolean;
-  /** The shard has nothing to do. */
+  /** Whether the shard is quiesced. */
   readonly isResting: boolean;
 }
 
 /** From thread 0 to another one. */
 export type MessageToShards =
   | FramesMessage
-  /** The first shards that the thread is to open, or more of them, and whose they are. */
+  /** Opens shards. The first such message also initializes the thread. */
   | {
     readonly kind: "open";
     /** The number of the thread. */
@@ -75,28 +75,28 @@ export type MessageToShards =
     readonly isFounder: boolean;
     /** How many shards share the memory of the node. */
     readonly sharing: number;
-    /** How many shards the cluster began with. */
+    /** The cluster's initial shard count. */
     readonly firstShards: number;
   }
-  /** All shards of the node are open: they may run. Other nodes are told this standing. */
+  /** Starts the opened shards, and announces this node state to peers. */
   | { readonly kind: "run"; readonly standing: NodeStanding }
   | { readonly kind: "renewed"; readonly keys: ThreadKeys }
-  /** The thread is to serve clients, who may use so many shards. */
+  /** Starts serving clients for the first `shardCount` shards. */
   | { readonly kind: "serve"; readonly shardCount: number }
-  /** Nodes have come or gone. */
+  /** The member list has changed. */
   | { readonly kind: "members"; readonly list: MemberList }
-  /** Another node has told its standing. */
+  /** A peer's node state. */
   | { readonly kind: "standing"; readonly node: NodeId; readonly standing: PeerStanding }
-  /** Another node has told what its clock says. */
+  /** A peer's clock offsets. */
   | { readonly kind: "clock"; readonly node: NodeId; readonly difference: ClockDifference }
   | { readonly kind: "peer"; readonly event: PeerEvent; readonly node: NodeId }
-  /** A message of a shard to another node was dropped, as too much waits there. */
+  /** A shard's message to a peer was dropped because of a full backlog. */
   | { readonly kind: "dropped"; readonly shard: number; readonly node: NodeId }
-  /** Somebody needs the leader of a shard. */
+  /** Wakes a quiesced shard. */
   | { readonly kind: "rouse"; readonly shard: number }
-  /** Somebody wants to know how the shards are; answered by `measured`. */
+  /** Requests metrics; answered by `measured`. */
   | { readonly kind: "measure"; readonly request: MeasureRequest }
-  /** A change of the data directory's own file is durable. */
+  /** The update of the data directory's meta file is durable. */
   | { readonly kind: "noted" }
   | { readonly kind: "handOver" }
   | { readonly kind: "transferLeader"; readonly shard: number; readonly to: NodeId }
@@ -105,25 +105,25 @@ export type MessageToShards =
 /** From another thread to thread 0. */
 export type MessageFromShards =
   | FramesMessage
-  /** The shards are open that were asked for last, each with what it knew. */
+  /** The requested shards are open, with these initial terms. */
   | { readonly kind: "opened"; readonly replicas: ReadonlyMap<number, ReplicaTerm> }
   | { readonly kind: "news"; readonly shards: readonly ShardNews[] }
   | { readonly kind: "measured"; readonly measures: ThreadMeasures }
-  /** Where this thread is reached, and how many clients it has refused so far. */
+  /** This thread's ports, and its total of failed logins. */
   | {
     readonly kind: "ports";
     readonly clientPort: number;
     readonly peerPort: number;
     readonly failedLogins: number;
   }
-  /** Asks for a change of the data directory's own file; answered by `noted`. */
+  /** Requests an update of the data directory's meta file; answered by `noted`. */
   | { readonly kind: "newestReplica"; readonly replica: ReplicaId }
   | { readonly kind: "replaced"; readonly shard: ReplicaName; readonly later: ReplicaId }
   | {
     readonly kind: "failed";
     readonly name: string;
     readonly message: string;
-    /** The data of this node are damaged; those of others may be good. */
+    /** Whether this node's data is corrupt. Other nodes may have intact copies. */
     readonly isDamage: boolean;
     readonly shard: ReplicaName | undefined;
   }

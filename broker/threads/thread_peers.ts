@@ -1,6 +1,7 @@
 /**
- * The connections of a thread with shards to other nodes. It has its own to the same thread of each: there are the same
- * shards if the nodes have the same number of threads. Otherwise, and where a firewall is in the way, thread 0 relays.
+ * A shard thread's connections to peers. It connects directly to the same thread of each peer,
+ * which runs the same shards if both nodes have the same thread count. Otherwise, or if a firewall
+ * blocks it, thread 0 relays.
  *
  * @module
  */
@@ -18,7 +19,6 @@ import type { PeerEvent } from "../shard/shard_runner.ts";
 import type { ThreadConnection } from "./thread_connection.ts";
 import { wrapPeerFrame } from "./thread_frames.ts";
 
-/** See the module comment. */
 export class ThreadPeers {
   readonly #threads: number;
   readonly #members: Members;
@@ -27,7 +27,7 @@ export class ThreadPeers {
   readonly #own: PeerNetwork;
   /** Where the same thread of each node listens. */
   readonly #addresses = new Map<NodeId, Address>();
-  /** The nodes that thread 0 can send to, and those that it hears from. */
+  /** The peers that thread 0 can send to, and those that it receives from. */
   readonly #connected = new Set<NodeId>();
   readonly #heard = new Set<NodeId>();
 
@@ -53,7 +53,7 @@ export class ThreadPeers {
       { nodeId, thread, cluster: { hello, problemWith, meet: () => {} }, clientAddress: "" },
       { ...runtime, dialer: peerDialer(config, runtime) },
       events,
-      // Thread 0 is connected to the same nodes, and says what becomes of them.
+      // Thread 0 connects to the same peers, and logs their events.
       silentLogger,
       peerProofs(config, runtime),
     );
@@ -67,7 +67,7 @@ export class ThreadPeers {
     });
   }
 
-  /** Thread 0 has heard from another node, which also tells where its threads listen. */
+  /** Handles a peer's node state from thread 0, which includes the ports of its threads. */
   heard(from: NodeId, { peerPorts = [] }: PeerStanding): void {
     this.#heard.add(from);
     const port = peerPorts.length === this.#threads ? peerPorts[this.#thread]! : 0;
@@ -77,29 +77,29 @@ export class ThreadPeers {
     this.#own.hurry(from);
   }
 
-  /** Something has become of the connections between thread 0 and another node. */
+  /** Handles one of thread 0's peer connection events. */
   noticed(event: PeerEvent, node: NodeId): void {
     if (event === "connected") this.#connected.add(node);
     if (event === "sendingLost") this.#connected.delete(node);
     if (event === "receivingLost") this.#heard.delete(node);
   }
 
-  /** Whether there is a way to a node. */
+  /** Whether a peer is reachable, directly or through thread 0. */
   connected(to: NodeId): boolean {
     return this.#own.connected(to) || this.#connected.has(to);
   }
 
-  /** Whether there is a way from a node to this one. */
+  /** Whether a peer can reach this thread, directly or through thread 0. */
   hears(from: NodeId): boolean {
     return this.#own.hears(from) || this.#heard.has(from);
   }
 
-  /** Sends a frame, if that can be done without thread 0. */
+  /** Sends a frame over the direct connection only. */
   send(to: NodeId, parts: readonly Uint8Array[]): boolean {
     return this.#own.send(to, parts);
   }
 
-  /** Sends a message of Raft, or returns `false`. */
+  /** Sends a Raft message. Returns `false` if it was dropped. */
   sendRaft(to: NodeId, parts: readonly Uint8Array[]): boolean {
     if (this.#own.connected(to)) return this.#own.sendRaft(to, parts);
     if (!this.#connected.has(to)) return false;
@@ -107,7 +107,7 @@ export class ThreadPeers {
     return true;
   }
 
-  /** Pings all nodes; called again and again. */
+  /** Pings all peers. Call periodically. */
   check(): void {
     this.#own.check();
   }

@@ -2,14 +2,14 @@
  * Translates the fields of a cron expression, as the crontab, Quartz, Spring, AWS and Azure write them, into the
  * form that `cron_times.ts` reads.
  *
- * These dialects agree on most. They differ in whether a field for seconds comes first or one for the year last, in
- * whether Sunday is day 0 or day 1, and in what may stand in a field. A field that means the same in all of them
- * stays as it was written.
+ * These dialects mostly agree. They differ in whether seconds come first or the year last, whether
+ * Sunday is day 0 or 1, and which values a field allows. A field that means the same in all of them
+ * is left unchanged.
  *
  * @module
  */
 
-/** A field that cannot be read, or has several meanings; the message says what to write. */
+/** An invalid or ambiguous field. The message suggests a fix. */
 export class CronFieldError extends Error {
   override name = "CronFieldError";
 }
@@ -21,7 +21,7 @@ interface Field {
   readonly most: number;
   /** The unit of its steps in durations; months and years have none, as their length varies. */
   readonly unit?: string;
-  /** Full names of the values, from the least on; their first three letters are enough. */
+  /** The full names of the values, in order. The first three letters suffice. */
   readonly names?: readonly string[];
 }
 
@@ -60,9 +60,9 @@ const YEAR: Field = { what: "year", least: 1970, most: 2199 };
 type WeekdayNumbers = "sunday-is-0" | "sunday-is-1" | "unclear";
 
 /**
- * Translates an expression to five fields, to six with seconds in front, or to seven with a year at the end.
+ * Translates an expression to five fields, six with leading seconds, or seven with a trailing year.
  *
- * @throws {CronFieldError} If it cannot be read, or if the dialects read it differently.
+ * @throws {CronFieldError} If it is invalid, or the dialects disagree on its meaning.
  */
 export function readCronFields(expression: string, isAws = false): string {
   const given = expression.trim().split(/\s+/);
@@ -92,7 +92,7 @@ export function readCronFields(expression: string, isAws = false): string {
   return [...(hasSeconds ? [] : ["0"]), ...read, year].join(" ");
 }
 
-/** Only Quartz, Spring and AWS know "?", and only Quartz has seven fields. */
+/** Only Quartz, Spring and AWS support "?", and only Quartz has seven fields. */
 function weekdayNumbers(
   given: readonly string[],
   hasSeconds: boolean,
@@ -117,7 +117,7 @@ function startsWithName(text: string, { names }: Field): boolean {
 
 function readField(text: string, field: Field, numbers: WeekdayNumbers): string {
   if (text === "?" && (field === DAY || field === WEEKDAY)) return "*";
-  // In the library, "+" means "on this weekday, and only if the day of the month fits as well".
+  // In the library, "+" requires both the weekday and the day of the month to match.
   const [, both, items] = /^(\+?)(.*)$/.exec(text)!;
   if (both !== "" && field !== WEEKDAY) throw unreadable(text, field);
   return both + items!.split(",").map((item) => readItem(item, field, numbers)).join(",");
@@ -145,21 +145,21 @@ function readItem(item: string, field: Field, numbers: WeekdayNumbers): string {
   const from = valueOf(first, field, numbers);
   if (last === undefined) {
     if (step === undefined) return keep(first, from);
-    // "From 5 on, every 15": in the crontab, only a range can have steps.
+    // Rewrite `5/15` as a range, because the crontab allows steps only on ranges.
     const most = field === WEEKDAY ? 6 : field.most;
     return from === field.least && field !== YEAR ? `*${steps}` : `${from}-${most}${steps}`;
   }
   let to = valueOf(last, field, numbers);
   if (to === 0 && field === WEEKDAY && from > 0) to = 7;
   if (from <= to) return `${keep(first, from)}-${keep(last, to)}${steps}`;
-  // From Friday to Monday, from 22 to 2 o'clock.
+  // A wrapping range, such as Friday to Monday or hours 22 to 2.
   if (step !== undefined || field === YEAR) {
     throw new CronFieldError(`${JSON.stringify(item)} ends before it begins: write two ranges`);
   }
   return `${from}-${field === WEEKDAY ? 6 : field.most},${field.least}-${to}`;
 }
 
-/** A value as it was written, unless that would be read as another number. */
+/** Keeps a value's spelling, unless that would be parsed as a different number. */
 function keep(text: string, value: number): string {
   const isSame = /^\d+$/.test(text) ? Number(text) === value : text.length === 3;
   return isSame ? text : String(value);

@@ -1,12 +1,13 @@
 /**
- * Works out when a cron expression is due in a time zone whose clocks are set forward and back.
+ * Computes the due times of a cron expression in a time zone with daylight saving time.
  *
- * The library finds the next time shown by a clock that fits the expression, as if clocks were never set. Its own
- * support for time zones has an error: when an hour comes twice, it always means the first one. Asked within the
- * second hour, it answers with a time that has passed, and a caller that goes on from there goes in circles.
+ * The library only finds the next matching local time, ignoring offset changes. Its own time zone
+ * support has a bug: for a repeated hour, it always picks the first occurrence. Called during the
+ * second, it returns a time in the past, and a caller that iterates from there loops forever.
  *
- * The rules are those of cron. An expression with fixed times is due once at each of them, even if the clock shows
- * that time twice, or skips it. An expression that repeats, such as every ten minutes, just follows the clock.
+ * The rules are those of cron. An expression with fixed times fires once at each, even if the local
+ * clock repeats or skips that time. A repeating expression, such as every ten minutes, follows the
+ * local clock.
  *
  * @module
  */
@@ -14,7 +15,7 @@
 import { Cron } from "npm:croner@10.0.1";
 import type { ClockChange, TimeZone } from "./time_zone.ts";
 
-/** The names that the crontab has for common expressions. */
+/** The crontab's aliases for common expressions. */
 export const NICKNAMES: ReadonlyMap<string, string> = new Map([
   ["@hourly", "0 * * * *"],
   ["@daily", "0 0 * * *"],
@@ -25,12 +26,12 @@ export const NICKNAMES: ReadonlyMap<string, string> = new Map([
   ["@annually", "0 0 1 1 *"],
 ]);
 
-/** The years of an expression that names none. For 30 February, the library searches all of them. */
+/** The default year range. For February 30, the library searches all of it. */
 const YEARS = "1970-2199";
 
 const HOUR_MS = 60 * 60 * 1_000;
 
-/** How far ahead changes of the clocks are looked for. */
+/** How far ahead to search for offset changes. */
 const NEAR_MS = 48 * HOUR_MS;
 
 /** The due times of one expression. */
@@ -43,15 +44,15 @@ export class CronTimes {
   readonly #isRepeating: boolean;
 
   /**
-   * @param expression Five fields as in the crontab, with seconds in front and a year at the end if there are any.
-   * @throws {TypeError} If the library cannot read the expression.
+   * @param expression Five crontab fields, with optional leading seconds and trailing year.
+   * @throws {TypeError} If the library cannot parse the expression.
    */
   constructor(expression: string, zone: TimeZone) {
     const text = expression.trim();
     const fields = (NICKNAMES.get(text.toLowerCase()) ?? text).split(/\s+/);
     if (fields.length === 5) fields.unshift("0");
     if (fields.length === 6) fields.push(YEARS);
-    // The library is told that all clocks show UTC.
+    // The library works on local times as if they were UTC.
     this.#cron = new Cron(fields.join(" "), { utcOffset: 0, paused: true });
     this.#zone = zone;
     const clock = fields.slice(0, 3);
@@ -63,9 +64,9 @@ export class CronTimes {
   after(ms: number): number {
     let fromMs = ms;
     let offsetMs = this.#zone.offsetMs(ms);
-    /** The time that the clock shows: the next due time is after it. */
+    /** The local time after which to search. */
     let shownMs = ms + offsetMs;
-    /** The one due time that makes up for those that the clock skipped. */
+    /** The single due time that replaces those skipped by a forward change. */
     let madeUpMs = Infinity;
 
     const last = this.#zone.changeAfter(ms - NEAR_MS / 2);
@@ -87,7 +88,7 @@ export class CronTimes {
       } else if (nextMs <= fromMs + NEAR_MS || madeUpMs <= nextMs) {
         return Math.min(nextMs, madeUpMs);
       } else {
-        // Nothing is due before that, however the clocks are set until then.
+        // Nothing is due before this, whatever offset changes lie in between.
         fromMs = nextMs - NEAR_MS * 3 / 4;
         offsetMs = this.#zone.offsetMs(fromMs);
         shownMs = fromMs + offsetMs;
@@ -95,18 +96,19 @@ export class CronTimes {
     }
   }
 
-  /** The first due time that a clock skips when it is set forward, moved by as much as the clock is. */
+  /** The first due time that a forward change skips, shifted by the size of the change. */
   #skippedBy({ atMs, beforeMs, afterMs }: ClockChange): number {
     if (this.#isHourly || afterMs < beforeMs) return Infinity;
     const shownMs = this.#shownAfter(atMs + beforeMs - 1);
     return shownMs < atMs + afterMs ? shownMs - beforeMs : Infinity;
   }
 
-  /** The next time shown by the clock that fits the expression, in milliseconds since the clock showed 1970. */
+  /** The next matching local time, in milliseconds since local 1970. */
   #shownAfter(shownMs: number): number {
     let nextMs = this.#ask(shownMs);
     if (nextMs === Infinity) return nextMs;
-    // The library takes 30 February for 2 March, and goes on from there: 1 March is asked for, too.
+    // The library treats February 30 as March 2 and continues from there, so also check from March
+    // 1.
     for (let ms = marchAfter(shownMs); ms <= nextMs; ms = marchAfter(ms)) {
       nextMs = Math.min(nextMs, this.#ask(ms - 1));
     }
@@ -117,7 +119,7 @@ export class CronTimes {
     try {
       return this.#cron.nextRun(new Date(shownMs))?.getTime() ?? Infinity;
     } catch (error) {
-      // The library calls itself for each month without such a day.
+      // The library recurses for each month without such a day, and can overflow the stack.
       if (error instanceof RangeError) return Infinity;
       throw error;
     }

@@ -1,10 +1,11 @@
 /**
- * Turns times of the log into dates of the calendar (`queue/machine/calendar.ts`). The two differ only if clocks were set.
+ * Converts log times to cluster clock dates (`queue/machine/calendar.ts`). The two differ only if
+ * clocks were set.
  *
  * @module
  */
 
-/** The fields of answers about queues that hold a time of the log. */
+/** The response fields that hold a log time. */
 const TIMES = new Set([
   "atMs",
   "dueAtMs",
@@ -19,7 +20,7 @@ const TIMES = new Set([
   "untilMs",
 ]);
 
-/** Copies an answer with its times as dates. */
+/** Copies a response, converting its log times to dates. */
 export function withDates<T>(answer: T, calendarAheadMs: number): T {
   if (calendarAheadMs === 0) return answer;
   const convert = (value: unknown, name: string): unknown => {

@@ -1,9 +1,8 @@
 /**
- * The time of the log: the leader stamps commands with it, and leases, delays and time-outs are measured by it.
+ * Log time: the leader stamps commands with it, and leases, delays and timeouts are measured in it.
  *
- * It goes on evenly from leader to leader, whatever the clocks of the nodes are set to. Where it differs from
- * the calendar (`queue/machine/calendar.ts`), it catches up slowly: clocks are never quite the same, and the two should
- * stay close.
+ * It advances steadily across failovers, however the nodes' clocks are set. Clocks always drift, so
+ * it slews slowly toward the cluster clock (`queue/machine/calendar.ts`).
  *
  * @module
  */
@@ -11,40 +10,40 @@
 import type { Clock } from "../../runtime/runtime.ts";
 import { type Calendar, CLOCK_TOLERANCE_MS } from "../cluster/calendar_clock.ts";
 
-/** How much faster or slower it may go to stay with the calendar: a second is caught up with in 16. */
+/** The maximum slew rate: one second of difference takes 16 seconds to correct. */
 const PACE = 1 / 16;
 
 /**
- * If nobody has asked for the time for longer than this, in milliseconds, it catches up as if it were only so long: a
- * clock may have been set a moment ago.
+ * A longer gap between two reads slews only as much as this one, because a clock may have been set
+ * just now.
  */
 const PACED_MS_MAX = 2_000;
 
-/** How long a new leader waits for a clock that shows which of two others is right, in milliseconds. */
+/** How long a new leader waits for a third clock to decide between two that disagree. */
 const DISPUTE_MS_MAX = 2_000;
 
-/** What the log says about time, as far as it is applied. */
+/** The time state of the applied log. */
 export interface LoggedTime {
   /** The latest time in the log. */
   readonly timestampMs: number;
   readonly calendarAheadMs: number;
 }
 
-/** The calendar, as far as the log needs it. */
+/** The parts of the cluster clock that log time needs. */
 interface LogCalendar extends Calendar {
   readonly isInDispute: boolean;
   readonly jumpedByMs: number;
 }
 
-/** The time of one shard's log, as this node has it. */
+/** This node's view of one shard's log time. */
 export class LogTime {
   readonly #clock: Clock;
   readonly #calendar: LogCalendar;
   #ms = 0;
-  /** When that was, by a clock that nobody sets. */
+  /** The monotonic time at which `#ms` was current. */
   #monotonicMs = 0;
   #hasBegun = false;
-  /** Up to where the log must be applied before the time is known, and since when that is awaited. */
+  /** The index that must be applied before the time is known, and when the wait began. */
   #waiting: { readonly forIndex: number; readonly sinceMs: number } | undefined;
 
   constructor(clock: Clock, calendar: LogCalendar) {
@@ -58,9 +57,9 @@ export class LogTime {
   }
 
   /**
-   * Begins as soon as the time can be known. A node that leads for the first time since it started first has to
-   * apply all that was in its log: only then is it known how far the calendar is ahead. If the clocks that it
-   * knows disagree, it waits a moment for another node's clock.
+   * Initializes the time if possible. A node that leads for the first time since it started must
+   * first apply its whole log, to learn the cluster clock's offset. If the known clocks disagree,
+   * it also waits briefly for another one.
    *
    * @returns Whether the time is known now.
    */
@@ -75,18 +74,19 @@ export class LogTime {
     return true;
   }
 
-  /** This node does not lead any more: the next time it does, there may be more to apply. */
+  /** Call on loss of leadership. The next term may have more to apply. */
   stopWaiting(): void {
     this.#waiting = undefined;
   }
 
   /**
-   * Works out the time by the calendar: while no node led, nobody counted how much time passed after the last
-   * entry.
+   * Derives the time from the cluster clock, because nothing measured the time since the last entry
+   * while there was no leader.
    */
   begin({ timestampMs, calendarAheadMs }: LoggedTime): void {
     this.#monotonicMs = this.#clock.monotonic();
-    // If the calendar has just jumped, the log may know of that or not. The earlier time is right, if it can be.
+    // The log may or may not reflect a recent jump of the cluster clock. Prefer the earlier time if
+    // it is plausible.
     const ms = this.#calendar.now() - calendarAheadMs;
     const otherMs = ms - this.#calendar.jumpedByMs;
     const earlierMs = Math.min(ms, otherMs);
@@ -95,7 +95,7 @@ export class LogTime {
     this.#hasBegun = true;
   }
 
-  /** The time now, in whole milliseconds since 1970; never less than before. */
+  /** The current log time, in whole milliseconds since the epoch. Never decreases. */
   now({ timestampMs, calendarAheadMs }: LoggedTime): number {
     const monotonicMs = this.#clock.monotonic();
     const passedMs = monotonicMs - this.#monotonicMs;

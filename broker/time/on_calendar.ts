@@ -1,12 +1,12 @@
 /**
- * Translates calendar times of systemd's timers, such as `Mon..Fri *-*-* 09:00`, into fields of a cron expression.
+ * Translates systemd calendar events, such as `Mon..Fri *-*-* 09:00`, into cron fields.
  *
  * @module
  */
 
 import { CronFieldError } from "./cron_fields.ts";
 
-/** The words of systemd for common times, as the crontab writes them. */
+/** systemd's shorthands, with their crontab equivalents. */
 const WORDS: ReadonlyMap<string, string> = new Map([
   ["minutely", "* * * * *"],
   ["hourly", "@hourly"],
@@ -21,8 +21,8 @@ const WORDS: ReadonlyMap<string, string> = new Map([
 const WEEKDAYS = /^(sun|mon|tue|wed|thu|fri|sat)[a-z]*([.,-].*)?$/i;
 
 /**
- * Reads a calendar time of systemd. Returns fields for `readCronFields()`, or a nickname, and the time zone if it
- * names one; `undefined` if it is no calendar time.
+ * Parses a systemd calendar event. Returns fields for `readCronFields()` or an alias, plus the time
+ * zone if it names one; `undefined` if the text is not a calendar event.
  *
  * @throws {CronFieldError} If cron cannot express it.
  */
@@ -51,7 +51,8 @@ export function readOnCalendar(
     throw new CronFieldError("of the days from the end of a month there is only the last, ~01");
   }
   const monthDay = separator === "~" ? "L" : day;
-  // In systemd both the weekday and the day of the month must fit; in the crontab one of them is enough.
+  // In systemd both the weekday and the day of the month must match; in the crontab either is
+  // enough.
   const both = weekdays !== undefined && monthDay !== "*" ? "+" : "";
   const fields = [second, minute, hour, monthDay, month, both + (weekdays ?? "*"), year]
     .map((field) => field!.replaceAll("..", "-").replaceAll(/\b0+(?=\d)/g, ""));

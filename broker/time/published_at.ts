@@ -1,6 +1,6 @@
 /**
- * When messages were published. The entry that holds one has the time, unless the message has moved here from another
- * shard: then it has kept its date.
+ * Finds a message's publish time. It is the timestamp of its entry, unless the message moved from
+ * another shard and kept its original date.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import type { ShardMachine } from "../../queue/mod.ts";
 import { arrivedDate, commandTimestampMs } from "../../wire/mod.ts";
 
-/** When a message in the data of an entry was published, by the time of the log. */
+/** The publish time of a message in an entry, in log time. */
 export function publishedAtMs(
   { machine }: { readonly machine: ShardMachine },
   data: Uint8Array,

@@ -1,9 +1,9 @@
 /**
- * Reads when a schedule is due, as people write it for other programs: the crontab, Quartz, Spring, AWS and systemd.
- * Each form means what it means there, or is refused with a message that says what to write instead.
+ * Parses schedule expressions in the syntax of the crontab, Quartz, Spring, AWS and systemd. Each
+ * form keeps its native meaning, or is rejected with a message that suggests an alternative.
  *
- * The result is an expression that the first release understood: so every node of a cluster reads it the same, and an
- * expression that was valid then stays as it is.
+ * The result is an expression that the first release supported, so every node interprets it the
+ * same way. Expressions that were valid then are unchanged.
  *
  * @module
  */
@@ -16,9 +16,9 @@ import { readOnCalendar } from "./on_calendar.ts";
 import { ScheduleError } from "./schedule_times.ts";
 
 /**
- * Reads when a schedule is due.
+ * Normalizes a schedule's timing.
  *
- * @throws {ScheduleError} If it cannot be read, or if other programs disagree about its meaning.
+ * @throws {ScheduleError} If it is invalid, or the dialects disagree on its meaning.
  *
  * @example
  * ```ts
@@ -75,7 +75,10 @@ function readExpression(text: string, timeZone: string): ScheduleTiming {
   };
 }
 
-/** The time zone that an expression names. Only UTC, the default, may be given besides. */
+/**
+ * The time zone that an expression names. A separately given zone must match it or be UTC, the
+ * default.
+ */
 function oneZone(named: string, given: string): string {
   if (given === "UTC" || given === named) return named;
   throw new CronFieldError(`it names the time zone ${named}, and ${given} is given besides`);

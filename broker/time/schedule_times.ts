@@ -1,8 +1,8 @@
 /**
- * Works out when schedules are due.
+ * Computes the due times of schedules.
  *
- * Only the leader does that, with its own tables of time zones, and puts the results into the log: so replicas agree
- * even if their tables differ.
+ * Only the leader does this, with its own time zone database, and writes the results to the log.
+ * Replicas therefore agree even if their databases differ.
  *
  * @module
  */
@@ -11,12 +11,15 @@ import type { Schedule, ScheduleTiming } from "../../queue/mod.ts";
 import { CronTimes } from "./cron_times.ts";
 import { TimeZone } from "./time_zone.ts";
 
-/** A cron expression or a time zone that cannot be understood; the message is for people. */
+/** An invalid cron expression or time zone. The message is for users. */
 export class ScheduleError extends Error {
   override name = "ScheduleError";
 }
 
-/** What was fired too early by no more than this is not fired again, as clocks are often set by some seconds. */
+/**
+ * A due time that fired at most this early is not fired again, because clocks are often corrected
+ * by a few seconds.
+ */
 const EARLY_MS_MAX = 60_000;
 
 /** The times of one schedule. */
@@ -26,7 +29,7 @@ export class ScheduleTimes {
 
   /**
    * @param timing When the schedule is due.
-   * @throws {ScheduleError} If it cannot be read.
+   * @throws {ScheduleError} If it is invalid.
    *
    * @example
    * ```ts
@@ -50,9 +53,9 @@ export class ScheduleTimes {
   }
 
   /**
-   * Finds the due time that a schedule is fired for: the newest one up to now, which makes up for those before it.
+   * Finds the due time to fire: the latest one up to now, which stands in for any missed ones.
    *
-   * @param dueMs A due time that has come.
+   * @param dueMs A due time that has passed.
    * @returns The newest due time, and the one after it; 0 if there is none.
    */
   upTo(dueMs: number, nowMs: number): { readonly dueMs: number; readonly nextMs: number } {
@@ -63,25 +66,25 @@ export class ScheduleTimes {
   }
 
   /**
-   * Finds when a schedule is due that waits for a time too far ahead, as the calendar has gone back.
+   * Recomputes a due time that is too far ahead because the cluster clock went back.
    *
-   * @param nextMs What it waits for.
-   * @param lastMs The due time that it was fired for last; it may lie ahead, too.
+   * @param nextMs The stored due time.
+   * @param lastMs The last due time fired, which may also be in the future.
    */
   planAnew({ nextMs, lastMs }: Pick<Schedule, "nextMs" | "lastMs">, nowMs: number): number {
     const sinceMs = lastMs - nowMs <= EARLY_MS_MAX ? Math.max(lastMs, nowMs) : nowMs;
     if (!("everyMs" in this.#timing)) return this.after(sinceMs);
-    // It keeps the beat, which `nextMs` has.
+    // Keep the phase of `nextMs`.
     const { everyMs } = this.#timing;
     return sinceMs + everyMs - remainder(sinceMs - nextMs, everyMs);
   }
 
-  /** Finds the newest due time by halves: there may be very many. */
+  /** Finds the latest due time by binary search, because very many may have passed. */
   #newest(dueMs: number, nowMs: number): number {
     let found = dueMs;
     const second = this.after(dueMs);
     if (second === 0 || second > nowMs) return dueMs;
-    // No due time lies between `high` and now. Cron knows no fractions of a second.
+    // No due time lies between `high` and now. Cron has a resolution of one second.
     let high = nowMs - nowMs % 1_000;
     while (found < high) {
       const middle = found + Math.floor((high - found) / 2_000) * 1_000;

@@ -1,22 +1,19 @@
 /**
- * Finds out how far the clocks of a time zone are ahead of UTC, and when they are set.
+ * Looks up a time zone's UTC offset and its transitions.
  *
  * @module
  */
 
-/** The clocks of a zone are never set twice within this time. */
+/** A zone never has two transitions within this time. */
 const QUIET_MS = 2 * 24 * 60 * 60 * 1_000;
 
-/** The moment at which the clocks of a zone are set. */
+/** A transition between two UTC offsets. */
 export interface ClockChange {
   readonly atMs: number;
-  /** How far the clocks are ahead of UTC before. */
   readonly beforeMs: number;
-  /** How far they are ahead of UTC after. */
   readonly afterMs: number;
 }
 
-/** A time zone. */
 export class TimeZone {
   readonly #format: Intl.DateTimeFormat | undefined;
 
@@ -27,11 +24,11 @@ export class TimeZone {
       timeZoneName: "longOffset",
       year: "numeric",
     });
-    // UTC needs no format, which costs some microseconds each time.
+    // UTC skips the formatter, which costs a few microseconds per call.
     this.#format = format.resolvedOptions().timeZone === "UTC" ? undefined : format;
   }
 
-  /** How far the clocks are ahead of UTC at a moment. */
+  /** The UTC offset at a moment; positive east of UTC. */
   offsetMs(ms: number): number {
     if (this.#format === undefined) return 0;
     const text = this.#format.format(ms);
@@ -41,7 +38,7 @@ export class TimeZone {
     return sign === "-" ? -offset : offset;
   }
 
-  /** The first change of the clocks in the two days after a moment. */
+  /** The first transition in the two days after a moment. */
   changeAfter(ms: number): ClockChange | undefined {
     if (this.#format === undefined) return undefined;
     let [low, high] = [Math.floor(ms / 1_000), Math.floor((ms + QUIET_MS) / 1_000)];
