@@ -1,5 +1,5 @@
 /**
- * The users of the naive model: a list.
+ * The users of the reference model.
  *
  * @module
  */
@@ -9,12 +9,11 @@ import type { CommandOf } from "../format/commands.ts";
 import type { LoginsEnded } from "../messages/effects.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 
-/** All users. */
 export class AccessModel {
   /** Sorted by name. */
   users: readonly UserRecord[] = [];
 
-  /** Whether a user is there that may do everything. */
+  /** Whether a user exists and is an admin. */
   isAdmin(name: string | undefined): boolean {
     return this.#find(name)?.allow.includes("admin") ?? false;
   }
@@ -53,7 +52,7 @@ export class AccessModel {
     return isDone ? { kind: "ok" } : refused("invalidArgument");
   }
 
-  /** Whether somebody may change the users after that, or everybody, in which case it is done. */
+  /** Replaces the users, unless some would remain without a valid admin token. */
   #replace(users: readonly UserRecord[], dateMs: number, ended: LoginsEnded[]): boolean {
     const managers = users.filter(({ allow, tokens }) =>
       allow.includes("admin") && tokens.some(({ endsAtMs }) => !endsAtMs || endsAtMs > dateMs)

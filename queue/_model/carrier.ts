@@ -1,5 +1,6 @@
 /**
- * Brings a partition from one shard to another, as the keeper of moves does (`broker/keepers/move_keeper.ts`), for tests.
+ * A test helper that moves a partition between shards, as the move keeper does
+ * (`broker/keepers/move_keeper.ts`).
  *
  * @module
  */
@@ -15,11 +16,11 @@ export interface Port {
   apply(command: Command): Reply;
 }
 
-/** Neighbours in one command may have so many between them that have ended. */
+/** The longest gap of ended messages within one command. */
 const GAP_MAX = 2;
 const PARTS_AT_ONCE = 3;
 
-/** Copies the messages of a partition, as far as they have not arrived. */
+/** Copies the messages of a partition that have not arrived yet. */
 export function copyMessages(from: Port, to: Port, partitionId: number, countMax = 5): void {
   const { shard: _, ...move } = moveOf(from, partitionId);
   for (let after = 0;;) {
@@ -44,7 +45,7 @@ export function copyMessages(from: Port, to: Port, partitionId: number, countMax
   }
 }
 
-/** Closes a partition, and brings all of it to another shard. */
+/** Closes a partition, and moves all of it to another shard. */
 export function carry(from: Port, to: Port, partitionId: number): void {
   copyMessages(from, to, partitionId);
   from.apply({ kind: "closePartition", partitionId });

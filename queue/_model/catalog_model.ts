@@ -1,5 +1,5 @@
 /**
- * The catalog of the naive model: a list of queues, and of each what its shards have yet to do.
+ * The catalog of the reference model: a list of queues, each with its pending tasks.
  *
  * @module
  */
@@ -12,17 +12,16 @@ import { type GivenSettings, type QueueSettings, queueSettings } from "../format
 
 interface QueueModel {
   info: QueueInfo;
-  /** What is left to do, by partition. */
+  /** The pending tasks, by partition id. */
   tasks: Map<number, PartitionAction>;
-  /** Partitions that nobody knows of yet. */
+  /** Partitions that are not visible to clients yet. */
   added: PartitionInfo[];
-  /** Partitions that may have messages of before. */
+  /** Partitions that may have messages from before the growth. */
   draining: number[];
-  /** The revision since which all are known. */
+  /** The revision that made all partitions visible. */
   grownAt: number;
 }
 
-/** All queues. */
 export class CatalogModel {
   readonly queues: QueueModel[] = [];
   #nextQueueId = 1;
@@ -72,7 +71,7 @@ export class CatalogModel {
     return { kind: "queue", queue: info, created: true };
   }
 
-  /** Nothing dies where dead letters are, whoever has made the queue for them. */
+  /** Creates a dead-letter queue, or marks an existing queue as one. */
   #prepareForDead({ deadLetterQueue: name }: QueueSettings, shardCount: number): void {
     if (name === "") return;
     const info = this.#find(name)?.info;
@@ -86,7 +85,7 @@ export class CatalogModel {
     }
   }
 
-  /** Another queue has other partitions now, or begins or ends. */
+  /** Updates the queues that fan out to a queue that grew, or was created or deleted. */
   #tellFeeding(name: string): void {
     for (const queue of this.queues) {
       const isFeeding = queue.info.settings.feeds.some((feed) => feed.queue === name);
@@ -94,7 +93,7 @@ export class CatalogModel {
     }
   }
 
-  /** Whether messages would come back to a queue in a way that is not allowed: only dead letters may. */
+  /** Whether messages could loop back to a queue in a forbidden way. Only dead letters may loop. */
   #hasLoop(name: string, own: QueueSettings): boolean {
     const follow = (queue: string, path: readonly string[], isBad: boolean): boolean => {
       if (path.length > 0 && queue === name) return isBad;
@@ -218,7 +217,7 @@ export class CatalogModel {
     if (isNews) putInto(queue, partition, shard);
   }
 
-  /** How many partitions will live in each shard when all have arrived. */
+  /** The partition count of each shard after all moves. */
   #loads(shardCount: number): number[] {
     const loads = new Array<number>(shardCount).fill(0);
     const all = this.queues.flatMap(({ info, added }) => [...info.partitions, ...added]);
@@ -338,7 +337,7 @@ function isMoving({ info }: QueueModel): boolean {
   return info.partitions.some(({ movingTo }) => movingTo !== undefined);
 }
 
-/** A partition lives in another shard. */
+/** Assigns a partition to a shard. */
 function putInto(queue: QueueModel, { id }: PartitionInfo, shard: number): void {
   const partitions = queue.info.partitions.map((one) =>
     one.id === id ? { id, number: one.number, shard } : one
@@ -346,7 +345,7 @@ function putInto(queue: QueueModel, { id }: PartitionInfo, shard: number): void 
   queue.info = { ...queue.info, partitions };
 }
 
-/** All new partitions of a queue are there. */
+/** Makes the new partitions of a queue visible, once all are created. */
 function makeKnown(queue: QueueModel): void {
   const { partitions: old, settings } = queue.info;
   const partitions = [...old, ...queue.added];
@@ -360,7 +359,7 @@ function makeKnown(queue: QueueModel): void {
   });
 }
 
-/** Changes the record of a queue, and has its partitions told. */
+/** Changes a queue, and adds update tasks for its partitions. */
 function revise(queue: QueueModel, change: Partial<QueueInfo>): void {
   queue.info = { ...queue.info, ...change, revision: queue.info.revision + 1 };
   for (const { id } of queue.info.partitions) {

@@ -1,5 +1,5 @@
 /**
- * The consumers of one partition of the naive model: whose turn it is, and what they hold for how long.
+ * The consumers of one partition in the reference model: their round-robin order and leases.
  *
  * @module
  */
@@ -10,22 +10,20 @@ import type { ModelShard } from "./model_shard.ts";
 import type { HeldMessage } from "../partition/message_view.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
-/** The partition that they share. */
 export interface SharedPartition {
   readonly paused: boolean;
   readonly settings: QueueSettings;
   readonly messages: readonly ModelMessage[];
 }
 
-/** Everybody who is attached to a partition. */
 export class ConsumersModel {
-  /** In the order in which they first attached. */
+  /** In order of first attachment. */
   readonly all: ModelConsumer[] = [];
   readonly #partition: SharedPartition;
   readonly #shard: ModelShard;
-  /** Those with credit; the first one is next. */
+  /** The consumers with credit; the first one is next. */
   #turns: ModelConsumer[] = [];
-  /** Has what belongs to no session. */
+  /** The holder of unshared sessionless leases. */
   readonly nobody: ModelConsumer = {
     sessionId: 0,
     consumerId: 0,
@@ -35,7 +33,7 @@ export class ConsumersModel {
     draining: false,
     leaseMs: 0,
   };
-  /** Has what is shared. */
+  /** The holder of shared leases. */
   readonly everybody: ModelConsumer = { ...this.nobody, consumerId: 1 };
   #leaseNumber = 0;
 
@@ -71,7 +69,7 @@ export class ConsumersModel {
     this.updateTurn(consumer);
   }
 
-  /** What it holds is not looked at here. */
+  /** Does not release its leases. */
   remove(consumer: ModelConsumer): void {
     this.all.splice(this.all.indexOf(consumer), 1);
     this.#turns = this.#turns.filter((other) => other !== consumer);
@@ -81,19 +79,19 @@ export class ConsumersModel {
     return this.#turns.length > 0;
   }
 
-  /** Tells whose turn it is, and ends that turn. */
+  /** Returns the next consumer, and ends its turn. */
   next(): ModelConsumer {
     return this.#turns.shift()!;
   }
 
-  /** Tells who gets a suspect: the first one that has nothing, or else whose turn it is. */
+  /** The consumer for a poison candidate: the first without leases, or else the next one. */
   nextForSuspect(): ModelConsumer {
     const consumer = this.#turns.find((one) => this.held(one).length === 0) ?? this.#turns[0]!;
     this.#turns = this.#turns.filter((other) => other !== consumer);
     return consumer;
   }
 
-  /** Who gets credit goes to the end of the line, who has none leaves it. */
+  /** A consumer that gains credit joins the end of the line; one without credit leaves it. */
   updateTurn(consumer: ModelConsumer): void {
     const held = this.held(consumer);
     const hasCredit = this.isReceiving(consumer) && held.length < consumer.prefetch &&
@@ -115,7 +113,6 @@ export class ConsumersModel {
     }
   }
 
-  /** What anybody holds. */
   get leased(): ModelMessage[] {
     return this.#partition.messages.filter(({ state }) => state === "leased");
   }
@@ -151,14 +148,14 @@ export class ConsumersModel {
     for (const message of this.held(consumer)) this.extend(message);
   }
 
-  /** A new leader gives every lease its full time again; they end in the order in which they did. */
+  /** A new leader restarts all consumer leases, keeping their order. */
   renewAll(): void {
     for (const message of this.leased.filter(({ holder }) => !isLoose(holder!))) {
       message.deadlineMs = this.#shard.nowMs + this.leaseMs(message.holder!);
     }
   }
 
-  /** Leases that have ended, in that order. */
+  /** The expired leases, in expiry order. */
   ended(): ModelMessage[] {
     const ended = this.leased.filter(({ deadlineMs }) => deadlineMs <= this.#shard.nowMs);
     return ended.sort((a, b) => {
@@ -174,7 +171,7 @@ export class ConsumersModel {
   }
 }
 
-/** Whether somebody has no session. */
+/** Whether a holder has no session. */
 function isLoose({ sessionId }: ModelConsumer): boolean {
   return sessionId === 0;
 }

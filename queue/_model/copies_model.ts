@@ -1,5 +1,5 @@
 /**
- * Copies for the queues that a queue feeds, in the naive model: a list of what waits for each partition.
+ * Fan-out in the reference model: a list of pending copies per target partition.
  *
  * @module
  */
@@ -9,14 +9,13 @@ import type { ModelMessage } from "./message_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
 import type { TransferTarget } from "../format/transfer.ts";
 
-/** The copies that one partition makes. */
 export class CopiesModel {
-  /** In the order in which something began to wait. */
+  /** In the order in which they started to wait. */
   lanes: { readonly target: TransferTarget; readonly messages: ModelMessage[] }[] = [];
   /** By queue: the waiting messages that were routed before it grew. */
   readonly #outdated = new Map<string, ModelMessage[]>();
 
-  /** A queue has more partitions than before. */
+  /** Called when a target queue gains partitions. */
   grown(queue: string): void {
     const lanes = this.lanes.filter(({ target }) => target.queue === queue);
     this.#outdated.set(queue, lanes.flatMap(({ messages }) => messages));
@@ -35,7 +34,7 @@ export class CopiesModel {
     return !isBehind && send(message, to, outbox);
   }
 
-  /** Sends a message to all queues that it is for, once to each. Returns how many these are. */
+  /** Copies a message once to each matching queue, and returns their number. */
   copy(
     message: ModelMessage,
     feeds: readonly Feed[],
@@ -50,7 +49,7 @@ export class CopiesModel {
         partitionsOf.set(feed.queue, partitions);
       }
     }
-    // In the order in which the queues are named first.
+    // In the order in which the queues first appear.
     for (const queue of new Set(feeds.map(({ queue }) => queue))) {
       const partitions = partitionsOf.get(queue);
       if (partitions === undefined) continue;
@@ -65,7 +64,7 @@ export class CopiesModel {
     return partitionsOf.size;
   }
 
-  /** There may be more room in the outbox. */
+  /** Sends pending copies while the outbox has capacity. */
   sendOn(outbox: OutboxModel): void {
     for (const { target, messages } of this.lanes) {
       const isFullAbove = outbox.transfers.some(({ target: other }) =>

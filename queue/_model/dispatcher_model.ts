@@ -1,5 +1,5 @@
 /**
- * Who gets which message, in the naive model: one message after the other, each chosen among all that are ready.
+ * Dispatch in the reference model: one message at a time, each chosen from all ready messages.
  *
  * @module
  */
@@ -14,7 +14,6 @@ import type { ReceivedMessage } from "../format/replies.ts";
 import type { ReceiveWish } from "../partition/dispatcher.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
-/** The partition that messages are in. */
 interface OwnerModel {
   readonly settings: QueueSettings;
   readonly number: number;
@@ -27,12 +26,11 @@ interface OwnerModel {
   noteLease(kind: HappeningKind, message: ModelMessage): void;
 }
 
-/** The deliveries of one partition. */
 export class DispatcherModel {
   redelivered = 0;
-  /** While something waits for the rate of the partition. */
+  /** When throttled messages may resume; `Infinity` if there are none. */
   restsUntilMs = Infinity;
-  /** When that rate is unused again. */
+  /** When the rate limit is fully replenished. */
   #fullAtMs = 0;
   #passedOver = 0;
   readonly #partition: OwnerModel;
@@ -45,7 +43,7 @@ export class DispatcherModel {
     this.#shard = shard;
   }
 
-  /** Somebody without a session asks for messages. */
+  /** Leases messages without a session. */
   receive({ countMax, leaseMs: looseMs, shared, keyRuns }: ReceiveWish): ReceivedMessage[] {
     const { paused, messages, keys, consumers } = this.#partition;
     const holder = shared ? consumers.everybody : consumers.nobody;
@@ -82,12 +80,12 @@ export class DispatcherModel {
     return received;
   }
 
-  /** Whether the rates let a message go together with the one before it. */
+  /** Whether the rate limits allow a message to join the current run. */
   #goesOn({ key }: ModelMessage): boolean {
     return this.#mayGo() && this.#partition.keys.freeAtMs(key!) <= this.#shard.nowMs;
   }
 
-  /** The message whose turn it is, if one may go. That ends its turn. */
+  /** Returns the next deliverable message, if any, and ends its turn. */
   #next(): ModelMessage | undefined {
     const { isHolding, messages, keys } = this.#partition;
     const ready = messages.filter(({ state }) => state === "ready");
@@ -127,7 +125,9 @@ export class DispatcherModel {
     }
   }
 
-  /** Suspects go out when their consumers have nothing else, or back if they cannot. */
+  /**
+   * Delivers poison candidates whose consumers hold nothing else, and releases undeliverable ones.
+   */
   #handOutPending(): void {
     const { paused, consumers } = this.#partition;
     for (const consumer of [...consumers.all]) {
@@ -168,13 +168,13 @@ export class DispatcherModel {
     this.#partition.noteLease(HappeningKind.leased, message);
   }
 
-  /** How many messages may go in a second; 0 for any. */
+  /** The partition's rate limit per second; 0 for none. */
   get rate(): number {
     const { settings: { ratePerSecond, partitions }, growingFrom = partitions } = this.#partition;
     return ratePerSecond / growingFrom;
   }
 
-  /** When the next message may go, as far as the rate is concerned. */
+  /** When the rate limit allows the next delivery. */
   get freeAtMs(): number {
     return this.#pace.freeAtMs(this.#fullAtMs);
   }
@@ -190,7 +190,7 @@ export class DispatcherModel {
     return pace(share, rateBurst / count, level);
   }
 
-  /** Whether a message may go. If not, the partition rests until one may. */
+  /** Whether a delivery is allowed. If not, the partition is throttled until one is. */
   #mayGo(): boolean {
     if (this.restsUntilMs < Infinity) return false;
     if (this.freeAtMs <= this.#shard.nowMs) return true;
@@ -198,7 +198,7 @@ export class DispatcherModel {
     return false;
   }
 
-  /** There is another rate. */
+  /** Resets the usage after the rate changed. */
   forgetRate(): void {
     this.#fullAtMs = 0;
     this.restsUntilMs = Infinity;

@@ -1,6 +1,5 @@
 /**
- * The histories of partitions once more, as naive as can be: all that is remembered is a list, and every
- * question is answered by going over it.
+ * Partition history in the reference model: a list of events that every query scans.
  *
  * @module
  */
@@ -9,28 +8,27 @@ import { type Happening, HappeningKind } from "../partition/happenings.ts";
 import type { HistoryReport } from "../partition/history.ts";
 import type { ModelShard } from "./model_shard.ts";
 
-/** What there is to say of something that happened. */
+/** An event in which only the offset is required. */
 export type SomeHappening = Pick<Happening, "offset"> & Partial<Happening>;
 
-/** The history of one partition. */
 export class HistoryModel {
   windowMs = 0;
   beganMs = 0;
   happenings: Happening[] = [];
-  /** Taken for a replay, ever. */
+  /** All offsets ever selected for a replay. */
   readonly replayed = new Set<number>();
-  /** Of these, what is not in the outbox yet. */
+  /** Those that are not in the outbox yet. */
   replaying: number[] = [];
   feedMs = 0;
 
-  /** Acked messages that can be brought back. */
+  /** Acked messages that can be replayed. */
   get replayable(): number[] {
     return this.happenings
       .filter(({ kind, offset }) => kind === HappeningKind.acked && !this.replayed.has(offset))
       .map(({ offset }) => offset);
   }
 
-  /** What is acked, and kept all the same. */
+  /** The acked messages that are still retained. */
   get kept(): Set<number> {
     return new Set([...this.replayable, ...this.replaying]);
   }
@@ -48,7 +46,7 @@ export class HistoryModel {
     return Math.min(...passesMs, this.replaying.length === 0 ? Infinity : this.feedMs);
   }
 
-  /** Remembers what happened, where that is wanted. */
+  /** Records an event, if history is enabled. */
   note(kind: HappeningKind, happening: SomeHappening, shard: ModelShard): void {
     if (this.windowMs === 0) return;
     const { index, nowMs: atMs, historyShare, clientNames } = shard;
@@ -123,7 +121,7 @@ export class HistoryModel {
   }
 }
 
-/** What only happens to a message that somebody has, or gets. */
+/** The events that always refer to a delivery. */
 const ABOUT_DELIVERY: ReadonlySet<HappeningKind> = new Set([
   HappeningKind.leased,
   HappeningKind.acked,

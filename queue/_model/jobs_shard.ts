@@ -1,5 +1,5 @@
 /**
- * A shard with partitions of a queue "jobs", and the commands of its clients in few words, for tests.
+ * A test shard with partitions of a queue "jobs", and shorthands for client commands.
  *
  * @module
  */
@@ -9,17 +9,16 @@ import type { Reply } from "../format/replies.ts";
 import { queueSettings } from "../format/settings.ts";
 import { TestShard } from "./test_shard.ts";
 
-/** How long a consumer holds a message, unless a test says so. */
+/** The default lease duration. */
 export const LEASE_MS = 1_000;
 
-/** How long a session outlives its connection, unless a test says so. */
+/** The default session timeout. */
 const TIMEOUT_MS = 5_000;
 
 type Fields<K extends Command["kind"]> = Partial<Omit<Extract<Command, { kind: K }>, "kind">>;
 
-/** A machine and the log it is fed with. */
 export class JobsShard extends TestShard {
-  /** Nothing waits for a back-off, unless a test says so. */
+  /** Creates a partition, by default without backoff. */
   partition(partitionId: number, leaseMs = LEASE_MS, backoffFirstMs = 0): void {
     this.apply({
       kind: "createPartition",
@@ -67,7 +66,7 @@ export class JobsShard extends TestShard {
     });
   }
 
-  /** One "session:offset", with "xN" behind it for a redelivery, for each delivery just made. */
+  /** The last command's deliveries as "session:offset", with an "xN" suffix for a redelivery. */
   delivered(): string {
     const { deliveries } = this.machine.effects;
     return Array.from({ length: deliveries.count }, (_, at) => {

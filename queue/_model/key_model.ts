@@ -1,6 +1,6 @@
 /**
- * The naive model of keys that take turns: a list of the keys in line, and every question answered by
- * looking at all messages.
+ * Round-robin by key in the reference model: a list of the keys in line. Every query scans all
+ * messages.
  *
  * @module
  */
@@ -8,7 +8,6 @@
 import { hashKey } from "../keys/key_hash.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
-/** What there is to know of a message here. */
 interface KeyedMessage {
   readonly offset: number;
   readonly key: string | undefined;
@@ -19,10 +18,10 @@ interface KeyedMessage {
 
 type Messages = readonly KeyedMessage[];
 
-/** A key, or, as `undefined`, all messages without one. */
+/** A key, or `undefined` for the group of unkeyed messages. */
 type Key = string | undefined;
 
-/** How long a token takes, and how early one may be used, in milliseconds. */
+/** A token bucket's refill time per token, and when its next token is available. */
 export function pace(
   rate: number,
   burst: number,
@@ -39,14 +38,13 @@ export function pace(
   return { tokenMs, freeAtMs: (fullAtMs) => Math.round(fullAtMs - fillMs + tokenMs) };
 }
 
-/** The keys of a partition. */
 export class KeyModel {
   turns: Key[] = [];
-  /** Keys that wait until they have some of their rate. */
+  /** The throttled keys, and when they resume. */
   rests = new Map<string, number>();
   /** When a key's bucket is full. */
   #fullAtMs = new Map<string, number>();
-  /** Messages that somebody got together with others of their key. */
+  /** Messages that were received as part of a key run. */
   readonly #inRuns = new Set<number>();
   #settings: QueueSettings;
 
@@ -57,7 +55,7 @@ export class KeyModel {
     this.#settings = settings;
   }
 
-  /** Whether keys of new messages mean anything. */
+  /** Whether the keys of new messages affect delivery. */
   get matter(): boolean {
     const { order, fairKeys, keyConcurrency, keyRatePerSecond } = this.#settings;
     return order === "key" || fairKeys || keyConcurrency > 0 || keyRatePerSecond > 0;
@@ -81,13 +79,13 @@ export class KeyModel {
     for (const key of keys.sort((a, b) => hashKey(a) - hashKey(b))) this.wake(messages, key);
   }
 
-  /** A key gets into line that may go, if it is not there, and does not rest. */
+  /** Adds a deliverable key to the line, unless it is there already or throttled. */
   wake(messages: Messages, key: Key): void {
     if (key === undefined || this.rests.has(key) || this.turns.includes(key)) return;
     if (this.#mayGo(messages, key)) this.turns.push(key);
   }
 
-  /** Tells whose turn it is, and ends that turn. */
+  /** Returns the next key, and ends its turn. */
   next(messages: Messages, nowMs: number): { key: Key } | "nobody" {
     const others = messages.filter(({ key, state }) => key === undefined && state === "ready");
     if (others.length > 0 && !this.turns.includes(undefined)) this.turns.push(undefined);
@@ -106,7 +104,7 @@ export class KeyModel {
     return "nobody";
   }
 
-  /** When a key has some of its rate. */
+  /** When a key's rate limit allows the next delivery. */
   freeAtMs(key: string): number {
     return this.#pace.freeAtMs(this.#fullAtMs.get(key) ?? 0);
   }
@@ -119,7 +117,7 @@ export class KeyModel {
     return returned ?? own.find(({ priority }) => priority === top)!;
   }
 
-  /** A message of a key is with a consumer now. */
+  /** Records a delivery for a key. */
   taken(messages: Messages, key: Key, nowMs: number): void {
     const { keyRatePerSecond: rate } = this.#limits;
     if (key !== undefined && rate > 0) {
@@ -129,8 +127,8 @@ export class KeyModel {
   }
 
   /**
-   * Lists the messages of a key that somebody may get together, from the one on whose turn it is. Those have to stay
-   * behind that somebody holds others before.
+   * The messages of a key that can be received together, starting at `first`. Stops at those behind
+   * a held message.
    */
   run<T extends KeyedMessage>(messages: readonly T[], first: T): T[] {
     const { key } = first;
@@ -146,7 +144,7 @@ export class KeyModel {
     return run;
   }
 
-  /** Whether neither others of its key nor its rate hold up a ready message. */
+  /** Whether a ready message is blocked by neither its key nor the key's rate limit. */
   letsGo(messages: Messages, { key, offset, deliveryCount }: KeyedMessage, nowMs: number): boolean {
     if (key === undefined) return true;
     const held = this.firstHeld(messages, key);
@@ -154,12 +152,12 @@ export class KeyModel {
     return this.#mayGo(messages, key) && this.freeAtMs(key) <= nowMs;
   }
 
-  /** These went together. */
+  /** Records messages as one run. */
   noteRun(run: Messages): void {
     for (const { offset } of run.length > 1 ? run : []) this.#inRuns.add(offset);
   }
 
-  /** The first message of a key that somebody got with others, and that has not come back. */
+  /** The first leased or delayed message of a key's run. */
   firstHeld<T extends KeyedMessage>(messages: readonly T[], key: string): T | undefined {
     return this.begun(messages, key).find(({ state }) => state !== "ready");
   }
@@ -188,7 +186,7 @@ export class KeyModel {
     return { order, concurrency, keyRatePerSecond };
   }
 
-  /** Messages of a key that went with others, and have not ended. */
+  /** The messages of a key's run that have not ended. */
   begun<T extends KeyedMessage>(messages: readonly T[], key: string): T[] {
     return messages.filter(({ offset, key: own, state, deliveryCount }) =>
       own === key && this.#inRuns.has(offset) && deliveryCount > 0 &&

@@ -1,5 +1,6 @@
 /**
- * Random steps of a queue in order by key, from which somebody receives several messages of a key at once.
+ * Random steps for a queue with key order, from which several messages of a key are received at
+ * once.
  *
  * @module
  */
@@ -9,12 +10,12 @@ import type { Command, MessageDetails } from "../format/commands.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import type { Step } from "./step_commands.ts";
 
-/** Nobody consumes from it at first. */
+/** This partition starts without consumers. */
 const partitionId = 2;
 const passMs = fc.constantFrom(0, 0, 0, 15, 120);
 const shared = fc.constantFrom(false, false, true);
 
-/** Mostly in order by key, and without back-off. */
+/** Mostly with key order and without backoff. */
 export const orderedSettings: fc.Arbitrary<QueueSettings> = fc.record({
   partitions: fc.constant(2),
   leaseMs: fc.constantFrom(100, 250),
@@ -70,7 +71,6 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   },
 );
 
-/** What happens next. */
 export const keyRunStep: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 5,

@@ -1,51 +1,49 @@
 /**
- * A message of the naive model, which lives for ever, and who may hold it.
+ * The messages and consumers of the reference model. Message objects are never removed.
  *
  * @module
  */
 
-/** What becomes of a message in the end. */
+/** The terminal state of a message. */
 type Outcome = "acked" | "dead" | "expired" | "dropped" | "purged" | "repeated";
 
-/** A message. */
 export interface ModelMessage {
   offset: number;
   entryIndex: number;
   position: number;
-  /** `out` for a moment: it comes back, or comes to an end. */
+  /** `out` is transient, while the message is being requeued or ended. */
   state: "ready" | "delayed" | "leased" | "out" | Outcome;
-  /** Where keys mattered when it was published. */
+  /** Set only if keys affected delivery when it was published. */
   key: string | undefined;
-  /** It has a key, and asked for nothing that gives it a place of its own. */
+  /** It has a key, and no delay or priority that would reorder it. */
   isInOrder: boolean;
   deliveryCount: number;
   /** How many of these deliveries ended without a failure. */
   unfailed?: number;
-  /** It may have ended its consumers: nobody gets it who has anything else. */
+  /** A poison candidate, which is delivered alone. */
   isSuspect?: boolean;
-  /** Its consumer does not have it yet, as it has something else. */
+  /** Leased but not delivered yet, because its consumer holds other messages. */
   isPending?: boolean;
   priority: number;
   unique: string | undefined;
-  /** Its text counts only until it is first delivered. */
+  /** Its deduplication key applies only until the first delivery. */
   isUniqueUntilDelivery: boolean;
   term: number;
-  /** Of a delayed one. */
+  /** The due time, if delayed. */
   dueMs: number;
-  /** That is a date: it moves when the calendar is set. */
+  /** Whether the due time is a date, which shifts when the wall clock is adjusted. */
   isDated: boolean;
   expiresAtMs: number;
   holder?: ModelConsumer | undefined;
-  /** How long its lease lasts, where that belongs to no session. */
+  /** The duration of its sessionless lease. */
   looseMs?: number | undefined;
   deadlineMs: number;
-  /** How many bytes it counts for. */
+  /** Its accounted size. */
   bytes: number;
-  /** Leases given or extended later have a higher one. */
+  /** Increases with each lease or extension. */
   leaseNumber: number;
 }
 
-/** A consumer of a partition. */
 export interface ModelConsumer {
   sessionId: number;
   consumerId: number;
@@ -53,16 +51,14 @@ export interface ModelConsumer {
   prefetch: number;
   attached: boolean;
   draining: boolean;
-  /** 0 for what the queue says. */
+  /** 0 uses the queue's setting. */
   leaseMs: number;
 }
 
-/** Whether a message is not gone. */
 export function isLive({ state }: ModelMessage): boolean {
   return state === "ready" || state === "delayed" || state === "leased";
 }
 
-/** Whether a message is there, and nobody has it. */
 export function isWaiting({ state }: ModelMessage): boolean {
   return state === "ready" || state === "delayed";
 }

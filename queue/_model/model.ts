@@ -1,13 +1,14 @@
 /**
- * The queue machine once more, as naive as can be: every message is an object that lives for ever,
- * every question is answered by looking at all of them. Slow, and easy to see right. The tests compare
- * the machine with it.
+ * The reference model of the queue state machine. Every message is an object that is never removed,
+ * and every query scans all of them. It is slow, but easy to verify. The tests compare the machine
+ * with it.
  *
- * What happens in a partition is in `partition_model.ts`, and of its messages that nobody acks in
- * `outcomes_model.ts`; who gets them is in `consumers_model.ts`. Sessions and what they publish are in
- * `session_model.ts`, the queues in `catalog_model.ts`, the users in `access_model.ts`. Here is what concerns several of them.
+ * Partitions are in `partition_model.ts`, the outcomes of unacked messages in `outcomes_model.ts`,
+ * and consumers in `consumers_model.ts`. Sessions and their publishes are in `session_model.ts`,
+ * queues in `catalog_model.ts`, and users in `access_model.ts`. This file has the logic that spans
+ * several of them.
  *
- * Not modelled: the texts of refusals, and how much the tables may hold, which has tests of its own.
+ * Not modeled: error messages, and table size limits, which have their own tests.
  *
  * @module
  */
@@ -35,9 +36,9 @@ import { RedriveListModel } from "./redrive_model.ts";
 import { ScheduleListModel } from "./schedule_model.ts";
 import { PublishedModel, SessionListModel } from "./session_model.ts";
 
-/** The naive machine of shard 0. */
+/** The reference model of shard 0. */
 export class Model implements ModelShard {
-  /** In the order in which they came. */
+  /** In order of creation or arrival. */
   readonly partitions: PartitionModel[] = [];
   readonly sessions = new SessionListModel(this, this.partitions);
   readonly catalog: CatalogModel = new CatalogModel(this);
@@ -84,7 +85,7 @@ export class Model implements ModelShard {
     return this.liveEntries()[0];
   }
 
-  /** The entries that hold a message which is not done with, or on its way out, ascending. */
+  /** The entries that hold a live, retained or in-transit message, ascending. */
   liveEntries(): number[] {
     const live = [
       ...this.partitions.flatMap(({ messages, history: { kept } }) =>
@@ -100,7 +101,7 @@ export class Model implements ModelShard {
     return this.#partition(consumer.partitionId)!.consumers.held(consumer);
   }
 
-  /** What the keepers of growing queues have to say. */
+  /** The drained partitions of growing queues. */
   drained(): { partitionId: number; revision: number }[] {
     return this.partitions.filter(({ isDrained }) => isDrained)
       .map(({ id, revision }) => ({ partitionId: id, revision }));
@@ -118,8 +119,8 @@ export class Model implements ModelShard {
   }
 
   /**
-   * A partition was in another shard, and is back: nothing has changed but where its messages are, and that its
-   * consumers have to attach again.
+   * A partition has moved to another shard and back. Only its log locations change, and its
+   * consumers must reattach.
    */
   carried(partition: PartitionModel, arrived: Arrived): void {
     this.effects = noEffects();
@@ -317,7 +318,8 @@ export class Model implements ModelShard {
       case "abortRestoration":
       case "recordBackup":
       case "restoreUsers":
-        // `shard_numbers_test.ts`, `member_commands_test.ts` and `restored_queues_test.ts` have all of it.
+        // Covered by `shard_numbers_test.ts`, `member_commands_test.ts` and
+        // `restored_queues_test.ts`.
         throw new Error(`The model does not know ${command.kind}`);
       case "addSchedule":
       case "removeSchedule":
@@ -480,7 +482,7 @@ export class Model implements ModelShard {
     return { kind: "transferred", takenId: lastId, firstOffset };
   }
 
-  /** The partition of a message whose key was once in this one, and is in a newer one now. */
+  /** The new partition of a message whose key has moved from this partition to a newer one. */
   #movedTo(partition: PartitionModel, position: number, keys?: MessageKeys): number | undefined {
     const { number, settings, isForDead } = partition;
     if (this.level < 3 || isForDead) return undefined;

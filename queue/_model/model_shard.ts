@@ -1,6 +1,5 @@
 /**
- * What the parts of the naive model have in common: the command that is being carried out, and what comes
- * of it.
+ * The state shared by the parts of the reference model: the current command and its effects.
  *
  * @module
  */
@@ -11,7 +10,7 @@ import type { AccessModel } from "./access_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
 import type { HeldMessage } from "../partition/message_view.ts";
 
-/** The limits of the machine that the model knows. */
+/** The machine limits that the model implements. */
 export type ModelLimits = Pick<
   MachineLimits,
   | "windowBatches"
@@ -33,30 +32,28 @@ export interface ModelEffects {
   loginsEnded: LoginsEnded[];
 }
 
-/** What a part sees of the whole. */
 export interface ModelShard {
   readonly limits: ModelLimits;
-  /** The time of the log. */
+  /** Log time. */
   readonly nowMs: number;
-  /** Whose rules it follows: see `feature_level.ts`. */
+  /** The feature level: see `feature_level.ts`. */
   readonly level: number;
-  /** How far the calendar is ahead of that time. */
+  /** The wall clock's offset from log time. */
   readonly calendarAheadMs: number;
   /** The entry that is being applied. */
   readonly index: number;
   readonly access: AccessModel;
   readonly outbox: OutboxModel;
   readonly effects: ModelEffects;
-  /** What the clients of sessions were called, of all that ever were. */
+  /** The client names of all sessions, including past ones. */
   readonly clientNames: Map<number, string>;
-  /** How many bytes the history of one partition may have. */
+  /** The memory limit for one partition's history. */
   readonly historyShare: number;
   isAttached(sessionId: number): boolean;
-  /** There is one more history. */
+  /** Called when a history is added. */
   trimHistories(): void;
 }
 
-/** Nothing happened yet. */
 export function noEffects(): ModelEffects {
   return {
     deliveries: [],

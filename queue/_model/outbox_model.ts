@@ -1,5 +1,5 @@
 /**
- * The outbox of the naive model: a list of what is on its way to other queues.
+ * The outbox of the reference model: a list of messages in transit to other queues.
  *
  * @module
  */
@@ -7,9 +7,8 @@
 import type { CommandOf } from "../format/commands.ts";
 import type { Transfer, TransferTarget } from "../format/transfer.ts";
 
-/** Everything that a shard sends. */
 export class OutboxModel {
-  /** In the order of the ids. */
+  /** Sorted by id. */
   transfers: Transfer[] = [];
   readonly #max: number;
   #nextId = 1;
@@ -18,17 +17,17 @@ export class OutboxModel {
     this.#max = max;
   }
 
-  /** Replays leave the other half to what dies, and to acks that publish. */
+  /** Replays leave the other half to dead letters and ack-and-publish commands. */
   get isHalfFull(): boolean {
     return this.transfers.length * 2 >= this.#max;
   }
 
-  /** So many copies may be on their way to one partition. */
+  /** The limit on copies in transit to one partition. */
   get roomForCopies(): number {
     return (this.#max / 2 - this.transfers.length) / 50;
   }
 
-  /** Whether it takes another message that can wait where it is. */
+  /** Whether it accepts another deferrable message for a partition. */
   takesFor({ queue, partition }: TransferTarget): boolean {
     const lane = this.transfers.filter(({ target }) =>
       target.queue === queue && target.partition === partition
@@ -44,7 +43,7 @@ export class OutboxModel {
     this.transfers.push({ id: this.#nextId++, ...transfer });
   }
 
-  /** A request has died: the letter goes to who has asked. */
+  /** Forwards a dead-lettered request to the requester. */
   answer(id: number, queue: string): void {
     const transfer = this.transfers.find((one) => one.id === id);
     if (transfer === undefined) return;
@@ -53,7 +52,9 @@ export class OutboxModel {
     this.put({ ...letter, target: { queue, partition: 0 } });
   }
 
-  /** Keys have moved to another partition. A transfer that would count as a repeat there goes to the end. */
+  /**
+   * Moves transfers to another partition. One that would count as a duplicate there gets a new id.
+   */
   reroute({ queue, from, to, ids, takenId }: CommandOf<"rerouteTransfers">): void {
     for (const id of ids) {
       const at = this.transfers.findIndex(({ id: own, target }) =>

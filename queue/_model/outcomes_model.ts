@@ -1,6 +1,6 @@
 /**
- * What becomes of messages that nobody acks, in the naive model: they fail, come back later, die or
- * expire.
+ * The outcomes of unacked messages in the reference model: failure, retry, dead-lettering and
+ * expiry.
  *
  * @module
  */
@@ -14,7 +14,6 @@ import type { ModelShard } from "./model_shard.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { Death } from "../format/transfer.ts";
 
-/** The partition that messages are in. */
 export interface OwnerModel {
   readonly id: number;
   readonly queueName: string;
@@ -25,7 +24,6 @@ export interface OwnerModel {
   note(kind: HappeningKind, happening: SomeHappening): void;
 }
 
-/** The ends and returns of the messages of a partition. */
 export class OutcomesModel {
   readonly #owner: OwnerModel;
   readonly #shard: ModelShard;
@@ -35,7 +33,7 @@ export class OutcomesModel {
     this.#shard = shard;
   }
 
-  /** It is with nobody, and waits for nothing: others of its key may go. */
+  /** Removes a message from its current state, which may unblock its key. */
   takeOut(message: ModelMessage): void {
     message.holder = undefined;
     message.state = "out";
@@ -47,7 +45,7 @@ export class OutcomesModel {
     this.wakeKey(message);
   }
 
-  /** It waits no longer, or nobody has it any more, through no fault of anybody. */
+  /** Requeues a delayed or leased message without a failure. */
   return(message: ModelMessage, delayMs = 0): void {
     this.takeOut(message);
     if (this.isLate(message)) this.expire(message, message.deliveryCount);
@@ -55,14 +53,14 @@ export class OutcomesModel {
     else this.putBack(message);
   }
 
-  /** Its consumer never had it. */
+  /** Releases a message that was never delivered. */
   withdraw(message: ModelMessage): void {
     message.deliveryCount--;
     message.isPending = false;
     this.return(message);
   }
 
-  /** A consumer said nothing, and may have failed with another message. */
+  /** Handles a lost lease. Another message may have caused the failure. */
   lose(message: ModelMessage, how: string, delayMs?: number): void {
     const { maxDeliveries } = this.#owner.settings;
     const failures = message.deliveryCount - (message.unfailed ?? 0);
@@ -72,7 +70,7 @@ export class OutcomesModel {
     this.fail(message, how, delayMs, canTryAlone && !wasAlone);
   }
 
-  /** A consumer has failed with a message. */
+  /** Handles a failed delivery. */
   fail(message: ModelMessage, detail?: string, delayMs?: number, isSpared = false): void {
     const { id, settings } = this.#owner;
     this.takeOut(message);
@@ -88,7 +86,6 @@ export class OutcomesModel {
     } else this.#delay(message, 1_000);
   }
 
-  /** A consumer wants a message never again. */
   reject(message: ModelMessage, detail?: string): void {
     this.takeOut(message);
     if (this.#isDeadLetterQueue) {

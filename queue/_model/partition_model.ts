@@ -1,6 +1,6 @@
 /**
- * One partition of the naive model: every message that there ever was is an object in a list, and every
- * question is answered by looking at all of them.
+ * One partition of the reference model. Every message ever published is an object in a list that
+ * every query scans.
  *
  * @module
  */
@@ -23,10 +23,10 @@ import type { Repeat } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { TextsModel } from "./texts_model.ts";
 
-/** What of a partition changes with its queue. */
+/** The fields of a partition that change with its queue. */
 type ModelQueueState = Omit<QueueState, "growingFrom"> & { growingFrom?: number | undefined };
 
-/** Neighbours that expire at the same time. */
+/** Consecutive messages that expire at the same time. */
 interface Range {
   start: number;
   end: number;
@@ -36,16 +36,16 @@ interface Range {
   hadItsTurn: boolean;
 }
 
-/** How a partition comes into a shard. */
+/** The result of a partition's move into a shard. */
 export interface Arrived {
   readonly revision: number;
-  /** The entries that its messages came by, each from an offset on. */
+  /** The entries that carried its messages, each from an offset on. */
   readonly places: readonly {
     readonly firstOffset: number;
     readonly entryIndex: number;
     readonly term: number;
   }[];
-  /** The entry by which its history came. */
+  /** The entry that carried its history. */
   readonly happenedAt: number;
 }
 
@@ -61,11 +61,11 @@ export class PartitionModel {
   readonly messages: ModelMessage[] = [];
   readonly keys: KeyModel;
   readonly consumers: ConsumersModel;
-  /** The newest transfer that came from each shard. */
+  /** The last transfer stored from each shard. */
   readonly taken = new Map<number, number>();
   readonly history = new HistoryModel();
   readonly copies = new CopiesModel();
-  /** How many partitions the queues have that its queue feeds. */
+  /** The partition count of each fan-out target. */
   feedPartitions: readonly number[];
   readonly dispatcher: DispatcherModel;
   readonly #texts: TextsModel;
@@ -73,7 +73,7 @@ export class PartitionModel {
   readonly #outcomes: OutcomesModel;
   #ranges: Range[] = [];
   #bytesPublished = 0;
-  /** Where its queue grows, and it was there before. */
+  /** Set in an old partition of a growing queue. */
   #drainTo: number | undefined;
 
   constructor(command: CommandOf<"createPartition">, shard: ModelShard) {
@@ -106,17 +106,17 @@ export class PartitionModel {
       (live >= this.#shareOf(maxMessages) || bytes >= this.#shareOf(maxBytes));
   }
 
-  /** Whether messages with a key wait until its queue has grown. */
+  /** Whether keyed messages are held back until its queue has grown. */
   get isHolding(): boolean {
     return this.growingFrom !== undefined && this.number >= this.growingFrom;
   }
 
-  /** Whether it can tell what is unique for a time. */
+  /** Whether it has all deduplication window entries. */
   get knowsTexts(): boolean {
     return !this.isHolding || this.#texts.inheritedFrom.length === this.growingFrom;
   }
 
-  /** Whether it has something to say to the keeper of a growing queue. */
+  /** Whether it is an old partition of a growing queue, and has drained. */
   get isDrained(): boolean {
     const delayMs = this.settings.delayMs || -Infinity;
     return this.#drainTo !== undefined &&
@@ -150,7 +150,7 @@ export class PartitionModel {
     };
   }
 
-  /** What time brings first: a lease that ends, a message that is due, or expires. */
+  /** The next deadline: a lease expires, or a message is due or expires. */
   get firstDeadlineMs(): number {
     return Math.min(
       this.history.firstDeadlineMs(),
@@ -163,7 +163,7 @@ export class PartitionModel {
     );
   }
 
-  /** Returns how many messages were due, expired, or went to the outbox to come back. */
+  /** Returns the number of messages that were due, expired or replayed. */
   passTime(countMax: number): number {
     const count = this.#passTimeOfHistory(countMax);
     return count + this.#texts.passTime(countMax - count);
@@ -254,14 +254,14 @@ export class PartitionModel {
     return { kind: "published", ...receipt, ...(repeats.length === 0 ? {} : { repeats }) };
   }
 
-  /** Whether another message with its text is a repeat. */
+  /** Whether a message's deduplication key is still in effect. */
   #counts(message: ModelMessage): boolean {
     if (message.unique === undefined || !isLive(message)) return false;
     return !message.isUniqueUntilDelivery ||
       message.deliveryCount === 0 && !this.#outcomes.isLate(message);
   }
 
-  /** Other queues get copies of new messages. */
+  /** Fans out new messages. */
   #copy(messages: ModelMessage[], labels: MessageLabels): void {
     const { feeds, feedsOnly } = this.settings;
     for (const message of messages.filter(isLive)) {
@@ -275,7 +275,7 @@ export class PartitionModel {
     }
   }
 
-  /** Learns texts from an old partition, until that has told all. */
+  /** Adds deduplication window entries from an old partition, up to its last batch. */
   inherit(command: CommandOf<"inheritTexts">): void {
     if (this.isHolding) this.#texts.inherit(command);
   }
@@ -313,7 +313,10 @@ export class PartitionModel {
       message.deliveryCount === deliveryCount;
   }
 
-  /** Somebody without a session settles. By a shared lease, any delivery will do, also of what waits by now. */
+  /**
+   * Settles sessionless leases. A shared lease accepts any delivery, even of a message that is
+   * waiting again.
+   */
   settleLoose(command: SettleCommand): number[] {
     const { consumerId, operation, offsets, deliveryCounts } = command;
     const { everybody } = this.consumers;
@@ -365,7 +368,7 @@ export class PartitionModel {
     return 0;
   }
 
-  /** Whether as many messages of a key are leased as may be, or others of its run go first. */
+  /** Whether a message's key is at its concurrency limit, or others of its run go first. */
   #isKeyBusy({ offset, key }: ModelMessage): boolean {
     const { order, keyConcurrency } = this.settings;
     const first = key === undefined ? undefined : this.keys.begun(this.messages, key)[0];
@@ -381,14 +384,14 @@ export class PartitionModel {
     message.state = "acked";
   }
 
-  /** Another queue gets one that nobody holds. */
+  /** Ends an unleased message that moves to another queue. */
   takeOut(message: ModelMessage): void {
     this.#outcomes.takeOut(message);
     message.state = "acked";
     this.note(HappeningKind.acked, { offset: message.offset });
   }
 
-  /** Takes out what nobody holds, or everything. */
+  /** Removes all unleased messages, or with `leased` all messages. */
   purge(leased = false): number {
     const waiting = this.messages.filter(isWaiting);
     const low = this.messages.findIndex(isLive);
@@ -407,14 +410,13 @@ export class PartitionModel {
     return waiting.length + held.length;
   }
 
-  /** Takes out one. */
   remove(message: ModelMessage): void {
     message.state = "purged";
     this.#outcomes.wakeKey(message);
     this.note(HappeningKind.removed, message);
   }
 
-  /** Ends the delay of a message that waits. */
+  /** Ends the delay of a waiting message. */
   promote(message: ModelMessage): ModelReply {
     const { nowMs } = this.#shard;
     if (message.state !== "delayed") return refused("messageReady");
@@ -429,7 +431,7 @@ export class PartitionModel {
     return { kind: "ok" };
   }
 
-  /** Takes note of what its queue is like now. */
+  /** Applies a change of the queue. */
   update(state: ModelQueueState): void {
     const { settings, paused, revision, growingFrom, movingTo, feedPartitions = [] } = state;
     if (revision <= this.revision) return;
@@ -446,7 +448,7 @@ export class PartitionModel {
     const { consumers, settings: before } = this;
     const lastedMs = consumers.all.map((consumer) => consumers.leaseMs(consumer));
     if (this.settings.maxBytes === 0) {
-      // What is there when counting begins counts for the average.
+      // Messages that predate the byte limit count as the average size.
       const average = Math.ceil(this.#bytesPublished / this.messages.length);
       for (const one of this.messages) one.bytes = average;
     }
@@ -492,7 +494,7 @@ export class PartitionModel {
     for (const one of due.sort((a, b) => a.dueMs - b.dueMs)) this.#outcomes.return(one);
   }
 
-  /** It comes from another shard. */
+  /** Applies a move from another shard. */
   arrive({ revision, places, happenedAt }: Arrived): void {
     this.revision = revision;
     for (const message of this.messages) {
@@ -511,7 +513,7 @@ export class PartitionModel {
     this.consumers.renewAll();
   }
 
-  /** Begins or ends a history. */
+  /** Enables or disables the history. */
   remember(): void {
     const { history, settings: { historyMs } } = this;
     const isNew = history.windowMs === 0 && historyMs > 0;
@@ -530,18 +532,18 @@ export class PartitionModel {
     }
   }
 
-  /** Who had it has not failed. */
+  /** Releases a message without counting a failure. */
   #giveBack(message: ModelMessage, delayMs?: number): void {
     message.unfailed = (message.unfailed ?? 0) + 1;
     this.#outcomes.return(message, delayMs);
   }
 
-  /** Remembers what happened, where that is wanted. */
+  /** Records an event, if history is enabled. */
   note(kind: HappeningKind, happening: SomeHappening): void {
     this.history.note(kind, happening, this.#shard);
   }
 
-  /** The same of what somebody has, or gets. */
+  /** Records an event of a delivery. */
   noteLease(kind: HappeningKind, message: ModelMessage, detail?: string): void {
     const { offset, deliveryCount, holder } = message;
     const { sessionId, consumerId } = holder!;
@@ -549,7 +551,7 @@ export class PartitionModel {
     this.note(kind, { offset, deliveryCount, sessionId, consumerId, ...said });
   }
 
-  /** What waits or is leased. */
+  /** The count and bytes of the live messages. */
   get #size(): { live: number; bytes: number } {
     const live = this.messages.filter(isLive);
     return { live: live.length, bytes: live.reduce((sum, { bytes }) => sum + bytes, 0) };
@@ -565,7 +567,7 @@ export class PartitionModel {
     return this.#ranges.filter(({ end, hadItsTurn }) => end > low && !hadItsTurn);
   }
 
-  /** Returns how many messages were due or expired, where a range in which none was left counts too. */
+  /** Returns the number of messages that were due or expired. An empty range counts as one. */
   #passTimeOfMessages(countMax: number): number {
     const { nowMs } = this.#shard;
     const ranges = this.#rangesToCome
@@ -588,7 +590,7 @@ export class PartitionModel {
       for (const message of expired) {
         const before = { ...message };
         this.#outcomes.expire(message, 0);
-        // One that cannot go, and is delayed anyway, stays what it is.
+        // A delayed message that cannot be dead-lettered stays unchanged.
         if (before.state === "delayed" && isLive(message)) Object.assign(message, before);
         this.#outcomes.wakeKey(message);
       }
@@ -597,7 +599,7 @@ export class PartitionModel {
     return count;
   }
 
-  /** Returns how many ended. */
+  /** Returns the number of expired leases. */
   #endLeases(countMax: number): number {
     const ended = this.consumers.ended().slice(0, countMax);
     for (const message of ended) {
@@ -626,7 +628,7 @@ export class PartitionModel {
   }
 }
 
-/** Sorts partitions into the order in which they have their turn. */
+/** Sorts partitions into dispatch order. */
 export function byId(partitions: readonly PartitionModel[]): PartitionModel[] {
   return partitions.toSorted((a, b) => a.id - b.id);
 }

@@ -1,5 +1,5 @@
 /**
- * What random messages ask for, for the comparison with the naive model.
+ * Random message options, for the comparison with the reference model.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import fc from "fast-check";
 import type { MessageDetails } from "../format/commands.ts";
 
-/** Of one message. Some ask for nothing even here. */
+/** The options of one message, possibly none. */
 const messageDetails: fc.Arbitrary<MessageDetails> = fc.oneof(
   fc.constant({}),
   fc.record({
@@ -32,12 +32,12 @@ const messageDetails: fc.Arbitrary<MessageDetails> = fc.oneof(
   }, { requiredKeys: ["unique", "uniqueUntil"] }),
   fc.record({ key: fc.constantFrom("a", "b") }),
 );
-/** Those of a batch; most often it is plain. */
+/** The options of a batch. Most batches have none. */
 export const manyDetails = fc.oneof(
   { weight: 2, arbitrary: fc.constant(undefined) },
   { weight: 1, arbitrary: fc.array(messageDetails, { minLength: 5, maxLength: 5 }) },
 );
-/** All that a schedule can ask for. */
+/** The options that a schedule can set. */
 export const scheduledDetails: fc.Arbitrary<MessageDetails> = fc.record({
   ttlMs: fc.constantFrom(20, 600),
   priority: fc.integer({ min: 0, max: 9 }),

@@ -1,5 +1,5 @@
 /**
- * Random settings of queues, for the comparison with the naive model.
+ * Random queue settings, for the comparison with the reference model.
  *
  * @module
  */
@@ -8,14 +8,14 @@ import fc from "fast-check";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import type { TagChanges } from "../format/tags.ts";
 
-/** What edits of a queue draw one by one. */
+/** Settings that queue edits draw individually. */
 export const leaseMs = fc.constantFrom(100, 250, 1_000);
 export const limits = {
   maxMessages: fc.constantFrom(0, 0, 0, 3, 8),
   maxBytes: fc.constantFrom(0, 0, 0, 25, 90),
   overflow: fc.constantFrom<"reject" | "dropOldest">("reject", "dropOldest"),
 };
-/** Of a partition on its own: the queues that it feeds are in no catalog. */
+/** For a standalone partition: its fan-out targets are in no catalog. */
 export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   partitions: fc.integer({ min: 1, max: 3 }),
   leaseMs,
@@ -52,11 +52,11 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   ...limits,
 }, { requiredKeys: ["partitions"] }).map(queueSettings);
 
-/** Tags of queues in the catalog, and changes of single ones. */
+/** Tags and tag changes for queues in the catalog. */
 export const tags = fc.constantFrom<QueueSettings["tags"]>({}, { a: "1" }, { b: "2", a: "3" });
 export const changeTags = fc.constantFrom<TagChanges>({ a: null }, { c: "4", b: null });
 
-/** Of queues in the catalog. */
+/** For queues in the catalog. */
 export const deadLetterQueue = fc.constantFrom("", "", "b", "c", "d", "a.dead");
 export const feeds = fc.constantFrom<QueueSettings["feeds"]>(
   [],

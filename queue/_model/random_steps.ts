@@ -1,5 +1,6 @@
 /**
- * Random steps for the comparison with the naive model, weighted such that most of them meet something.
+ * Random steps for the comparison with the reference model, weighted so that most of them affect
+ * existing state.
  *
  * @module
  */
@@ -31,7 +32,7 @@ const prefetch = fc.oneof(
   { weight: 20, arbitrary: fc.integer({ min: 1, max: 4 }) },
   { weight: 1, arbitrary: fc.constant(0) },
 );
-/** Most commands are about the partitions of the set-up. */
+/** Most commands target the partitions that the setup creates. */
 const knownPartition = fc.oneof(
   { weight: 8, arbitrary: fc.integer({ min: 1, max: 2 }) },
   { weight: 2, arbitrary: fc.constant(3) },
@@ -122,7 +123,7 @@ const attachConsumer = ofSession(
   ),
 );
 
-/** A value, or now and then one of the others; of a boolean, the other one. */
+/** Usually `value`, and occasionally one of `others` or, for a boolean, its negation. */
 function mostly<T extends number | boolean>(value: T, ...others: T[]): fc.Arbitrary<T> {
   const rare = others.length === 0 ? [!value as T] : others;
   return fc.oneof(
@@ -131,12 +132,11 @@ function mostly<T extends number | boolean>(value: T, ...others: T[]): fc.Arbitr
   );
 }
 
-/** Lets a counter-example show what a function would make. */
+/** Gives a generated function a description for counterexamples. */
 function describe<T extends object>(value: T, text: string): T {
   return Object.assign(value, { [fc.toStringMethod]: () => text });
 }
 
-/** What happens next. */
 export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 24,
@@ -306,7 +306,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
       kind: fc.constant("replay" as const),
       partitionId: knownPartition,
       sinceMs: fc.constantFrom(0, 1_200, 2_000),
-      /** So many entries ago, as a request that comes late. */
+      /** How many entries ago, to simulate a late request. */
       indexBack: fc.constantFrom(0, 0, 0, 3, 20),
       passMs,
     }),
@@ -337,7 +337,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   },
   {
     weight: 5,
-    // Now and then the end of an older connection, which must change nothing.
+    // Occasionally an older connection, which must have no effect.
     arbitrary: ofSession(
       fc.constantFrom(0, 0, 0, 1).map((less) =>
         describe(

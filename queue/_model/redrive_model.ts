@@ -1,5 +1,5 @@
 /**
- * The redrives of the naive model: a list that is gone through for every question.
+ * The redrives of the reference model: a list that every query scans.
  *
  * @module
  */
@@ -12,12 +12,10 @@ import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { PartitionModel } from "./partition_model.ts";
 
-/** A command about a redrive. */
 export type RedriveCommand = CommandOf<
   "startRedrive" | "cancelRedrive" | "failRedrive" | "moveDeadLetters"
 >;
 
-/** All redrives. */
 export class RedriveListModel {
   all: Redrive[] = [];
 
@@ -33,7 +31,7 @@ export class RedriveListModel {
     this.all = this.all.filter((redrive) => redrive.partitionId !== partitionId);
   }
 
-  /** Carries out a command about a partition that there is. */
+  /** Applies a command for an existing partition. */
   apply(command: RedriveCommand, partition: PartitionModel, shard: ModelShard): ModelReply {
     const { partitionId, id } = command;
     const redrive = this.of(partitionId).find((one) => one.id === id);

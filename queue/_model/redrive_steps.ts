@@ -1,5 +1,5 @@
 /**
- * Random steps of redrives that go on by themselves.
+ * Random redrive steps.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import fc from "fast-check";
 import type { Command } from "../format/commands.ts";
 import type { Model } from "./model.ts";
 
-/** Somebody begins or ends a redrive, or its keeper goes on. */
+/** A redrive is started, ended, or advanced by its keeper. */
 export interface RedriveStep {
   readonly kind: "redrive";
   readonly partitionId: number;
@@ -20,7 +20,7 @@ export interface RedriveStep {
     readonly awaited?: true;
     readonly diedIn?: string;
   };
-  /** How many offsets the keeper goes on, and from how far behind. */
+  /** How many offsets the keeper advances, and how stale its start offset is. */
   readonly count: number;
   readonly behind: number;
   readonly passMs: number;
@@ -40,7 +40,6 @@ export const redriveStep: fc.Arbitrary<RedriveStep> = fc.record({
   passMs: fc.constantFrom(0, 0, 20, 400),
 });
 
-/** Makes the command of a step. */
 export function redriveCommand(step: RedriveStep, { redrives }: Model): Command | undefined {
   const { partitionId, what, ratePerSecond, count, behind } = step;
   if (what === "start") {
@@ -48,7 +47,7 @@ export function redriveCommand(step: RedriveStep, { redrives }: Model): Command 
     const rate = ratePerSecond === undefined ? {} : { ratePerSecond };
     return { kind: "startRedrive", partitionId, id, ...rate, ...step.selection };
   }
-  // Mostly the one that goes on.
+  // Prefer a running redrive.
   const all = redrives.running(partitionId);
   const running = all.find(({ id }) => id === step.id) ?? all[0];
   const { id } = running ?? step;

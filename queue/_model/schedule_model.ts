@@ -1,5 +1,5 @@
 /**
- * The schedules of the naive model: a list that is gone through for every question.
+ * The schedules of the reference model: a list that every query scans.
  *
  * @module
  */
@@ -8,13 +8,12 @@ import type { RefusalReason } from "../format/replies.ts";
 import type { ScheduleCommand } from "../format/commands.ts";
 import type { Schedule } from "../format/schedule.ts";
 
-/** What became of a command: `fire` asks the model to publish. */
+/** The result of a command. For `fire`, the model must publish the message. */
 export type ScheduleVerdict =
   | { kind: "ok" | "fire" }
   | { kind: "refused"; reason: RefusalReason }
   | { kind: "schedule"; schedule: Schedule; created: boolean };
 
-/** All schedules. */
 export class ScheduleListModel {
   all: Schedule[] = [];
 
@@ -31,7 +30,7 @@ export class ScheduleListModel {
       : Math.min(...due.map(({ nextMs, isStale }) => isStale ? 0 : nextMs));
   }
 
-  /** The calendar has gone back. */
+  /** Marks schedules as stale after the wall clock was set back. */
   doubt(isMeant: (schedule: Schedule) => boolean = () => true): void {
     this.all = this.all.map((one) => one.paused || !isMeant(one) ? one : { ...one, isStale: true });
   }
@@ -40,7 +39,7 @@ export class ScheduleListModel {
     this.all = this.all.filter((schedule) => schedule.partitionId !== partitionId);
   }
 
-  /** Carries out a command about a partition that there is. `nowMs` is the date. */
+  /** Applies a command for an existing partition. `nowMs` is wall-clock time. */
   apply(
     index: number,
     nowMs: number,
@@ -74,7 +73,7 @@ export class ScheduleListModel {
     if (schedule === undefined) return { kind: "refused", reason: "scheduleNotFound" };
     const change = (to: Partial<Schedule>): ScheduleVerdict => {
       const changed = { ...schedule, ...to };
-      // A new due time leaves no doubt.
+      // A new due time is not stale.
       if (to.nextMs !== undefined) delete changed.isStale;
       this.all = this.all.map((one) => one === schedule ? changed : one);
       return { kind: "schedule", schedule: changed, created: false };

@@ -1,5 +1,6 @@
 /**
- * Random steps of schedules that programs declare at each start, and whose messages ask for all that they can.
+ * Random steps for schedules that are redeclared at every application start, with all message
+ * options.
  *
  * @module
  */
@@ -33,7 +34,6 @@ const details: fc.Arbitrary<MessageDetails> = fc.record({
   delayMs: fc.constantFrom(30, 300),
 }, { requiredKeys: ["unique"] });
 
-/** One step of a schedule. */
 export const scheduleStep: fc.Arbitrary<Step> = fc.oneof(
   fc.record({ kind: fc.constant("command" as const), command: declaration, passMs }),
   fc.record({

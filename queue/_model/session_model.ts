@@ -1,5 +1,5 @@
 /**
- * The sessions of the naive model, which remember every batch that they ever published.
+ * The sessions of the reference model, which keep every batch that they ever published.
  *
  * @module
  */
@@ -24,7 +24,7 @@ export class PublishedModel {
   /** @param next The sequence of the next message. */
   constructor(public next: number) {}
 
-  /** The answer to a batch that is not the next one; `undefined` for the next one. */
+  /** The response to an out-of-sequence or retried batch; `undefined` for the next batch. */
   answer(base: number, count: number, windowBatches: number): ModelReply | undefined {
     if (base > this.next) return refused("sequenceGap");
     if (base === this.next) return undefined;
@@ -41,7 +41,6 @@ export class PublishedModel {
   }
 }
 
-/** A session. */
 export interface ModelSession {
   readonly id: number;
   readonly producer: string | undefined;
@@ -53,12 +52,11 @@ export interface ModelSession {
   attachIndex: number;
   /** By partition. */
   readonly published: Map<number, PublishedModel>;
-  /** Numbers of all acks that publish which were done. */
+  /** The sequence numbers of all applied ack-and-publish commands. */
   readonly settled: Set<number>;
   answeredBelow: number;
 }
 
-/** All sessions. */
 export class SessionListModel {
   readonly all: ModelSession[] = [];
   readonly #shard: ModelShard;

@@ -1,5 +1,5 @@
 /**
- * What is there before the random steps, so that most of them meet something.
+ * The initial state for the random steps, so that most of them affect something.
  *
  * @module
  */
@@ -9,9 +9,12 @@ import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { feedPartitionsOf } from "./step_commands.ts";
 
-/** Two partitions of a queue with such settings, a third one that is new, sessions, consumers and users. */
+/**
+ * Two partitions of a queue with these settings, a third that is being added, sessions, consumers
+ * and users.
+ */
 export const setUp = (settings: QueueSettings): Command[] => [
-  // Others come to it in the middle, or never.
+  // Other runs raise the level midway, or never.
   ...(settings.partitions === 1 ? [] : [{ kind: "raiseLevel", level: FEATURE_LEVEL } as const]),
   ...[1, 2].map((partitionId): Command => ({
     kind: "createPartition",
@@ -40,7 +43,7 @@ export const setUp = (settings: QueueSettings): Command[] => [
     prefetch: 3,
     drain: false,
   },
-  // What the catalog knows of it.
+  // The queue's catalog entry.
   {
     kind: "createQueue",
     name: "a",
@@ -54,7 +57,7 @@ export const setUp = (settings: QueueSettings): Command[] => [
     action: "create",
     revision: 0,
   })),
-  // One that its queue has just got.
+  // A partition that was just added.
   {
     kind: "createPartition",
     partitionId: 3,
@@ -72,7 +75,7 @@ export const setUp = (settings: QueueSettings): Command[] => [
     prefetch: 2,
     drain: false,
   },
-  // Refused where the level is not raised: that cluster is open.
+  // Rejected if the level is not raised, so that cluster has no users.
   ...["ann", "bob"].map((name): Command => ({
     kind: "setUser",
     name,

@@ -1,6 +1,6 @@
 /**
- * The steps of the comparison with the naive model, and the commands that they become: a step says what is
- * to happen, and with which of the sessions, consumers and messages that there are at that moment.
+ * The steps of the comparison with the reference model, and their commands. A step describes an
+ * action, and picks from the sessions, consumers and messages that exist when it runs.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { Model } from "./model.ts";
 import { redriveCommand, type RedriveStep } from "./redrive_steps.ts";
 import type { QueueSettings } from "../format/settings.ts";
 
-/** What to do next. Numbers named `pick…` choose among what there is when the step is taken. */
+/** An action. Fields named `pick…` select from what exists when the step runs. */
 export type Step =
   | { kind: "command"; command: Command; passMs: number }
   | {
@@ -23,7 +23,7 @@ export type Step =
     pickBatch: number;
     count: number;
     partitionCount: number | undefined;
-    /** What each message asks for; `undefined` for a plain batch. */
+    /** The options of each message; `undefined` for a plain batch. */
     details: MessageDetails[] | undefined;
     passMs: number;
   }
@@ -33,16 +33,16 @@ export type Step =
     operation: 0 | 1 | 2 | 3 | 4;
     delayMs: number | undefined;
     reason: string | undefined;
-    /** About one of the messages held, or about one that may not be. */
+    /** Each selects a leased message, or one that may not be leased. */
     words: { which: number; isHeld: boolean; countOff: number }[];
     otherConsumer: boolean;
     passMs: number;
   }
-  /** The same about messages that belong to no session. */
+  /** A settle of sessionless leases. */
   | {
     kind: "settleLoose";
     partitionId: number;
-    /** By shared leases, of what is leased or waits. */
+    /** Use shared leases, on leased or waiting messages. */
     shared: boolean;
     delayMs: number | undefined;
     operation: 0 | 1 | 2 | 3 | 4;
@@ -50,7 +50,7 @@ export type Step =
     words: { which: number; isHeld: boolean; countOff: number }[];
     passMs: number;
   }
-  /** An ack that publishes, of one message. */
+  /** An ack-and-publish of one message. */
   | {
     kind: "settleAndPublish";
     pickConsumer: number;
@@ -61,7 +61,6 @@ export type Step =
     targets: number;
     passMs: number;
   }
-  /** Somebody wants acked messages back. */
   | {
     kind: "replay";
     partitionId: number;
@@ -69,7 +68,7 @@ export type Step =
     indexBack: number;
     passMs: number;
   }
-  /** The keeper takes something out of the outbox. */
+  /** The keeper removes transfers from the outbox. */
   | { kind: "transferDone"; count: number; passMs: number }
   | { kind: "rerouteTransfers"; which: number; takenId: number; passMs: number }
   | { kind: "answerRequest"; which: number; passMs: number }
@@ -79,7 +78,7 @@ export type Step =
     make: (sessionId: number, attachIndex: number) => Command;
     passMs: number;
   }
-  /** The keeper of schedules fires one, or plans it anew, or somebody lets it go on, at times near the one it waits for. */
+  /** Fires, reschedules or resumes a schedule, at a time near its due time. */
   | {
     kind: "schedule";
     pickSchedule: number;
@@ -89,7 +88,7 @@ export type Step =
     details: MessageDetails[] | undefined;
     passMs: number;
   }
-  /** The queue of a partition has changed, and is growing further, is not growing, or as it was. */
+  /** A partition's queue changes: it grows further, finishes growing, or keeps its growth state. */
   | {
     kind: "update";
     partitionId: number;
@@ -99,11 +98,11 @@ export type Step =
     growth: "same" | "over" | "more";
     passMs: number;
   }
-  /** The keeper takes one item off the catalog's list. */
+  /** The keeper performs one catalog task. */
   | { kind: "keeper"; pickItem: number }
-  /** A partition of a queue that grows is drained, now or in an earlier growth. */
+  /** A partition reports that it drained, for the current or an earlier growth. */
   | { kind: "drained"; pickPartition: number; lessRevision: number; passMs: number }
-  /** A partition lives in the shard that it was to move to, or in another one. */
+  /** A partition reports its arrival in the target shard, or in another one. */
   | { kind: "moved"; pickPartition: number; isOther: boolean; lessRevision: number; passMs: number }
   /** A partition moves to another shard, and back. */
   | { kind: "move"; pickPartition: number }
@@ -119,10 +118,10 @@ export type CommandStep = Exclude<
 >;
 
 /**
- * Makes the command of a step.
+ * Builds the command of a step.
  *
- * @param index The entry before.
- * @returns The command, or `undefined` where there is nothing that it could be about.
+ * @param index The index of the previous entry.
+ * @returns The command, or `undefined` if the step has nothing to act on.
  */
 export function commandOf(step: CommandStep, model: Model, index: number): Command | undefined {
   switch (step.kind) {
@@ -154,7 +153,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         partitionId,
         baseSequence,
         count: batchCount,
-        // Batches of different sizes, which do not always divide by their messages.
+        // Vary the size, so that it is not always divisible by the message count.
         bytes: batchCount * 10 + baseSequence % 7,
         ...(partitionCount === undefined ? {} : { partitionCount }),
         ...publishDetails(details),
@@ -292,7 +291,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
     case "settle": {
       const all = model.partitions.flatMap(({ consumers }) => consumers.all);
       const busy = all.filter((consumer) => model.held(consumer).length > 0);
-      // Most often one with something to settle.
+      // Prefer a consumer that has leases.
       const consumers = busy.length === 0 || step.pickConsumer === 0 ? all : busy;
       const consumer = consumers[step.pickConsumer % consumers.length];
       if (consumer === undefined) return undefined;
@@ -312,7 +311,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
   }
 }
 
-/** About some of the messages that somebody holds, and about others. */
+/** Selects offsets and delivery counts, from the held messages and others. */
 function wordsAbout(
   held: readonly ModelMessage[],
   words: readonly { which: number; isHeld: boolean; countOff: number }[],
@@ -328,7 +327,7 @@ function wordsAbout(
   };
 }
 
-/** Gives a command what each of its messages asks for. */
+/** Builds the per-message fields of a command. */
 export function publishDetails(
   details: readonly MessageDetails[] | undefined,
 ): { details?: PublishDetails; labels: MessageLabels; keys?: MessageLabels } {
@@ -355,7 +354,7 @@ function labelsOf(details: readonly MessageDetails[]): MessageLabels {
   };
 }
 
-/** How many partitions other queues have, as the catalog would say. */
+/** The partition counts of the fan-out targets, as the catalog would report them. */
 export function feedPartitionsOf(
   { feeds }: Pick<QueueSettings, "feeds">,
 ): { feedPartitions?: readonly number[] } {
@@ -365,7 +364,7 @@ export function feedPartitionsOf(
 
 function pickSession(model: Model, pick: number): number {
   const { all: sessions } = model.sessions;
-  // Most often one of the two oldest; now and then one that does not exist.
+  // Usually one of the two oldest; occasionally one that does not exist.
   if (pick === 20) return 1_000_000;
   const among = pick < 14 ? Math.min(2, sessions.length) : sessions.length;
   return sessions[pick % among]?.id ?? 1_000_000;

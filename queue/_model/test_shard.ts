@@ -1,5 +1,5 @@
 /**
- * A shard's machine and the log that it is fed with, for tests.
+ * A shard's state machine with a simulated log, for tests.
  *
  * @module
  */
@@ -11,12 +11,12 @@ import type { MachineLimits } from "../format/limits.ts";
 import { ShardMachine } from "../machine/machine.ts";
 import type { Reply } from "../format/replies.ts";
 
-/** A machine, checked after every command. */
+/** A machine whose invariants are checked after every command. */
 export class TestShard {
   machine: ShardMachine;
   /** The time of the next entry. */
   nowMs = 10_000;
-  /** The last entry. */
+  /** The index of the last entry. */
   index = 0;
   readonly #options: { readonly shard: number; readonly limits: Partial<MachineLimits> };
 
@@ -32,13 +32,13 @@ export class TestShard {
     return reply;
   }
 
-  /** The reason of a refusal, or the kind of the reply. */
+  /** The rejection reason, or the kind of the response. */
   outcome(command: Command): string {
     const reply = this.apply(command);
     return reply.kind === "refused" ? reply.reason : reply.kind;
   }
 
-  /** The partitions that live here, in the order in which they were created. */
+  /** The local partitions, in creation order. */
   get partitionIds(): number[] {
     return [...this.machine.partitions().map(({ identity }) => identity.id)];
   }
@@ -48,7 +48,7 @@ export class TestShard {
     this.apply({ kind: "tick" });
   }
 
-  /** Another node takes over with a copy of the state. */
+  /** Restores the machine from a snapshot, as another node would. */
   restart(): void {
     const parts = structuredClone([...this.machine.capture().parts()]);
     const hash = this.machine.stateHash();
@@ -58,7 +58,7 @@ export class TestShard {
   }
 }
 
-/** What a partition on its own has around it: a place for its dead messages. */
+/** A stub shard for a standalone partition, with a callback for dead letters. */
 export function shardThatBuries(
   bury: PartitionShard["outbox"]["bury"],
   shard = NO_SHARD,

@@ -1,5 +1,5 @@
 /**
- * Texts that are unique for a time, in the naive model: a list, and every question is answered by going over it.
+ * Deduplication windows in the reference model: a list that every query scans.
  *
  * @module
  */
@@ -8,23 +8,22 @@ import type { CommandOf, MessageDetails } from "../format/commands.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { Repeat } from "../format/replies.ts";
 
-/** A text that is unique for a time, and its first message. */
+/** A deduplication key, and its first message. */
 interface ModelText {
   readonly text: string;
   readonly digest: string | undefined;
   readonly endsMs: number;
-  /** Where the message is that had it first. */
+  /** The location of that message. */
   readonly partition: number;
   readonly offset: number;
   readonly index: number;
   readonly term: number;
 }
 
-/** The texts that one partition remembers. */
 export class TextsModel {
-  /** The old partitions of its growing queue whose texts it knows. */
+  /** The old partitions of its growing queue whose entries it has inherited. */
   inheritedFrom: number[] = [];
-  /** In the order in which they came. */
+  /** In insertion order. */
   #texts: ModelText[] = [];
   /** The number of the partition. */
   readonly #partition: number;
@@ -39,7 +38,7 @@ export class TextsModel {
     return Math.min(...this.#texts.map(droppedMs));
   }
 
-  /** Returns how many were forgotten. */
+  /** Returns the number of dropped entries. */
   passTime(countMax: number): number {
     const over = this.#texts.filter((one) => droppedMs(one) <= this.#shard.nowMs)
       .sort((a, b) => droppedMs(a) - droppedMs(b)).slice(0, Math.max(0, countMax));
@@ -47,7 +46,7 @@ export class TextsModel {
     return over.length;
   }
 
-  /** Gives the answer to a message that is not stored, as its text is unique for a time; else remembers the text. */
+  /** Returns the result for a message whose key has an open window, or else starts a window. */
   remember(asked: MessageDetails, { position, ...place }: Repeat): Repeat | undefined {
     const { unique: text, uniqueForMs, uniqueDigest: digest } = asked;
     if (text === undefined || uniqueForMs === undefined) return undefined;
@@ -66,7 +65,7 @@ export class TextsModel {
     return { position, offset, index, term, ...where };
   }
 
-  /** Learns texts from an old partition, until that has told all. */
+  /** Adds entries from an old partition, up to its last batch. */
   inherit({ from, atMs, isLast, texts }: CommandOf<"inheritTexts">): void {
     if (this.inheritedFrom.includes(from)) return;
     const { nowMs } = this.#shard;
@@ -95,7 +94,7 @@ export class TextsModel {
   }
 }
 
-/** Nobody looks for a text more often than every ten seconds. */
+/** Entries are dropped in steps of ten seconds. */
 function droppedMs({ endsMs }: ModelText): number {
   return Math.ceil(endsMs / 10_000) * 10_000;
 }

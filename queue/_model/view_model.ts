@@ -1,5 +1,5 @@
 /**
- * What there is to see of the messages of a naive model: found by going over all of them.
+ * Message views in the reference model, computed by scanning all messages.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type {
 import { isLive, type ModelMessage } from "./message_model.ts";
 import type { PartitionModel } from "./partition_model.ts";
 
-/** Looks at all messages that are asked for, however many. */
+/** Returns all matching messages, without a limit. */
 export function viewsOf(
   partition: PartitionModel,
   { state, key }: Pick<LookOptions, "state" | "key">,
@@ -63,7 +63,7 @@ function blockOf(
       ? { by: "leased", offset: held.offset, lease: leaseOf(partition, held) }
       : { by: "returned", offset: held.offset, untilMs: held.dueMs };
   }
-  // What is held of its run is behind it.
+  // The held messages of its run come after it.
   const isFree = held !== undefined;
   const own = messages.filter((message) => message.key === key);
   const leased = own.filter(({ state }) => state === "leased")

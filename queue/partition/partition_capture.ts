@@ -56,7 +56,6 @@ export interface PartitionState {
   readonly ranges: RangesState;
   readonly messages: MessagesState;
   readonly uniques: UniquesState;
-  /** Where there is one. */
   readonly history: HistoryState | undefined;
   /** Pending fan-out copies. */
   readonly copies: readonly WaitingCopies[];

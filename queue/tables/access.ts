@@ -8,7 +8,7 @@
  * | --------- | --------------------------------------------------------------- |
  * | `publish` | publishing messages, directly or by a schedule                  |
  * | `consume` | receiving, settling and peeking at messages                     |
- * | `manage`  | creating, updating, pausing, purging, replaying, deleting queues |
+ * | `manage`  | creating, editing, pausing, purging, replaying, deleting queues |
  * | `monitor` | viewing queues, their statistics and the nodes, but no messages |
  * | `admin`   | everything, including users; cluster-wide, so takes no pattern  |
  *
