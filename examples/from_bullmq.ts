@@ -1,5 +1,5 @@
 /**
- * Moving from BullMQ: the old lines stand as comments above the new ones.
+ * Migrating from BullMQ. Each BullMQ call is a comment above its FlowMQ equivalent.
  *
  *     flowmq dev
  *     deno run -A from_bullmq.ts
@@ -24,8 +24,8 @@ await queue.publish({ name: "welcome", to: "ada" });
 // await queue.add("reminder", { to: "ada" }, { delay: 1_000, jobId: "reminder-ada" });
 await queue.publish({ name: "reminder", to: "ada" }, { delayMs: 1_000, unique: "reminder-ada" });
 
-// await queue.add("password", { to: "bob" }, { priority: 1 });    The lowest number is the first of those that have one.
-await queue.publish({ name: "password", to: "bob" }, { priority: 9 }); // The highest number is the first of all.
+// await queue.add("password", { to: "bob" }, { priority: 1 });    Among prioritized jobs, the lowest number runs first.
+await queue.publish({ name: "password", to: "bob" }, { priority: 9 }); // The highest number runs first.
 
 // await queue.addBulk([{ name: "welcome", data: { to: "bob" } }, { name: "welcome", data: {} }]);
 await queue.publishBatch([{ body: { name: "welcome", to: "bob" } }, { body: { name: "welcome" } }]);

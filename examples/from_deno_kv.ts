@@ -1,5 +1,5 @@
 /**
- * Moving from the queues of Deno KV: the old lines stand as comments above the new ones.
+ * Migrating from Deno KV queues. Each Deno KV call is a comment above its FlowMQ equivalent.
  *
  *     flowmq dev
  *     deno run -A from_deno_kv.ts
@@ -10,7 +10,8 @@ import { connect } from "http://127.0.0.1:7401/client.js";
 // const kv = await Deno.openKv();
 await using client = await connect();
 
-// There, all messages of a database are in one queue. Here, each kind can have its own, with settings of its own.
+// Deno KV has one queue per database. In FlowMQ, each kind of message can have its own queue and
+// settings.
 await client.ensureQueue("notes", { maxDeliveries: 4, backoffFirstMs: 100, backoffFactor: 5 });
 const notes = client.queue("notes");
 

@@ -1,5 +1,5 @@
 /**
- * Ships the lines of a log to where they are kept, a hundred at a time.
+ * Ships log lines through a queue, and stores them in batches of 100.
  *
  *     flowmq dev
  *     tail -f /var/log/syslog | deno run -A log_shipper.ts     # without a pipe, it has a few lines of its own
@@ -14,7 +14,10 @@ const log = Deno.stdin.isTerminal() ? new Blob([sample]).stream() : Deno.stdin.r
 await using client = await connect();
 const lines = client.queue("log");
 
-/** Where the log is: each line is a message. If the cluster is slower than the log, reading waits. */
+/**
+ * The producer publishes each line as a message. The stream applies backpressure if the cluster is
+ * slower than the log.
+ */
 async function ship(): Promise<void> {
   await log
     .pipeThrough(new TextDecoderStream())
@@ -22,7 +25,7 @@ async function ship(): Promise<void> {
     .pipeTo(lines.writable({ headers: { host: Deno.hostname() }, ttlMs: 7 * 86_400_000 }));
 }
 
-/** Where the lines are kept: they are gone from the queue once they are in the file. */
+/** The consumer acks each batch only after writing it to the file. */
 async function store(path: string): Promise<number> {
   let count = 0;
   for await (const batch of lines.consume({ prefetch: 1_000, drain: true }).batches(100)) {

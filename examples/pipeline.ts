@@ -1,6 +1,6 @@
 /**
- * A pipeline: each step takes a message, and publishes the next one with its ack. The cluster does both or nothing, so
- * that no order is lost between two steps, and none goes through a step twice.
+ * A pipeline. Each step acks its message and publishes the next one atomically, so that no order is
+ * lost between steps and no step publishes its result twice.
  *
  *     flowmq dev
  *     deno run -A pipeline.ts
@@ -36,7 +36,7 @@ const steps = [
 
   parcels.work(({ value }) => {
     console.log(`${value.label} leaves the house`);
-    if (value.order === 3) end.abort(); // so that this example ends
+    if (value.order === 3) end.abort(); // End the example.
   }, { signal }),
 ];
 

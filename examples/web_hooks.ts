@@ -1,5 +1,6 @@
 /**
- * Delivers web hooks: waits where the receiver asks for that, tries again what fails, and gives up what has no hope.
+ * Delivers webhooks. It honors `Retry-After`, retries failures with backoff, and dead-letters
+ * permanent failures.
  *
  *     flowmq dev
  *     deno run -A web_hooks.ts
@@ -11,7 +12,7 @@ import { connect, UnrecoverableError } from "http://127.0.0.1:7401/client.js";
 const Hook = z.object({ url: z.url(), event: z.object({ type: z.string(), order: z.number() }) });
 
 await using client = await connect();
-// Five attempts, with pauses of 1, 4, 16 and 64 seconds; then the hook is a dead letter.
+// Five attempts, with delays of 1, 4, 16 and 64 seconds. After that, the webhook is dead-lettered.
 await client.ensureQueue("hooks", {
   maxDeliveries: 5,
   backoffFirstMs: 1_000,
@@ -20,7 +21,7 @@ await client.ensureQueue("hooks", {
 });
 const hooks = client.queue("hooks", { schema: Hook });
 
-// Receivers to try it with: one is busy at first, one has gone.
+// Test endpoints: one rate limits its first request, and one returns 410 Gone.
 let calls = 0;
 const receivers = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, ({ url }) => {
   if (url.endsWith("/gone")) return new Response("gone", { status: 410 });
@@ -38,7 +39,8 @@ await hooks.work(async (job, signal) => {
   const { url, event } = job.value;
   const response = await fetch(url, {
     method: "POST",
-    // The same hook may arrive twice, if this process dies at the wrong moment: the receiver can tell by the id.
+    // If this process crashes before the ack, the webhook is sent twice. The receiver can
+    // deduplicate by this id.
     headers: { "content-type": "application/json", "idempotency-key": job.id },
     body: JSON.stringify(event),
     signal,
@@ -47,13 +49,13 @@ await hooks.work(async (job, signal) => {
   console.log(`${job.id}: ${response.status} ${answer}`);
   if (response.status === 410) throw new UnrecoverableError("the receiver has gone");
   if (response.status === 429) {
-    // This is no failure, and does not count as one.
+    // A release does not count as a failed attempt.
     const delayMs = Number(response.headers.get("retry-after")) * 1_000;
     await job.release({ delayMs, reason: answer });
   } else if (!response.ok) {
     throw new Error(`the receiver answers ${response.status}`);
   } else {
-    end.abort(); // for this example: the last hook is delivered
+    end.abort(); // End the example after the last webhook.
   }
 }, { concurrency: 10, timeoutMs: 10_000, signal: end.signal });
 

@@ -1,5 +1,5 @@
 /**
- * The jobs of a web shop: mails now and later, and a report every night.
+ * Background jobs for a web shop: immediate emails, delayed emails, and a nightly report.
  *
  *     flowmq dev
  *     deno run -A web_shop.ts
@@ -17,21 +17,21 @@ const Job = z.discriminatedUnion("name", [
 await using client = await connect();
 const jobs = client.queue("shop.jobs", { schema: Job });
 
-// In the shop: what an order asks for.
+// The producer: publish the jobs for each order.
 for (const order of [1, 2, 3]) {
   const to = `customer-${order}@example.com`;
   await jobs.publish({ name: "confirm", order, to }, { priority: 9 });
-  // In a real shop, this is a week.
+  // A real shop would delay this by a week.
   await jobs.publish({ name: "ask for a review", order, to }, { delayMs: 1_000 });
 }
-// Each server of the shop may say so when it starts: there is one report a night.
+// Every server can declare the schedule at startup. There is still only one report per night.
 await jobs.schedules.ensure("nightly report", {
   cron: "0 3 * * *",
   timeZone: "Europe/Berlin",
   body: { name: "report" },
 });
 
-// In the workers: ten jobs at a time. What throws comes again, after a pause that grows.
+// The worker: ten concurrent jobs. A job that throws is retried with exponential backoff.
 const end = new AbortController();
 Deno.addSignalListener("SIGINT", () => end.abort());
 let left = 6;
@@ -41,7 +41,7 @@ const { acked } = await jobs.work(async ({ value: job }) => {
 }, { concurrency: 10, signal: end.signal });
 console.log(`${acked} jobs are done`);
 
-/** Stands for what your shop does. */
+/** A placeholder for the real work. */
 async function sendMail(job: z.infer<typeof Job>): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, 20));
   console.log(job.name === "report" ? "the report" : `${job.name}: order ${job.order}, ${job.to}`);

@@ -1,9 +1,10 @@
 /**
  * The health of a cluster, derived from the status of its nodes.
  *
- * A node that responds may still be unable to reach any other. So the leaders decide which nodes are in the quorum, and
- * the followers must be connected with each other, because one of them may have to lead next. Versions 0.1.0 and 0.2.0
- * report neither: there, a node counts if it knows the leader.
+ * A node that responds may still be unable to reach any other. The leaders' reports therefore
+ * decide which nodes are in the quorum, and the followers must be connected to each other, because
+ * one of them may be the next leader. Versions 0.1.0 and 0.2.0 report neither, so there a node
+ * counts if it knows the leader.
  *
  * @module
  */
@@ -19,31 +20,32 @@ import {
   voterSetsOf,
 } from "./quorum.ts";
 
-/** A node, as far as it can be seen from here. */
+/** A node, as seen by the caller. */
 export interface NodeView {
   readonly id: number;
-  /** Where it takes clients, as itself or others say; `null` where nobody knows. */
+  /** The client address that the node or its peers report, or `null` if unknown. */
   readonly address: string | null;
-  /** Its own answer, if there was one. */
+  /** The node's own status, if it responded. */
   readonly status: NodeStatus | undefined;
-  /** Whether the node that was asked first has a connection to it. */
+  /** Whether the first node that was queried has a connection to it. */
   readonly isConnected: boolean;
-  /** Whether it answered at its address, and not through another node only. */
+  /** Whether it responded at its own address, not only through another node. */
   readonly isReachable: boolean;
-  /** Why nobody here can use its address, if that is about certificates. */
+  /** The certificate error that prevents connecting to its address, if any. */
   readonly refusal: string | undefined;
 }
 
 /**
- * How a node is:
+ * The health of a node:
  *
- * - `up`: it takes part in every shard;
- * - `catching up`: it lacks a part of the log of a shard, or its vote;
- * - `cut off`: it answers here, but not the leader of a shard;
- * - `no leader`: it answers, and no shard has a leader;
- * - `starting`: it does not serve yet;
- * - `no answer`: it does not answer here. It may be well, and those that answer cut off from it;
- * - `down`: it does not answer the leader of a shard either.
+ * - `up`: it is current in every shard;
+ * - `catching up`: it lacks part of a shard's log, or its vote;
+ * - `cut off`: it responds to the caller, but not to a shard's leader;
+ * - `no leader`: it responds, but no shard has a leader;
+ * - `starting`: it is not serving yet;
+ * - `no answer`: it does not respond to the caller. It may be healthy, with the responding nodes
+ *   cut off from it;
+ * - `down`: it does not respond to a shard's leader either.
  */
 export type NodeState =
   | "up"
@@ -54,19 +56,18 @@ export type NodeState =
   | "no answer"
   | "down";
 
-/** A node, and how it is. */
 export interface NodeHealth extends NodeView {
   readonly state: NodeState;
-  /** Why it is not connected with the others, if somebody knows. */
+  /** The connection error between it and other nodes, if one is reported. */
   readonly obstacle: string | undefined;
   /** Whether it is a voter in every shard. */
   readonly hasVote: boolean;
 }
 
-/** Two nodes that take part, and are not connected with each other. */
+/** Two active nodes that are not connected to each other. */
 export interface Gap {
   readonly nodes: readonly [number, number];
-  /** Why, if one of them knows. */
+  /** The connection error, if either reports one. */
   readonly obstacle: string | undefined;
 }
 
@@ -86,7 +87,7 @@ export interface ClusterHealth {
   readonly isHealthy: boolean;
 }
 
-/** With more committed entries than this yet to apply, a node is not ready to lead. */
+/** A node with more committed but unapplied entries than this is not ready to lead. */
 const lagMax = 4_096;
 
 /** Assesses a cluster. */
@@ -139,13 +140,13 @@ function replicasOf(shardId: number, views: readonly NodeView[]): Replica[] {
   }));
 }
 
-/** A node that leads a shard, as it says itself. */
+/** A node that reports itself as the leader of a shard. */
 export interface Leader {
   readonly status: NodeStatus;
   readonly shard: ShardStatus;
 }
 
-/** Of several nodes that say that they lead, the one with the newest term does. */
+/** Finds a shard's leader. If several nodes claim to lead, the highest term wins. */
 export function leaderOf(shardId: number, statuses: readonly NodeStatus[]): Leader | undefined {
   const leaders = statuses.flatMap((status) => {
     const shard = status.shards.find(({ id, role }) => id === shardId && role === "leader");
@@ -169,7 +170,7 @@ function stateOf({ id, status, isConnected }: NodeView, leaders: readonly Leader
   return parts.find((part) => part === "cut off") ?? parts.find((part) => part !== "up") ?? "up";
 }
 
-/** How a node takes part in a shard. */
+/** The state of a node within one shard. */
 function partIn(
   { status: leader, shard: { id, followers } }: Leader,
   { nodeId, peers, shards }: NodeStatus,
@@ -189,7 +190,7 @@ function partIn(
   return state === "current" && isReady ? "up" : "catching up";
 }
 
-/** Whether a node says that it is not connected with another one. */
+/** Whether a node reports no connection to node `from`. */
 function isApart({ peers }: NodeStatus, from: number): boolean {
   return peers?.some(({ nodeId, isConnected }) => nodeId === from && !isConnected) ?? false;
 }
@@ -204,7 +205,10 @@ function gapsAmong(statuses: readonly NodeStatus[]): Gap[] {
   );
 }
 
-/** How many of some nodes are all connected with each other, if those are left out that have the most gaps. */
+/**
+ * The size of a fully connected subset of `ids`, found by repeatedly dropping the node with the
+ * most gaps.
+ */
 function connectedAmong(ids: readonly number[], gaps: readonly Gap[]): number {
   const gapsOf = (id: number) => {
     return gaps.filter(({ nodes }) =>
@@ -216,7 +220,10 @@ function connectedAmong(ids: readonly number[], gaps: readonly Gap[]): number {
   return connectedAmong(ids.filter((id) => id !== worst), gaps);
 }
 
-/** Why a node is not connected with others: what the leaders say of it counts first, and last what it says itself. */
+/**
+ * A node's connection error. The leaders' reports take precedence, and the node's own report comes
+ * last.
+ */
 function obstacleOf(
   id: number,
   leaders: readonly Leader[],

@@ -1,6 +1,6 @@
 /**
- * The condition of a queue, derived from its counts. It needs no history on the caller's side, so the first look gives
- * the same result as a page that has been open for an hour.
+ * The condition of a queue, derived from its counts. It needs no history on the caller's side, so a
+ * freshly opened page shows the same result as one that has been open for an hour.
  *
  * @module
  */

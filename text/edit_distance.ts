@@ -1,13 +1,14 @@
 /**
- * "Did you mean …?": how far two words are from each other, and which word a person most likely meant.
+ * "Did you mean …?" suggestions, based on edit distance.
  *
  * @module
  */
 
 /**
- * Counts the insertions, deletions, replacements and swaps of neighbours that turn `a` into `b`.
+ * Counts the insertions, deletions, substitutions and adjacent transpositions that turn `a` into
+ * `b`.
  *
- * @example A swap of neighbours counts once
+ * @example A transposition counts once
  * ```ts
  * import { assertEquals } from "@std/assert";
  *
@@ -37,7 +38,7 @@ export function editDistance(a: string, b: string): number {
 /**
  * Finds the known word that is closest to what was typed, if any is close.
  *
- * A beginning of a word counts as close from two letters on; otherwise a third of the letters, and at least
+ * A prefix of at least two letters counts as close. Otherwise a third of the letters, and at least
  * one, may differ.
  *
  * @returns The closest word, or `undefined` when none is close.

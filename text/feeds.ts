@@ -1,12 +1,14 @@
 /**
- * The queues that a queue feeds, as they are typed: `invoices,mails?key=eu-*&header.type=paid`.
+ * The text syntax for fan-out targets (`feeds`): `invoices,mails?key=eu-*&header.type=paid`.
  *
  * @module
  */
 
 import { percentDecode } from "./tags.ts";
 
-/** Another queue that gets copies of new messages: of all, or of those that fit. */
+/**
+ * A fan-out target: a queue that gets a copy of each new message that matches its optional filter.
+ */
 export interface TypedFeed {
   readonly queue: string;
   readonly key?: string;
@@ -16,8 +18,8 @@ export interface TypedFeed {
 const HEADER = "header.";
 
 /**
- * Reads queues with commas between them. Conditions follow a question mark, as in an address. A name with special
- * characters is written as there, too: `%2C` is a comma. A plus sign is not a space.
+ * Parses comma-separated targets. Filters follow a question mark, and special characters are
+ * percent-encoded, as in a URL: `%2C` is a comma. A plus sign is not a space.
  */
 export function parseFeeds(text: string): readonly TypedFeed[] {
   return text.split(",").filter((part) => part.trim() !== "").map((part) => parseFeed(part.trim()));
@@ -40,7 +42,7 @@ function parseFeed(text: string): TypedFeed {
 }
 
 /**
- * Writes feeds as {@linkcode parseFeeds} reads them.
+ * Formats targets for {@linkcode parseFeeds}.
  *
  * @example
  * ```ts

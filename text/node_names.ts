@@ -1,5 +1,5 @@
 /**
- * Nodes in sentences.
+ * Formats node ids for messages.
  *
  * @module
  */

@@ -1,17 +1,20 @@
 /**
- * Names as parts of the path in an address.
+ * Encodes names as URL path segments.
  *
- * Browsers and most programs take the parts `.` and `..` for steps, even where their dots are escaped: they would ask for
- * another path. So such names are escaped twice.
+ * Browsers and most HTTP clients normalize the segments `.` and `..` away, even when the dots are
+ * percent-encoded. Such names are therefore encoded twice.
  *
  * @module
  */
 
-/** Those that are escaped twice: one that looks like an escaped dot must not be taken for it. */
+/**
+ * The names that are encoded twice. Includes names that look like an encoded dot, which would
+ * otherwise be ambiguous.
+ */
 const DOTS = /^(?:\.|%(?:25)*2E){1,2}$/i;
 
 /**
- * Writes a name as one part of a path.
+ * Encodes a name as one path segment.
  *
  * @example
  * ```ts
@@ -26,9 +29,9 @@ export function pathPartOf(name: string): string {
 }
 
 /**
- * Reads the name that a part of a path stands for.
+ * Decodes a path segment into a name.
  *
- * @throws {URIError} If a `%` begins no two hexadecimal digits.
+ * @throws {URIError} If a `%` is not followed by two hexadecimal digits.
  */
 export function nameOfPathPart(part: string): string {
   const name = decodeURIComponent(part);

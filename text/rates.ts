@@ -1,12 +1,12 @@
 /**
- * Reads and writes rates as people write them: `5/m` is five a minute.
+ * Parses and formats rates, such as `5/m` for five per minute.
  *
  * @module
  */
 
 const RATE_UNITS = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
-/** Reads how many there may be in a time: `10`, `10/s`, `5/m`, `100/h`, `1/d`. Gives the number in a second. */
+/** Parses `10`, `10/s`, `5/m`, `100/h` or `1/d`, and returns the rate per second. */
 export function parseRate(text: string, { maximum }: { readonly maximum: number }): number {
   const match = /^(\d+)(?:\s*\/\s*([smhd])[a-z]*)?$/i.exec(text.trim());
   const unit = (match?.[2] ?? "s").toLowerCase() as keyof typeof RATE_UNITS;
@@ -16,7 +16,7 @@ export function parseRate(text: string, { maximum }: { readonly maximum: number 
 }
 
 /**
- * Writes a rate as {@linkcode parseRate} reads it.
+ * Formats a rate for {@linkcode parseRate}.
  *
  * @example
  * ```ts

@@ -1,17 +1,20 @@
 /**
- * The tags of a queue, as they are typed: `team=mail,cost=12`.
+ * The text syntax for queue tags: `team=mail,cost=12`.
  *
  * @module
  */
 
-/** Reads one tag, `NAME=VALUE`: letter by letter, so the name has no equals sign. */
+/**
+ * Parses one `NAME=VALUE` literally, without percent-decoding, so the name cannot contain an equals
+ * sign.
+ */
 export function parseTag(text: string): readonly [name: string, value: string] {
   const at = text.indexOf("=");
   if (at < 1) throw new SyntaxError("it takes NAME=VALUE");
   return [text.slice(0, at), text.slice(at + 1)];
 }
 
-/** Reads tags with commas between them. Special characters are written as in an address: `%2C` is a comma. */
+/** Parses comma-separated tags. Special characters are percent-encoded: `%2C` is a comma. */
 export function parseTags(text: string): { readonly [name: string]: string } {
   const parts = text.split(",").filter((part) => part.trim() !== "");
   return Object.fromEntries(parts.map((part) => parseTag(part.trim()).map(percentDecode)));
@@ -27,7 +30,7 @@ export function percentDecode(text: string): string {
 }
 
 /**
- * Writes tags as {@linkcode parseTags} reads them.
+ * Formats tags for {@linkcode parseTags}.
  *
  * @example
  * ```ts
@@ -40,7 +43,7 @@ export function writeTags(tags: { readonly [name: string]: string }): string {
   return Object.entries(tags).map(([name, value]) => `${encode(name)}=${encode(value)}`).join(",");
 }
 
-/** Spaces at the ends would be lost. */
+/** Also encodes leading and trailing spaces, which parsing would trim. */
 function encode(text: string): string {
   return text.replaceAll(/[%,=]|^\s+|\s+$/g, encodeURIComponent);
 }

@@ -1,7 +1,7 @@
 /**
- * Reads and writes durations and times as people write them, and warns of times that look wrong.
+ * Parses and formats human-readable durations and times, and warns about times that look wrong.
  *
- * The readers throw a `SyntaxError`; its message follows the words "cannot use --flag VALUE: ". A time
+ * The parsers throw a `SyntaxError` whose message completes "cannot use --flag VALUE: ". A time
  * without a zone is local time.
  *
  * @module
@@ -16,7 +16,7 @@ type Unit = keyof typeof UNIT_MS;
 const UNIT_NAMES: Readonly<Record<Unit, RegExp>> = {
   ms: /^(ms|msecs?|millis|milliseconds?)$/i,
   s: /^(s|secs?|seconds?)$/i,
-  // Not "M" alone: some people mean a month by it.
+  // Not "M" alone, which could mean months.
   m: /^(m|[mM][iI][nN]([sS]|[uU][tT][eE][sS]?)?)$/,
   h: /^(h|hrs?|hours?)$/i,
   d: /^(d|days?)$/i,
@@ -26,9 +26,10 @@ const UNIT_NAMES: Readonly<Record<Unit, RegExp>> = {
 const PART = /(\d+(?:\.\d+)?|\.\d+)\s*([a-zµ]+)/gi;
 
 /**
- * Reads a duration such as `500ms`, `2.5s`, `10min`, `1h30m`, `1 hour`, `1w` or `PT5M`. Zero needs no unit.
+ * Parses a duration such as `500ms`, `2.5s`, `10min`, `1h30m`, `1 hour`, `1w` or `PT5M`. Zero needs
+ * no unit.
  *
- * @throws {SyntaxError} If it is no duration, or has no unit.
+ * @throws {SyntaxError} If the duration is invalid or has no unit.
  *
  * @example
  * ```ts
@@ -52,11 +53,11 @@ export function parseDuration(text: string): number {
   let ms = 0;
   for (const [, number, name] of parts) ms += Number(number) * UNIT_MS[unitOf(name!, number!)];
   if (ms > Number.MAX_SAFE_INTEGER) throw new SyntaxError("it takes a shorter duration");
-  // Zero often means "for ever", so less than a millisecond becomes one.
+  // Zero often means "forever", so never round a positive duration down to it.
   return ms > 0 ? Math.max(1, Math.round(ms)) : 0;
 }
 
-/** `PT1H30M`, as ISO 8601 writes it, becomes `1h30m`. */
+/** Converts an ISO 8601 duration: `PT1H30M` becomes `1h30m`. */
 function withoutIso(text: string): string {
   const iso = /^P(?=[\dT])(\d+W)?(\d+D)?(?:T(?=\d)(\d+H)?(\d+M)?(\d+(?:\.\d+)?S)?)?$/.exec(text);
   return iso === null ? text : iso.slice(1).join("").toLowerCase();
@@ -78,9 +79,9 @@ function unitOf(name: string, number: string): Unit {
 }
 
 /**
- * Writes a duration as {@linkcode parseDuration} reads it.
+ * Formats a duration for {@linkcode parseDuration}.
  *
- * @param like A duration that somebody has typed: its last unit is used if that gives a whole number.
+ * @param like A duration that the user typed. Its last unit is used if that gives a whole number.
  *
  * @example
  * ```ts
@@ -103,13 +104,13 @@ const DATE = /(?:(\d{4})-(\d\d)-(\d\d)(?:(?:T| +)(?=\d)|$))?/;
 const CLOCK = /(?:(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)?(?: *(Z|UTC|GMT|[+-]\d\d(?::?\d\d)?))?)?/;
 const TIME = new RegExp(`^(?=.)${DATE.source}${CLOCK.source}$`, "i");
 
-/** A time as it was written. */
+/** The parsed components of a time. */
 interface WrittenTime {
   /** Year, month and day; `undefined` if there is only a time of day. */
   readonly date: readonly [number, number, number] | undefined;
   /** The time of day: milliseconds since midnight. */
   readonly clockMs: number;
-  /** How far the zone is ahead of UTC; `undefined` for local time. */
+  /** The offset from UTC, or `undefined` for local time. */
   readonly offsetMs: number | undefined;
 }
 
@@ -141,7 +142,9 @@ function offsetOf(zone: string): number {
   return (sign === "-" ? -1 : 1) * (Number(hours) * UNIT_MS.h + Number(minutes) * UNIT_MS.m);
 }
 
-/** The moment of a written time, `days` later. Without a date, the day is that of `nowMs`. */
+/**
+ * Converts a parsed time to a timestamp, `days` later. Without a date, it uses the day of `nowMs`.
+ */
 function momentOf({ date, clockMs, offsetMs }: WrittenTime, nowMs: number, days = 0): number {
   if (offsetMs !== undefined) {
     const today = Math.floor((nowMs + offsetMs) / UNIT_MS.d) * UNIT_MS.d;
@@ -156,10 +159,10 @@ function momentOf({ date, clockMs, offsetMs }: WrittenTime, nowMs: number, days 
 }
 
 /**
- * Reads a time such as `2027-01-31T18:00`, `2027-01-31 18:00:30.5` or `2027-01-31T18:00+0100`. `2027-01-31`
- * is its midnight, and `9:00` is the next 9:00.
+ * Parses a time such as `2027-01-31T18:00`, `2027-01-31 18:00:30.5` or `2027-01-31T18:00+0100`.
+ * `2027-01-31` means the start of that day, and `9:00` means the next 9:00.
  *
- * @throws {SyntaxError} If it is no time, or the day does not exist.
+ * @throws {SyntaxError} If the time is invalid, or the day does not exist.
  *
  * @example
  * ```ts
@@ -181,10 +184,10 @@ export function parseTime(text: string, nowMs: number): number {
 }
 
 /**
- * Reads a time in the past. It takes the same as {@linkcode parseTime}, but `9:00` is the last 9:00. It also
- * takes how long ago the time was, as in `10m` or `2 hours ago`.
+ * Parses a time in the past. Like {@linkcode parseTime}, but `9:00` means the most recent 9:00.
+ * Also accepts a relative time, such as `10m` or `2 hours ago`.
  *
- * @throws {SyntaxError} If it is neither.
+ * @throws {SyntaxError} If the text is neither a time nor a duration.
  *
  * @example
  * ```ts
@@ -212,9 +215,12 @@ export function parsePastTime(text: string, nowMs: number): number {
   }
 }
 
-/** Reads what the runtime understands behind a date: `2026-01-31 10:00 pm`, `2026-01-31 10:00 PST`, `2026-01-31Z`. */
+/**
+ * Falls back to `Date.parse()` for text that starts with a date: `2026-01-31 10:00 pm`, `2026-01-31
+ * 10:00 PST`, `2026-01-31Z`.
+ */
 function otherDate(text: string): number | undefined {
-  // The runtime would take a day that does not exist for one of the next month.
+  // `Date.parse()` would roll a nonexistent day over into the next month.
   if (!/^\d{4}-\d\d-\d\d\D/.test(text) || readTime(text.slice(0, 10)) === undefined) {
     return undefined;
   }
@@ -222,7 +228,7 @@ function otherDate(text: string): number | undefined {
   return Number.isNaN(ms) ? undefined : ms;
 }
 
-/** What to write instead of something that other programs take for a time. */
+/** Suggests the right format for a time that is written in another common format. */
 function adviceOnTime(text: string): string | undefined {
   const trimmed = text.trim();
   // Seconds or milliseconds since 1970, in the years 2001 to 2286.
@@ -236,13 +242,13 @@ function adviceOnTime(text: string): string | undefined {
   return undefined;
 }
 
-/** Whether a text that {@linkcode parseTime} reads is in local time: it tells a time of day, and no zone. */
+/** Whether a time for {@linkcode parseTime} is in local time, because it has no zone. */
 export function isLocalTime(text: string): boolean {
   const match = TIME.exec(text.trim());
   return match !== null && match.at(-1) === undefined;
 }
 
-/** A time so short ago counts as now: clocks differ, and people leave out the seconds. */
+/** A time this recent counts as now, because clocks differ and users omit seconds. */
 const NOW_MS = 60_000;
 
 /** A number between these is more likely in seconds than in milliseconds, which would be a time before 1973. */
@@ -250,10 +256,10 @@ const YEAR_2000_S = 946_684_800;
 const YEAR_1973_MS = 100_000_000_000;
 
 /**
- * Warns of a time that was hardly meant: it has passed, or it is in seconds instead of milliseconds. A
- * message for such a time would be due at once.
+ * Warns about a time that is probably a mistake: it is in the past, or in seconds instead of
+ * milliseconds. A message with such a time would be due immediately.
  *
- * @returns A line for people, or `undefined` if the time is fine. Zero is fine: it means "at once".
+ * @returns A warning, or `undefined` if the time is fine. Zero is fine, and means "immediately".
  *
  * @example
  * ```ts

@@ -1,16 +1,16 @@
 /**
- * The cluster as a client sees it: the nodes, who leads which shard, and the connections.
+ * The client's view of the cluster: the nodes, the shard leaders, and the connections.
  *
- * A request goes straight to the leader of its shard. If the leader cannot be reached, another node relays
- * the request. What the client knows may be out of date at any time. So it asks for the map again when a
- * leader refuses, when a connection is lost, and when a connection owes an answer for too long. After a lost
- * connection it dials all other nodes at once, and uses the first that answers.
+ * A request goes directly to the leader of its shard. If the leader is unreachable, another node
+ * relays it. The view can be stale at any time, so the client refreshes the cluster map when a
+ * leader rejects a request, a connection is lost, or a response is overdue. After a lost connection
+ * it dials all other nodes at once, and uses the first that responds.
  *
- * The client refuses nodes of another cluster, unless its own cluster is lost and a new one has taken its
- * place. It believes that when two things hold: a server that the caller named was a node of the old cluster
- * and now is one of another, and no known address leads to the old cluster any more. A new cluster with the
- * same members has the same id; the client recognises it by a log that went back. In both cases the client
- * first forgets all it knew: the old numbers of sessions and partitions mean others in the new cluster.
+ * The client rejects nodes of another cluster, unless that cluster has replaced its own. It assumes
+ * so when a configured server that belonged to the old cluster now belongs to another, and no known
+ * address leads to the old cluster. A new cluster with the same members has the same id, and is
+ * detected by a log index that went backward. In both cases the client first discards all its
+ * state, because session and partition ids mean something else in the new cluster.
  *
  * @module
  */
@@ -40,48 +40,47 @@ import { clientLimits, type ClientSettings } from "../common/options.ts";
 import { parseServer } from "./servers.ts";
 import { ThreadConnections } from "./thread_connections.ts";
 
-/** Gets the frames that answer no request, of all connections. */
+/** Receives the push frames of all connections. */
 export type PushListener = (connection: Connection, frame: Frame) => void;
 
 /** Nodes, leaders and connections of one client. */
 export class Cluster {
-  /** Who leads which shard. */
   readonly leaders: Leaders = new Leaders();
   readonly #onPush: PushListener;
   readonly #closing = new AbortController();
-  /** Where to look for nodes: the caller's servers, and the addresses that nodes have told. */
+  /** The configured servers, plus the addresses that nodes have advertised. */
   readonly #addresses = new Map<string, Address>();
-  /** Where each node says that it takes clients. */
+  /** The advertised client address of each node. */
   readonly #nodeAddress = new Map<number, string>();
   readonly #connections = new Map<number, Connection>();
   readonly #threads: ThreadConnections;
   /**
-   * Addresses that let a dial wait in vain, and until when to avoid them. A refusal costs nothing and does
-   * not count.
+   * Addresses whose dial timed out, and until when to avoid them. A refused connection fails fast
+   * and does not count.
    */
   readonly #hopelessUntilMs = new Map<string, number>();
   readonly #dials = new Map<string, Promise<Connection>>();
-  /** The servers that the caller named. */
+  /** The configured servers. */
   readonly #servers: ReadonlyMap<string, Address>;
-  /** Addresses where a node of this cluster has answered. */
+  /** Addresses at which a node of this cluster has responded. */
   readonly #homes = new Set<string>();
-  /** Addresses where no node of this cluster answered since the last connection ended. */
+  /** Addresses at which no node of this cluster has responded since the last connection ended. */
   readonly #deserted = new Set<string>();
-  /** Why the cluster does not let this client in, and until when it is not asked again. */
+  /** A cached authentication failure, and until when not to retry. */
   #refusal: { readonly error: FlowMQError; readonly untilMs: number } | undefined;
   #clusterId: string | undefined;
   #life = 1;
   #messageBytesMax = 0;
   #onNewCluster: ((error: FlowMQError) => void) | undefined;
   #refreshing: Promise<void> | undefined;
-  /** When the last map came. */
+  /** When the last map arrived. */
   #mapMs: number;
   /** This node's last map had a shard without a leader. The node may be cut off, so ask others first. */
   #uninformed: Connection | undefined;
 
   /**
-   * @param servers Where to look for the first node.
-   * @param onPush Gets the frames that answer no request.
+   * @param servers The seed addresses.
+   * @param onPush Receives push frames.
    */
   constructor(
     servers: readonly Address[],
@@ -97,7 +96,9 @@ export class Cluster {
     for (const [text, server] of this.#servers) this.#addresses.set(text, server);
   }
 
-  /** Goes up each time the cluster is found to be a new one. */
+  /**
+   * The cluster's incarnation. Incremented each time the cluster turns out to have been replaced.
+   */
   get life(): number {
     return this.#life;
   }
@@ -115,8 +116,9 @@ export class Cluster {
   /**
    * Waits for a connection that can serve a shard: to its leader, or to a node that relays.
    *
-   * @throws {FlowMQError} when the cluster does not let the client in.
-   * @throws {ClientClosedError} when the cluster is closed, and the signal's reason.
+   * @throws {FlowMQError} when authentication fails.
+   * @throws {ClientClosedError} when the client is closed, or the signal's reason when it is
+   *   aborted.
    */
   async acquire(shard: number, signal?: AbortSignal): Promise<Connection> {
     const backoff = new Backoff(clientLimits.backoff, this.runtime.random);
@@ -133,8 +135,8 @@ export class Cluster {
   /**
    * Waits for a connection to any node.
    *
-   * @throws {ConnectionLostError} when the signal is aborted; its cause is the last failed attempt. At once
-   *   when all nodes refuse for a reason that will not pass.
+   * @throws {ConnectionLostError} when the signal is aborted, with the last failed attempt. Thrown
+   *   immediately if all nodes fail with a permanent error.
    */
   async acquireAny(signal?: AbortSignal): Promise<Connection> {
     const backoff = new Backoff(clientLimits.backoff, this.runtime.random);
@@ -146,7 +148,7 @@ export class Cluster {
       } catch (error) {
         const refusal = refusalIn(error);
         if (refusal !== undefined) throw refusal;
-        // The error of the dial says more than the reason of the signal.
+        // The dial error is more informative than the signal's reason.
         if (!signal?.aborted || lastError === undefined) lastError = error;
       }
       if (signal?.aborted) throw lastError;
@@ -159,13 +161,16 @@ export class Cluster {
   }
 
   #throwIfRefused(): void {
-    // A node that hears of a new user late may refuse while others let the client in.
+    // A node that has not learned of a new user yet may reject a client that other nodes accept.
     if (this.#refusal === undefined || this.#connections.size > 0) return;
     if (this.runtime.clock.monotonic() < this.#refusal.untilMs) throw this.#refusal.error;
     this.#refusal = undefined;
   }
 
-  /** Connects to the node at an address; rejects with a `ConnectionLostError` if nobody answers. */
+  /**
+   * Connects to the node at an address. Rejects with a `ConnectionLostError` if it does not
+   * respond.
+   */
   connectTo(address: Address): Promise<Connection> {
     for (const connection of this.#connections.values()) {
       if (formatAddress(connection.address) === formatAddress(address)) {
@@ -175,16 +180,18 @@ export class Cluster {
     return this.#dial(address);
   }
 
-  /** Sets a callback for when the cluster is found to be a new one. It runs before the new one is asked anything. */
+  /**
+   * Sets the callback for a replaced cluster. It runs before any request is sent to the new one.
+   */
   whenNew(callback: (error: FlowMQError) => void): void {
     this.#onNewCluster = callback;
   }
 
   /**
-   * Asks a node for the map of the cluster. While no answer comes, it asks one more node after the other, so
-   * that a silent node does not hold up the rest.
+   * Fetches the cluster map. The request is hedged: while no response arrives, more nodes are asked
+   * one by one, so that an unresponsive node does not block it.
    *
-   * @param avoid Ask this node only if there is no other.
+   * @param avoid A node to ask only if there is no other.
    * @throws {ConnectionLostError} when no node responds.
    */
   async metadata(avoid?: Connection): Promise<ClusterMetadata> {
@@ -206,7 +213,7 @@ export class Cluster {
     }
   }
 
-  /** Asks a node for the map, and learns from it. */
+  /** Fetches the map from one node, and updates the view. */
   async #askFor(connection: Connection): Promise<ClusterMetadata> {
     const map = await connection.request({ kind: "metadata" }, 0);
     this.#learn(map, connection);
@@ -215,12 +222,12 @@ export class Cluster {
     return map;
   }
 
-  /** Waits for a promise, but not for long; `undefined` if it takes longer, or rejects. */
+  /** Waits up to `ms` for a promise. Returns `undefined` on timeout or rejection. */
   #inTime<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
     return inTime(promise.catch(() => undefined), this.runtime.clock, ms, undefined);
   }
 
-  /** Finds silent connections, and keeps up with nodes that come and go; runs with every sweep. */
+  /** Detects unresponsive connections and refreshes an old map. Runs on every sweep. */
   sweep(nowMs: number): void {
     for (const connection of this.#all) {
       if (connection.checkAlive(nowMs, this.settings)) void this.#suspect(connection);
@@ -230,7 +237,7 @@ export class Cluster {
     void this.#refresh();
   }
 
-  /** Ends all connections. */
+  /** Closes all connections. */
   close(): void {
     if (this.#closing.signal.aborted) return;
     const reason = new ClientClosedError();
@@ -264,18 +271,18 @@ export class Cluster {
       if (dialled instanceof Connection) return dialled;
       // The next map may name another leader.
       this.leaders.note(shard, 0);
-      // No answer yet: the dial goes on, and meanwhile the nodes may elect another leader. Do not ask others
-      // to relay to a node that may be dead, unless it was out of our reach before.
+      // The dial continues, and the nodes may elect another leader in the meantime. Do not relay to
+      // a node that may be dead, unless it was already unreachable from this client before.
       if (dialled === "pending" && !this.#hopelessUntilMs.has(address)) return undefined;
     }
-    // Out of our reach: anyone can relay.
+    // The leader is unreachable from here, so relay through any node.
     const relay = this.#anyConnection();
-    // With no connection left, asking who leads makes the client dial all nodes.
+    // With no connection left, the next leader lookup dials all nodes.
     if (relay === undefined) this.leaders.note(shard, 0);
     return relay;
   }
 
-  /** Dials, and waits for the answer a short while only. */
+  /** Dials, and waits only briefly for the result. */
   async #tryDial(address: string): Promise<Connection | "failed" | "pending"> {
     const { clock } = this.runtime;
     const startMs = clock.monotonic();
@@ -292,21 +299,22 @@ export class Cluster {
     return await inTime(dialled, clock, clientLimits.dialPatienceMs, "pending");
   }
 
-  /** Whether a dial to this address has waited in vain a short while ago. */
+  /** Whether a dial to this address has recently timed out. */
   #isHopeless(address: string): boolean {
     const untilMs = this.#hopelessUntilMs.get(address);
     return untilMs !== undefined && this.runtime.clock.monotonic() < untilMs;
   }
 
-  /** Asks for the map. Callers at the same time share one question. */
+  /** Refreshes the map. Concurrent callers share one request. */
   async #refresh(avoid?: Connection): Promise<void> {
     this.#refreshing ??= this.#ask(avoid).finally(() => this.#refreshing = undefined);
     await this.#refreshing;
   }
 
   /**
-   * Asks other nodes than `avoid` for the map first, then all. By then `avoid` may know more, too. The client
-   * also learns from answers that come after this has ended. Never rejects.
+   * Requests the map from nodes other than `avoid` first, then from all, since `avoid` may have
+   * caught up by then. Responses that arrive after this returns still update the view. Never
+   * rejects.
    */
   async #ask(avoid: Connection | undefined): Promise<void> {
     const { mapPatienceMs, mapRoundMs } = clientLimits;
@@ -317,7 +325,10 @@ export class Cluster {
     await this.#inTime(this.metadata(), mapRoundMs);
   }
 
-  /** A connection owes an answer: closes it if other nodes say that its node leads no longer. */
+  /**
+   * Handles an overdue response: closes the connection if other nodes report that its node is no
+   * longer the leader.
+   */
   async #suspect(connection: Connection): Promise<void> {
     const nodeId = connection.welcome.nodeId;
     const led = this.leaders.ledBy(nodeId);
@@ -330,7 +341,7 @@ export class Cluster {
     this.#mapMs = this.runtime.clock.monotonic();
     const { staysWithServers, isHttp = false } = this.runtime.dialer;
     const places = new Map(map.nodes.map((node) => [node.id, placeOf(node, isHttp)]));
-    // Behind a proxy, the addresses of nodes are of no use.
+    // Behind a proxy, the advertised addresses are useless.
     const isDirect = !isHttp || places.get(map.nodeId) === formatAddress(from.address);
     for (const { id, ports } of map.nodes) {
       const place = places.get(id);
@@ -348,8 +359,9 @@ export class Cluster {
   }
 
   /**
-   * Dials all nodes that have no connection, and returns the first that answers; the others stay connected.
-   * Once a dial has failed, it does not wait long for the rest: those dials go on, and the caller asks again.
+   * Dials all unconnected nodes and returns the first that responds. The others stay connected.
+   * Once one dial has failed, it waits only briefly for the rest: they continue, and the caller
+   * retries.
    */
   async #dialAny(avoid: ReadonlySet<Connection> = new Set()): Promise<Connection> {
     const known = new Set(Array.from(avoid, ({ address }) => formatAddress(address)));
@@ -379,7 +391,7 @@ export class Cluster {
     }
   }
 
-  /** Dials an address. Callers at the same time share one dial. */
+  /** Dials an address. Concurrent callers share one dial. */
   #dial(address: Address): Promise<Connection> {
     const text = formatAddress(address);
     let dial = this.#dials.get(text);
@@ -420,7 +432,7 @@ export class Cluster {
       throw error;
     });
     const { nodeId, clusterId, limits, isNew = false } = connection.welcome;
-    // A new node may learn from the others that it belongs to another cluster than it says.
+    // A new node's cluster id is provisional: it may still learn a different one from its peers.
     if (!isNew) this.#clusterId ??= clusterId;
     const known = this.#clusterId ?? clusterId;
     if (clusterId !== known) {
@@ -452,13 +464,13 @@ export class Cluster {
     return connection;
   }
 
-  /** Whether our cluster is lost, and the one at this address has taken its place. See the module comment. */
+  /** Whether the cluster at this address has replaced ours. See the module comment. */
   #isSucceededAt(place: string): boolean {
     return this.#servers.has(place) && this.#homes.has(place) && this.#connections.size === 0 &&
       [...this.#addresses.keys()].every((address) => this.#deserted.has(address));
   }
 
-  /** Forgets all that was known: the cluster is a new one, without the old data. */
+  /** Discards all state, because the cluster was replaced by one without the old data. */
   beginAnew(): void {
     const error = new FlowMQError("The cluster began anew, without the data that it had", {
       code: ErrorCode.partitionNotFound,
@@ -486,7 +498,7 @@ export class Cluster {
   }
 }
 
-/** Where a node says that it can be reached. */
+/** The address that a node advertises. */
 function placeOf({ id, address, httpPort }: NodeInfo, isHttp: boolean): string | undefined {
   if (address === null || isHttp && httpPort === undefined) return undefined;
   try {
@@ -499,8 +511,8 @@ function placeOf({ id, address, httpPort }: NodeInfo, isHttp: boolean): string |
 }
 
 /**
- * The cause of an error that waiting does not mend: no login, too many clients, a wrong certificate, somebody who does
- * not speak our protocol, or no permission to dial.
+ * Finds a cause that retrying cannot fix: failed authentication, too many clients, an invalid
+ * certificate, a peer that does not speak the protocol, or no network permission.
  */
 function refusalIn(error: unknown): FlowMQError | undefined {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {

@@ -1,9 +1,9 @@
 /**
  * One connection to one node: a hello, then requests with their replies, and pushes.
  *
- * A connection knows nothing of queues. It ends once: when the socket closes, a frame is malformed, the
- * broker sends an error frame, or the node falls silent. Then every request that waits for a reply fails, in
- * the order in which they were sent. After that nothing is sent any more.
+ * A connection knows nothing about queues. It ends when the socket closes, a frame is malformed,
+ * the broker sends an error frame, or the node stops responding. All pending requests then fail in
+ * the order in which they were sent, and nothing more is sent.
  *
  * @module
  */
@@ -35,36 +35,36 @@ import { Deadline } from "../common/deadline.ts";
 import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
 import { clientLimits, type ClientSettings } from "../common/options.ts";
 
-/** Waits for one reply. */
+/** Handles the response to one request. */
 export interface ReplyHandler {
-  /** The reply has come. If this throws, the connection ends, and `lost` is called, too. */
+  /** Called with the response. If this throws, the connection ends and `lost` is also called. */
   replied(frame: Frame): void;
-  /** The connection ended before the reply: the cluster may have carried out the request. */
+  /** Called if the connection ends first. The request may have taken effect. */
   lost(error: ConnectionLostError): void;
 }
 
-/** What a connection tells its owner. */
+/** Callbacks from a connection to its owner. */
 export interface ConnectionEvents {
-  /** A frame that answers no request. If this throws, the connection ends. */
+  /** Called for a push frame. If this throws, the connection ends. */
   pushed(connection: Connection, frame: Frame): void;
-  /** The connection has ended, and every request that waited has failed. */
+  /** The connection has ended, and all pending requests have failed. */
   ended(connection: Connection): void;
 }
 
-/** Waits for nothing any more. */
+/** A no-op handler. */
 const nobody: ReplyHandler = { replied() {}, lost() {} };
 
-/** A request without an answer. */
+/** A request that awaits its response. */
 interface Pending {
   handler: ReplyHandler;
   readonly sentAtMs: number;
-  /** The answer may take long, and is not missed. */
+  /** Set for a long poll, which is never considered overdue. */
   readonly isPatient: boolean;
 }
 
-/** A connection that has said hello. */
+/** A connection that has completed the hello handshake. */
 export class Connection {
-  /** Where it was dialled. */
+  /** The address that was dialed. */
   readonly address: Address;
   readonly #stream: ByteStream;
   readonly #writer: FrameWriter;
@@ -75,10 +75,13 @@ export class Connection {
   #welcome: Welcome | undefined;
   #correlationId = 0;
   #endedBy: FlowMQError | undefined;
-  /** Since when the node is silent: since the last bytes came in, or since the oldest pending request was sent. */
+  /**
+   * The start of the current silence: when bytes last arrived, or when the oldest pending request
+   * was sent.
+   */
   #quietSinceMs: number;
   #pingedAtMs: number | undefined;
-  /** When other nodes were last asked because an answer was overdue. */
+  /** When an overdue response last triggered a leader lookup. */
   #suspectedAtMs = 0;
 
   private constructor(
@@ -96,9 +99,9 @@ export class Connection {
   }
 
   /**
-   * Dials a node and says hello.
+   * Dials a node and performs the handshake.
    *
-   * @throws {ConnectionLostError} when nobody answers there, or not as a node does.
+   * @throws {ConnectionLostError} when there is no response, or it is not from a FlowMQ node.
    */
   static async open(
     address: Address,
@@ -133,17 +136,19 @@ export class Connection {
     }
   }
 
-  /** What the node said about itself. */
+  /** The node's response to the hello. */
   get welcome(): Welcome {
     return this.#welcome!;
   }
 
-  /** Whether it has ended. */
   get isEnded(): boolean {
     return this.#endedBy !== undefined;
   }
 
-  /** Gives a request its number, before its frame is sent. `handler` gets the reply. */
+  /**
+   * Registers `handler` for a response, and returns the correlation id. Call it before sending the
+   * frame.
+   */
   expect(handler: ReplyHandler, isPatient = false): number {
     const endedBy = this.#endedBy;
     if (endedBy !== undefined) {
@@ -159,16 +164,20 @@ export class Connection {
     return this.#correlationId;
   }
 
-  /** Sends a frame, in one part or two; see `FrameWriter.send`. The arrays must not be changed from now on. */
+  /**
+   * Sends a frame in one or two parts; see `FrameWriter.send`. The arrays must not be modified
+   * afterward.
+   */
   send(head: Uint8Array, body?: Uint8Array): void {
     if (this.#endedBy === undefined) this.#writer.send(head, body);
   }
 
   /**
-   * Sends a request and waits for its reply.
+   * Sends a request and waits for its response.
    *
-   * @param taken Gets the reply before the next frame is read, and the shard that it comes from.
-   * @throws {FlowMQError} when the reply is an error, or none to this request, or the connection ends first.
+   * @param taken Called with the response and the responding shard, before the next frame is read.
+   * @throws {FlowMQError} when the response is an error or of the wrong kind, or the connection
+   *   ends first.
    */
   request<K extends RequestKind>(
     request: RequestToAsk<K>,
@@ -194,27 +203,29 @@ export class Connection {
     });
   }
 
-  /** Ends the connection. */
   close(reason?: unknown): void {
     this.#end("it was closed", reason);
   }
 
-  /** Calls back when the connection ends, after all requests have failed; at once if it has ended already. */
+  /**
+   * Calls back when the connection ends, after all requests have failed. Calls back immediately if
+   * it has already ended.
+   */
   whenEnded(callback: (error: FlowMQError) => void): (error: FlowMQError) => void {
     if (this.#endedBy !== undefined) callback(this.#endedBy);
     else this.#watchers.add(callback);
     return callback;
   }
 
-  /** Takes back a callback of {@linkcode whenEnded}. */
+  /** Removes a callback of {@linkcode whenEnded}. */
   unwatch(callback: (error: FlowMQError) => void): void {
     this.#watchers.delete(callback);
   }
 
   /**
-   * Finds out whether the node is silent; runs with every sweep.
+   * Checks whether the node is responsive. Runs on every sweep.
    *
-   * @returns Whether an answer is so late that other nodes should be asked who leads.
+   * @returns Whether a response is so overdue that the leader should be looked up on other nodes.
    */
   checkAlive(nowMs: number, settings: ClientSettings): boolean {
     const quietMs = nowMs - this.#quietSinceMs;
@@ -222,25 +233,25 @@ export class Connection {
       this.#end(`no sign of life for ${Math.round(quietMs)} ms`);
       return false;
     }
-    // With requests pending the ping goes out sooner: it tells a slow shard from a dead node.
+    // With requests pending, ping sooner, to distinguish a slow shard from a dead node.
     const quietMsMax = this.#oldest === undefined ? settings.pingIntervalMs : clientLimits.stallMs;
     if (this.#pingedAtMs === undefined && quietMs > quietMsMax) this.#ping(nowMs);
     const oldest = this.#oldest;
     if (oldest === undefined) return false;
-    // After a long quiet time only the ping itself is pending, and it was sent just now: no cause for worry.
+    // After a long idle time, the only pending request may be the ping that was just sent.
     if (quietMs > clientLimits.stallMs) return nowMs - oldest.sentAtMs > clientLimits.stallMs;
-    // The node lives, but the shard may be led by another one by now.
+    // The node is alive, but the shard may have a new leader.
     return nowMs - Math.max(oldest.sentAtMs, this.#suspectedAtMs) > clientLimits.overdueMs &&
       this.#suspect(nowMs);
   }
 
-  /** The oldest request whose answer should be there soon. */
+  /** The oldest pending request, excluding long polls. */
   get #oldest(): Pending | undefined {
     for (const pending of this.#pending.values()) if (!pending.isPatient) return pending;
     return undefined;
   }
 
-  /** Notes that other nodes are asked now: once in a while is enough. */
+  /** Records a leader lookup, to limit how often they happen. */
   #suspect(nowMs: number): true {
     this.#suspectedAtMs = nowMs;
     return true;
@@ -273,7 +284,8 @@ export class Connection {
     if (pending !== undefined) {
       const { handler } = pending;
       this.#pending.delete(frame.correlationId);
-      // Former tables of the map still refer to `pending`, and would keep the request: `docs/design/process.md`.
+      // The Map's old hash tables still refer to `pending`, and would retain the request; see
+      // `docs/design/process.md`.
       pending.handler = nobody;
       try {
         if (frame.type === ReplyType.error && this.#isLoggedOut(frame, handler)) return;
@@ -289,8 +301,8 @@ export class Connection {
   }
 
   /**
-   * Whether the node refuses a request because the login of this connection does not count any more. Then it ends:
-   * the next hello tells whether the client is let in again.
+   * Ends the connection if a request failed because its authentication is no longer valid, and
+   * returns whether it did. The next hello authenticates again.
    */
   #isLoggedOut(frame: Frame, handler: ReplyHandler): boolean {
     const error = errorIn(frame);
@@ -301,7 +313,10 @@ export class Connection {
     return true;
   }
 
-  /** Ends the connection once. `first` is told before all others: its reply could not be read. */
+  /**
+   * Ends the connection, at most once. `first` is the handler whose response was unreadable, and
+   * fails before the others.
+   */
   #end(why: string, cause?: unknown, first?: ReplyHandler): void {
     if (this.#endedBy !== undefined) return;
     const detail = isError(cause) ? `${why}: ${cause.message}` : why;
@@ -320,12 +335,11 @@ export class Connection {
   }
 }
 
-/** Reads an error frame. */
 function errorIn({ type, payload }: Frame): FlowMQError {
   return errorOfReply(decodeReply(type, payload) as ErrorReply);
 }
 
-/** Reads the error reply to a publish or a settle, which has no other kinds of reply left. */
+/** Decodes an unsuccessful response to a publish or a settle, which must be an error. */
 export function expectError(frame: Frame, request: string): FlowMQError {
   const reply = decodeReply(frame.type, frame.payload);
   if (reply.kind === "error") return errorOfReply(reply);

@@ -1,6 +1,6 @@
 /**
- * The parts that all of a client shares: the cluster, its shards and sessions, the known queues, and one
- * timer.
+ * The state that all parts of a client share: the cluster view, shards, sessions, the queue cache,
+ * and one timer.
  *
  * @module
  */
@@ -25,25 +25,27 @@ import { resumeInspection } from "../common/warnings.ts";
 import { SessionPool } from "./session_pool.ts";
 import { Shards } from "./shards.ts";
 
-/** Gets what the cluster sends to one consumer of a partition. */
+/** Receives the pushes for one partition consumer. */
 export interface PushTarget {
-  /** What comes from a shard that it has left is late, and dropped. */
+  /** Pushes from any other shard are stale, and are dropped. */
   readonly partition: { readonly shard: number };
-  /** Messages have come. The session may have moved to another connection by now. */
+  /** Messages have arrived. The session may have moved to another connection by now. */
   delivered(connection: Connection, payload: Uint8Array): void;
   /** The partition has nothing ready for this consumer. */
   drained(connection: Connection, drained: PushOf<"drained">): void;
   /** The cluster has ended the consumer. */
   ended(ended: PushOf<"consumerEnded">): void;
-  /** The queue has more partitions. */
+  /** The queue has gained partitions. */
   grown(grown: PushOf<"queueGrown">): void;
 }
 
-/** A part of the client that waits for answers: a publisher, a consumer or a named producer. */
+/**
+ * A part of the client with pending requests, such as a publisher, a consumer or a named producer.
+ */
 export interface ClientPart {
-  /** Whether somebody waits for it: then the process has to stay alive. */
+  /** Whether it has pending work, which keeps the process alive. */
   isBusy(): boolean;
-  /** Fails what is late; runs ten times a second. */
+  /** Handles timeouts. Runs ten times per second. */
   sweep(nowMs: number): void;
   /**
    * Workers only: shuts down gracefully. This is the first step of closing the client, which still serves their jobs.
@@ -51,13 +53,12 @@ export interface ClientPart {
    * @param timeoutMs When the client abandons the worker; may be `Infinity`.
    */
   shutDown?(timeoutMs: number): Promise<void>;
-  /** The client is being closed: waits for the answers that are still to come. */
+  /** Waits for pending responses while the client closes. */
   finish(): Promise<void>;
-  /** Fails what is not answered by now. */
+  /** Fails whatever is still pending. */
   abandon(): void;
 }
 
-/** See the module comment. */
 export class ClientCore {
   readonly keepAlive: KeepAlive;
   readonly cluster: Cluster;
@@ -69,13 +70,13 @@ export class ClientCore {
   isShuttingDown = false;
   /** Set when `close()` has shut the workers down. New publishes then fail, so that the wait for the others ends. */
   isClosing = false;
-  /** The number of the last wait for messages: see `receiver.ts`. */
+  /** The id of the last long poll; see `await_messages.ts`. */
   lastWaitId = 0;
   readonly #pushTargets = new Map<number, PushTarget>();
   #nextConsumerId = 1;
   #sweepTimer: TimerId | undefined;
 
-  /** Makes the core of a client; it dials nothing yet. */
+  /** Does not dial yet. */
   constructor(
     servers: readonly Address[],
     readonly settings: ClientSettings,
@@ -100,7 +101,6 @@ export class ClientCore {
     return this.runtime.clock.monotonic();
   }
 
-  /** Whether the client has been closed. */
   get isClosed(): boolean {
     return this.cluster.closed.aborted;
   }
@@ -110,14 +110,14 @@ export class ClientCore {
     return this.keepAlive.during(() => sleep(this.runtime.clock, ms, signal));
   }
 
-  /** Gives a consumer of a partition its number. A client uses no number twice. */
+  /** Assigns an id to a partition consumer. A client never reuses an id. */
   register(target: PushTarget): number {
     const consumerId = this.#nextConsumerId++;
     this.#pushTargets.set(consumerId, target);
     return consumerId;
   }
 
-  /** Drops from now on what comes for this consumer. */
+  /** Drops all later pushes for this consumer. */
   unregister(consumerId: number): void {
     this.#pushTargets.delete(consumerId);
   }
@@ -149,7 +149,7 @@ export class ClientCore {
           new FlowMQError(`The session has ended: ${push.reason}`, { code: ErrorCode.noLeader }),
         );
       default:
-        // A later broker may send pushes that this client does not know. It can ignore them.
+        // Ignore unknown pushes, which a newer broker may send.
     }
   }
 
@@ -160,7 +160,7 @@ export class ClientCore {
 
   #scheduleSweep(): void {
     this.#sweepTimer = this.runtime.clock.setTimeout(() => {
-      // First, as the sweep may end the last wait of a client that is being closed, which clears the timer.
+      // Reschedule first: the sweep may finish closing the client, which clears the timer.
       this.#scheduleSweep();
       const nowMs = this.nowMs;
       resumeInspection();

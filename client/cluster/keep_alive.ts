@@ -1,15 +1,14 @@
 /**
- * Keeps the process alive while somebody waits for the client, and lets it end otherwise.
+ * Keeps the process alive while the client has pending work, and lets it exit otherwise.
  *
  * @module
  */
 
 import type { ClientRuntime } from "../../runtime/runtime.ts";
 
-/** See the module comment. */
 export class KeepAlive {
   readonly #runtime: ClientRuntime;
-  /** How many promises somebody waits for. */
+  /** The number of pending `during` calls. */
   #waitCount = 0;
   #isAwake = false;
   #isClosed = false;
@@ -18,14 +17,14 @@ export class KeepAlive {
     this.#runtime = runtime;
   }
 
-  /** Keeps the process alive until {@linkcode rest} finds that nobody waits for anything. */
+  /** Keeps the process alive until {@linkcode rest} finds nothing pending. */
   wake(): void {
     if (this.#isAwake || this.#isClosed) return;
     this.#isAwake = true;
     this.#runtime.keepAlive?.(true);
   }
 
-  /** Keeps the process alive while somebody waits for a promise. */
+  /** Keeps the process alive until `work` settles. */
   async during<T>(work: () => Promise<T>): Promise<T> {
     this.#waitCount++;
     this.wake();
@@ -36,14 +35,14 @@ export class KeepAlive {
     }
   }
 
-  /** Lets the process end, unless somebody waits for a promise. */
+  /** Lets the process exit, unless a `during` call is pending. */
   rest(): void {
     if (this.#waitCount > 0 || !this.#isAwake) return;
     this.#isAwake = false;
     this.#runtime.keepAlive?.(false);
   }
 
-  /** Lets the process end, for good: after the close there is no sweep that calls {@linkcode rest}. */
+  /** Permanently lets the process exit. After the close, no sweep calls {@linkcode rest}. */
   close(): void {
     this.#isClosed = true;
     this.#isAwake = false;

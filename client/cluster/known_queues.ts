@@ -1,5 +1,5 @@
 /**
- * The queues that a client knows, as the catalog of the cluster has them.
+ * The client's cache of the queue catalog, and the requests that read and change the catalog.
  *
  * @module
  */
@@ -26,7 +26,7 @@ import { waitOf, waitOptionNames, type WaitOptions } from "../common/options.ts"
 import type { Tags } from "../../queue/format/tags.ts";
 import type { Shards } from "./shards.ts";
 
-/** Settings of `Client.queues()` and `Client.queueReports()`. */
+/** Options for `Client.queues()` and `Client.queueReports()`. */
 export interface ListQueuesOptions extends WaitOptions {
   /** Only queues that have all of these tags. */
   readonly tags?: Tags | undefined;
@@ -34,7 +34,7 @@ export interface ListQueuesOptions extends WaitOptions {
 
 const listOptionNames: OptionNames<ListQueuesOptions> = ["tags", ...waitOptionNames];
 
-/** A request about one queue, whose info is in the answer. */
+/** A request about one queue, whose response contains the queue's info. */
 type QueueRequest = RequestToAsk<
   "findQueue" | "createQueue" | "editQueue" | "moveQueue" | "cancelMove"
 >;
@@ -56,21 +56,21 @@ export class KnownQueues {
     this.#clock = clock;
   }
 
-  /** Finds a queue. The client may know it from before; then the info can be out of date. */
+  /** Finds a queue. The result may be cached and stale. */
   async find(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
     return this.#known.get(name)?.info ?? await this.refresh(name, options);
   }
 
-  /** Asks the cluster for a queue; throws a `QueueNotFoundError` if there is none. */
+  /** Fetches a queue from the cluster. Throws a `QueueNotFoundError` if it does not exist. */
   async refresh(name: string, options: WaitOptions = {}): Promise<QueueInfo> {
     const queue = await this.ask("look up", { kind: "findQueue", name }, options);
     if (queue.state === "deleting") throw new QueueNotFoundError(name);
-    // While a queue is being created, a second createQueue is answered when it is ready.
+    // While a queue is being created, a second createQueue waits until it is ready.
     if (queue.state === "creating") return await this.#need(name, options);
     return this.#remember(queue);
   }
 
-  /** Asks the catalog about a queue, or to change it. `verb` is for the error: "Cannot {verb} queue …". */
+  /** Sends a catalog request. `verb` is for the error: "Cannot {verb} queue …". */
   async ask(verb: string, request: QueueRequest, options: WaitOptions): Promise<QueueInfo> {
     const what = `${verb} queue ${JSON.stringify(request.name)}`;
     try {
@@ -98,7 +98,10 @@ export class KnownQueues {
     }
   }
 
-  /** Creates a queue that a publish or the like needs. If that fails, the publish has surely not happened. */
+  /**
+   * Creates a queue for another operation, such as a publish. Errors have `maybeApplied: false`,
+   * because that operation has not started.
+   */
   async #need(name: string, options: WaitOptions): Promise<QueueInfo> {
     try {
       return await this.create(name, {}, true, options);
@@ -113,7 +116,9 @@ export class KnownQueues {
     }
   }
 
-  /** Creates a queue; with `acceptExisting`, one that exists is fine whatever its settings. */
+  /**
+   * Creates a queue. With `acceptExisting`, an existing queue is accepted whatever its settings.
+   */
   async create(
     name: string,
     settings: GivenSettings,
@@ -140,7 +145,7 @@ export class KnownQueues {
     return this.#remember(await this.ask("change", request, options));
   }
 
-  /** Lists queues, sorted by name, some at a time. An older broker has all in one page. */
+  /** Lists queues in pages, sorted by name. An older broker returns a single page. */
   async *pages(options: ListQueuesOptions): AsyncGenerator<readonly QueueInfo[]> {
     checkOptionNames("list queues", options, listOptionNames);
     const wanted = Object.entries(options.tags ?? {});
@@ -166,7 +171,7 @@ export class KnownQueues {
     return queues;
   }
 
-  /** Forgets the info of a queue, if it is at least `ageMs` old. */
+  /** Evicts a queue from the cache if its entry is at least `ageMs` old. */
   forget(name: string, ageMs = 0): void {
     const known = this.#known.get(name);
     if (known !== undefined && this.#clock.monotonic() - known.atMs >= ageMs) {
@@ -174,7 +179,7 @@ export class KnownQueues {
     }
   }
 
-  /** Forgets all queues: the cluster is a new one. */
+  /** Empties the cache after the cluster was replaced. */
   clear(): void {
     this.#known.clear();
   }

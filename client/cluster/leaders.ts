@@ -1,5 +1,5 @@
 /**
- * Who leads which shard, as far as a client knows.
+ * The last known leader of each shard.
  *
  * @module
  */
@@ -7,25 +7,24 @@
 import type { ClusterMetadata } from "../../wire/mod.ts";
 
 interface Belief {
-  /** The node, or 0 while that is not known. */
+  /** The node id, or 0 if unknown. */
   leader: number;
-  /** The last node that was known to lead. */
+  /** The last nonzero `leader`. */
   lastLeader: number;
-  /** The term in which a map named it: an older map does not count. */
+  /** The term of the map that named the leader. Older maps are ignored. */
   term: number;
 }
 
-/** See the module comment. */
 export class Leaders {
   readonly #beliefs = new Map<number, Belief>();
   #onChange: ((shard: number, leader: number) => void) | undefined;
 
-  /** Sets a callback for when a shard has another leader than before. */
+  /** Sets the callback for leader changes. */
   whenChanged(callback: (shard: number, leader: number) => void): void {
     this.#onChange = callback;
   }
 
-  /** The node that leads a shard, or 0 while that is not known. */
+  /** Returns a shard's leader, or 0 if unknown. */
   of(shard: number): number {
     return this.#beliefs.get(shard)?.leader ?? 0;
   }
@@ -35,18 +34,18 @@ export class Leaders {
     return [...this.#beliefs].filter(([, { leader }]) => leader === nodeId).map(([shard]) => shard);
   }
 
-  /** A broker says that another node leads a shard; 0 for nobody. */
+  /** Records a leader hint from a broker; 0 means unknown. */
   note(shard: number, leader: number): void {
     const belief = this.#belief(shard);
     belief.leader = leader;
     if (leader !== 0) this.#tell(shard, belief);
   }
 
-  /** Learns from the map of the cluster. */
+  /** Updates the leaders from a cluster map. */
   learn(shards: ClusterMetadata["shards"]): void {
     for (const { id, leader, term } of shards) {
       const belief = this.#belief(id);
-      // A node without a leader tells nothing new, however high its term.
+      // A node that knows no leader adds no information, however high its term.
       if (leader === 0 || term < belief.term) continue;
       belief.leader = leader;
       belief.term = term;
@@ -54,12 +53,12 @@ export class Leaders {
     }
   }
 
-  /** A node may have died: the next map tells who leads its shards now. */
+  /** Marks the shards of a possibly dead node as leaderless until the next map. */
   forget(nodeId: number): void {
     for (const belief of this.#beliefs.values()) if (belief.leader === nodeId) belief.leader = 0;
   }
 
-  /** Forgets all: the cluster is a new one. */
+  /** Forgets all leaders after the cluster was replaced. */
   clear(): void {
     this.#beliefs.clear();
   }

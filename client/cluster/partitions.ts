@@ -1,8 +1,9 @@
 /**
- * The partitions of a queue: where they are, and questions to their shards.
+ * Locates the partitions of a queue, and sends requests to their shards.
  *
- * A question to a whole queue goes to all its shards at once. If one of them fails, the question fails. Some
- * questions change the queue, such as a purge: so the error says how many partitions have already answered.
+ * A request for a whole queue goes to all its shards in parallel, and fails if any of them fails.
+ * Some requests, such as a purge, change the queue, so the error reports how many partitions had
+ * already responded.
  *
  * @module
  */
@@ -11,21 +12,19 @@ import { ErrorCode, type PartitionInfo, type QueueInfo } from "../../wire/mod.ts
 import { FlowMQError } from "../common/errors.ts";
 import { groupBy } from "../common/node_20.ts";
 
-/** The partition that a producer sends to, or a consumer takes from. */
+/** The partition of a producer or a consumer. */
 export interface PartitionPlace {
-  /** The queue name. */
   readonly queue: string;
   /** Unique in the cluster. */
   readonly partitionId: number;
   /** The partition's number in its queue, from 0. */
   readonly number: number;
-  /** The shard it lives in. */
   readonly shard: number;
 }
 
 /**
- * Finds a partition by its number. If the queue has none with this number, throws `partitionNotFound`; `action`
- * is for the text of that error: what cannot be done.
+ * Finds a partition by number, or throws `partitionNotFound`. `action` is for the error: "Cannot
+ * {action} partition …".
  */
 export function partitionOf(
   { name, partitions }: Pick<QueueInfo, "name" | "partitions">,
@@ -42,7 +41,7 @@ export function partitionOf(
   );
 }
 
-/** Asks each shard of a queue about those of its partitions that live there. */
+/** Calls `ask` for each shard of a queue, with the queue's partitions in that shard. */
 export async function askShards<T>(
   { partitions }: QueueInfo,
   ask: (shard: number, partitions: readonly PartitionInfo[]) => Promise<T>,
@@ -63,7 +62,7 @@ export async function askShards<T>(
   }
 }
 
-/** Asks the shards of a queue for reports on its partitions, and returns them in the order of the partitions. */
+/** Fetches a report for each partition of a queue, sorted by partition number. */
 export async function reportPartitions<R extends { readonly partitionId: number }>(
   queue: QueueInfo,
   ask: (shard: number, partitionIds: readonly number[]) => Promise<readonly R[]>,

@@ -1,5 +1,5 @@
 /**
- * How a client reaches its servers: directly or over WebSocket, encrypted or not.
+ * Selects the client's transport: TCP or WebSocket, with or without TLS.
  *
  * @module
  */
@@ -15,9 +15,9 @@ import type { ConnectOptions } from "../common/options.ts";
 import type { Server } from "./servers.ts";
 
 /**
- * Makes the runtime of a client.
+ * Builds the runtime for a client.
  *
- * @throws {TypeError} when there is no such way to these servers.
+ * @throws {TypeError} when no supported transport matches the addresses and options.
  */
 export async function runtimeFor(
   servers: readonly Server[],
@@ -48,7 +48,7 @@ export async function runtimeFor(
   return { ...own, dialer: isHttp ? webSocketDialer(dialer, urlAt) : dialer };
 }
 
-/** Makes WebSockets over the connections of another dialer. */
+/** Layers WebSocket over another dialer. */
 function webSocketDialer(dialer: Dialer, urlAt: (address: Address) => URL): Dialer {
   return {
     isHttp: true,
@@ -73,7 +73,10 @@ function encrypted({ tlsDialer }: ClientRuntime, tls: ConnectOptions["tls"]): Di
   return tlsDialer({ ...own, ...trusted });
 }
 
-/** Whether there is Deno, or what has the modules of Node. Cloudflare has some, and better WebSockets. */
+/**
+ * Whether this is Deno or a runtime with Node's modules. Cloudflare Workers have some of them, but
+ * their own WebSockets work better.
+ */
 function hasStreams(): boolean {
   if ("Deno" in globalThis) return true;
   const { process, navigator } = globalThis as {

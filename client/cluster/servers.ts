@@ -1,5 +1,5 @@
 /**
- * Reads the addresses of servers, as users and nodes write them.
+ * Parses server addresses from users and nodes.
  *
  * @module
  */
@@ -7,17 +7,16 @@
 import { DEFAULT_PORT, parseAddress } from "../../runtime/address.ts";
 import type { Address } from "../../runtime/runtime.ts";
 
-/** Where a server is. */
 export interface Server extends Address {
-  /** Its WebSocket, with `http:` or `https:`, where that is the way to it. */
+  /** The WebSocket URL, with `http:` or `https:`, if the server is reached that way. */
   readonly url?: URL;
 }
 
 /**
- * Reads `HOST`, `HOST:PORT` or `[IPV6]:PORT`, where the port is 7400 if it is left out, or the address of an HTTP port,
- * such as `http://HOST:PORT`.
+ * Parses `HOST`, `HOST:PORT`, `[IPV6]:PORT`, or an HTTP address such as `http://HOST:PORT`. Without
+ * a scheme, the port defaults to 7400.
  *
- * @throws {TypeError} when the text has another form, or the port is out of range.
+ * @throws {TypeError} when the format is invalid, or the port is out of range.
  */
 export function parseServer(text: string): Server {
   const trimmed = text.trim();
@@ -27,7 +26,7 @@ export function parseServer(text: string): Server {
     const address = parseAddress(hasPort ? trimmed : `${trimmed}:${DEFAULT_PORT}`);
     if (address.port > 0) return address;
   } catch {
-    // The message below says how an address looks.
+    // The error below shows the expected format.
   }
   throw new TypeError(
     `Cannot read a server address as it must look like 127.0.0.1:7400: current value is "${text}"`,
@@ -37,7 +36,7 @@ export function parseServer(text: string): Server {
 function parseUrl(text: string): Server {
   const address = text.replace(/^ws/i, "http");
   const url = URL.canParse(address) ? new URL(address) : undefined;
-  // It may have a secret, so that this message does not show it.
+  // The URL may contain a secret, so the error does not show it.
   if (url === undefined || url.username + url.password + url.search + url.hash !== "") {
     throw new TypeError(
       "Cannot read a server address with http as it must look like http://127.0.0.1:7401; a token is an option",
@@ -51,9 +50,9 @@ function parseUrl(text: string): Server {
 }
 
 /**
- * Reads the servers given to `connect()`: one address, several separated by commas, or a list.
+ * Parses the servers given to `connect()`: one address, a comma-separated string, or an array.
  *
- * @throws {TypeError} when there is none, or one cannot be read.
+ * @throws {TypeError} when there is no address, or one is invalid.
  */
 export function parseServers(servers: string | readonly string[]): Server[] {
   const texts = typeof servers === "string" ? servers.split(",") : servers;

@@ -13,15 +13,15 @@
  *            down: members wait, back to the top
  * ```
  *
- * Producers do not wait for the answer to an attach: a publish behind it comes behind it in the log, too, and
- * needs only a session that the shard knows. Consumers do wait, because the shard sends them messages over
- * this connection only once the attach is applied.
+ * Producers do not wait for the attach response: a publish sent after the attach also follows it in
+ * the log, and only needs a session that the shard knows. Consumers do wait, because the shard
+ * delivers on this connection only after the attach is applied.
  *
- * Producers and consumers of a shard have separate sessions. So a publisher that has to begin a new session
- * does not cost a consumer its leases.
+ * A shard's producers and consumers use separate sessions, so that a publisher that must start a
+ * new session does not cost a consumer its leases.
  *
- * When a partition moves to another shard, the sessions of its consumers and named producers become known there,
- * by another number, and these members go on there (`inShard`).
+ * When a partition moves, the new shard adopts the sessions of its consumers and named producers
+ * under new ids, and those members continue there (`inShard`).
  *
  * @module
  */
@@ -37,44 +37,46 @@ import { clientLimits } from "../common/options.ts";
 
 /** A producer or a consumer of one partition. */
 export interface SessionMember {
-  /** The session has an id, and the attach is on its way: send what does not need the answer. */
+  /** The session has an id and the attach is in flight. Send requests that need not wait for it. */
   attaching(): void;
-  /** The session is attached: send, also what was sent over another connection and not answered. */
+  /**
+   * The session is attached. Send pending requests, including unconfirmed ones from an earlier
+   * connection.
+   */
   ready(): void;
-  /** The session is not attached any more, or could not be: nothing can be sent. */
+  /** The session is detached, or attaching failed. Nothing can be sent. */
   down(): void;
-  /** The cluster has forgotten the session; a new one will be opened. */
+  /** The cluster no longer knows the session. A new one will be opened. */
   forgotten(error: FlowMQError): void;
   /**
-   * The cluster refuses to open a session, for example because it has too many, or does not let the client in any
-   * more. It is asked again after a pause.
+   * The cluster refused to open a session, for example because it has too many or authentication
+   * failed. The session retries after a backoff.
    */
   denied(error: FlowMQError): void;
-  /** The cluster is a new one, without the session and the partition. The session has ended. */
+  /** The cluster was replaced by one without this session and partition. The session has ended. */
   outlived(error: FlowMQError): void;
 }
 
 /**
- * Numbers the acks of a session that publish messages. The cluster remembers the result of each until it
- * hears that the client has the answer, so that an ack that is sent again publishes nothing twice.
+ * Sequence numbers for a session's acks with `publish`. The cluster keeps each result until the
+ * client confirms receiving it, so that a retried ack publishes nothing twice.
  */
 export class SettleNumbers {
   #next = 0;
   readonly #unanswered = new Set<number>();
 
-  /** All acks below this number are answered, or given up. */
+  /** All acks below this number are confirmed or abandoned. */
   get answeredBelow(): number {
     for (const oldest of this.#unanswered) return oldest;
     return this.#next;
   }
 
-  /** Takes the next number. */
   take(): number {
     this.#unanswered.add(this.#next);
     return this.#next++;
   }
 
-  /** Notes that a number is answered, or given up. */
+  /** Marks a number as confirmed or abandoned. */
   answered(sequence: number): void {
     this.#unanswered.delete(sequence);
   }
@@ -83,17 +85,16 @@ export class SettleNumbers {
 /** An attempt to attach a session. */
 interface Attempt {
   readonly connection: Connection;
-  /** Whether the session has an id already, so that publishes may follow at once. */
+  /** Whether the session already has an id, so that publishes can be pipelined. */
   readonly hasId: boolean;
-  /** Aborted when the client stops waiting for the answer. */
+  /** Aborted when the client stops waiting for the response. */
   readonly patience: Deadline;
 }
 
-/** A session in one shard; see the module comment. */
 export class Session {
   /**
-   * Whether another shard knows it, too. Then it stays open until the client closes: a shard that is told to close a
-   * session passes that on to where partitions have moved.
+   * Whether another shard has adopted the session. If so, it stays open until the client closes,
+   * because a shard forwards a close to the shards that its partitions moved to.
    */
   isKnownElsewhere = false;
   readonly #cluster: Cluster;
@@ -103,21 +104,24 @@ export class Session {
   readonly #backoff: Backoff;
   #id = 0;
   #term = 0;
-  /** The newest index of the shard's log that an answer has named. */
+  /** The highest log index seen in a response. */
   #newestIndex = 0;
   #connection: Connection | undefined;
-  /** While the session is attached: ends that with an error. */
+  /** While attached: ends the attachment with an error. */
   #disturb: ((error: FlowMQError) => void) | undefined;
   #lastError: FlowMQError | undefined;
   /** Set while the session is being attached. */
   #attaching: Attempt | undefined;
   #isRunning = false;
-  /** The next sequence number of partitions that have no producer at the moment. */
+  /** The next sequence numbers of partitions that currently have no producer. */
   readonly #sequences = new Map<number, number>();
-  /** How many messages of a named producer were stored when the session was opened, by partition. */
+  /** A named producer's next sequence numbers when the session was opened, by partition. */
   #positions: readonly ProducerPosition[] = [];
 
-  /** Makes a session; it is opened when it gets its first member. `producer` is the name of a named producer. */
+  /**
+   * The session is opened when it gets its first member. `producer` is the name of a named
+   * producer.
+   */
   constructor(
     readonly shard: number,
     cluster: Cluster,
@@ -129,7 +133,7 @@ export class Session {
     this.#backoff = new Backoff(clientLimits.backoff, cluster.runtime.random);
   }
 
-  /** Makes the same session as another shard knows it, by this number. */
+  /** Returns this session's counterpart in another shard, where it has this id. */
   inShard(shard: number, id: number): Session {
     const there = new Session(shard, this.#cluster, this.#producer, this.settles);
     there.#id = id;
@@ -137,49 +141,49 @@ export class Session {
     return there;
   }
 
-  /** The number that the shard gave it; 0 before that. */
+  /** The id that the shard assigned, or 0 until then. */
   get id(): number {
     return this.#id;
   }
 
-  /** The term of the leader that opened or attached it last. */
+  /** The term of the leader that last opened or attached it. */
   get term(): number {
     return this.#term;
   }
 
-  /** The connection that it is attached to, if it is. */
+  /** The connection, while attached. */
   get connection(): Connection | undefined {
     return this.#connection;
   }
 
-  /** The connection for publishes: the one that it is attached to, or is just being attached to. */
+  /** The connection for publishes, which is also available while the attach is in flight. */
   get publishConnection(): Connection | undefined {
     const attempt = this.#attaching;
     if (attempt === undefined || !attempt.hasId) return this.#connection;
     return attempt.patience.signal.aborted ? undefined : attempt.connection;
   }
 
-  /** While it is not attached: the last error. */
+  /** The last error, while not attached. */
   get lastError(): FlowMQError | undefined {
     return this.#connection === undefined ? this.#lastError : undefined;
   }
 
-  /** The number of the next message of a named producer, as it was when the session was opened. */
+  /** A named producer's next sequence number at the time that the session was opened. */
   nextSequence(partitionId: number): number {
     return this.#positions.find((one) => one.partitionId === partitionId)?.nextSequence ?? 0;
   }
 
-  /** An answer has named this index of the shard's log. */
+  /** Records a log index from a response. */
   noteIndex(index: number): void {
     if (index > this.#newestIndex) this.#newestIndex = index;
   }
 
-  /** A producer leaves: keeps its next sequence number for the next producer of the partition. */
+  /** Saves a departing producer's next sequence number for the partition's next producer. */
   keepSequence(partitionId: number, next: number): void {
     this.#sequences.set(partitionId, next);
   }
 
-  /** The sequence number that a new producer of a partition begins with. */
+  /** Returns the first sequence number for a new producer of a partition. */
   takeSequence(partitionId: number): number {
     const next = this.#sequences.get(partitionId) ?? 0;
     this.#sequences.delete(partitionId);
@@ -190,7 +194,7 @@ export class Session {
     return this.#members.size;
   }
 
-  /** Adds a member. If the session is attached, the member is told at once. */
+  /** Adds a member. If the session is attached, `ready` is called synchronously. */
   add(member: SessionMember): void {
     this.#members.add(member);
     if (!this.#isRunning) {
@@ -208,23 +212,23 @@ export class Session {
   }
 
   /**
-   * A member has got an error that concerns the whole session: attaches it again after a short pause. Does
-   * nothing if the session has left that connection already.
+   * Reattaches after a short backoff, because a member got an error that affects the whole session.
+   * Does nothing if the session has already left that connection.
    */
   disturb(connection: Connection, error: FlowMQError): void {
     if (this.#connection === connection) this.#disturb?.(error);
   }
 
   /**
-   * The broker does not serve the session over this connection any more. It may say so before the attach is
-   * answered.
+   * Called when the broker stops serving the session on this connection, which may happen before
+   * the attach response.
    */
   detached(connection: Connection, error: FlowMQError): void {
     if (this.#attaching?.connection === connection) this.#attaching.patience.abort(error);
     this.disturb(connection, error);
   }
 
-  /** Another node leads the shard now: attaches the session there. */
+  /** Reattaches at the shard's new leader. */
   moved(leader: number): void {
     const connection = this.#connection ?? this.#attaching?.connection;
     if (connection === undefined || connection.welcome.nodeId === leader) return;
@@ -233,14 +237,17 @@ export class Session {
     this.#disturb?.(error);
   }
 
-  /** Ends the session because the cluster is a new one: there, its number may be that of another client's session. */
+  /**
+   * Ends the session because the cluster was replaced. In the new cluster, its id may belong to
+   * another client.
+   */
   outlive(error: FlowMQError): void {
     this.#closing.abort();
     this.#connection = undefined;
     for (const member of [...this.#members]) member.outlived(error);
   }
 
-  /** Closes the session: the cluster gives back its leases and forgets its sequence numbers. */
+  /** Closes the session. The cluster releases its leases and discards its sequence numbers. */
   async close(signal: AbortSignal): Promise<void> {
     const connection = this.#connection;
     const id = this.#id;
@@ -248,7 +255,7 @@ export class Session {
     this.#connection = undefined;
     if (connection === undefined || id === 0 || signal.aborted) return;
     const closed = connection.request({ kind: "closeSession", sessionId: id }, this.shard);
-    // If this request is lost, the session times out by itself.
+    // If this request is lost, the session expires on its own.
     await untilAborted(closed, signal).catch(() => {});
   }
 
@@ -275,7 +282,9 @@ export class Session {
     }
   }
 
-  /** Finds a connection, opens or attaches the session there, and waits until that fails; always throws. */
+  /**
+   * Finds a connection, opens or attaches the session, and waits until that fails. Always throws.
+   */
   async #attach(signal: AbortSignal): Promise<never> {
     const connection = await this.#cluster.acquire(this.shard, signal);
     const silent = new FlowMQError(`Shard ${this.shard} does not answer`, {
@@ -299,11 +308,14 @@ export class Session {
     return await this.#hold(connection, signal);
   }
 
-  /** Opens or attaches the session. The answer has to take effect at once: the next frame may be about the session. */
+  /**
+   * Opens or attaches the session. The response must be applied synchronously, because the next
+   * frame may concern the session.
+   */
   async #introduce({ connection, patience }: Attempt): Promise<void> {
     const id = this.#id;
     const newestIndex = this.#newestIndex;
-    // A log never goes back. If a new entry has a lower index than an old one, the cluster is a new one.
+    // Log indexes never decrease, so a lower index means that the cluster was replaced.
     const isOfThisLife = (index: number): boolean => {
       if (index < newestIndex) this.#cluster.beginAnew();
       this.noteIndex(index);
@@ -330,7 +342,7 @@ export class Session {
     });
   }
 
-  /** Lets the members use the connection until it fails; always throws. */
+  /** Lets the members use the connection until it fails. Always throws. */
   async #hold(connection: Connection, signal: AbortSignal): Promise<never> {
     const failure = new Promise<FlowMQError>((resolve) => this.#disturb = resolve);
     this.#connection = connection;
@@ -341,7 +353,7 @@ export class Session {
     const sinceMs = clock.monotonic();
     for (const member of [...this.#members]) member.ready();
     const error = await failure;
-    // If each attempt fails at once, the pauses must get longer.
+    // Keep backing off if every attachment fails immediately.
     if (clock.monotonic() - sinceMs >= clientLimits.backoff.msMax) this.#backoff.reset();
     connection.unwatch(watch);
     removeAbortCallback(signal, stop);
@@ -351,7 +363,7 @@ export class Session {
     throw error;
   }
 
-  /** Draws the consequences of an error, for the next attempt and for the members. */
+  /** Updates the leader hint and the session state after an error, and notifies the members. */
   #consider(error: FlowMQError): void {
     this.#lastError = error;
     if (error instanceof NotLeaderError) {
@@ -361,7 +373,8 @@ export class Session {
     } else if (error.code === ErrorCode.sessionNotFound && this.#id !== 0) {
       this.#id = 0;
       this.#sequences.clear();
-      // Another producer has taken the name. Opening a new session would end that one in turn.
+      // Another producer has taken the name. Opening a new session would fence that one off in
+      // turn.
       if (this.#producer !== undefined) this.#closing.abort();
       for (const member of [...this.#members]) member.forgotten(error);
     } else if (this.#id === 0 && !isRetryable(error.code) || isForbidden(error)) {

@@ -1,5 +1,5 @@
 /**
- * The sessions of a client: for each shard one for its producers and one for its consumers.
+ * A client's sessions: one for producers and one for consumers in each shard.
  *
  * @module
  */
@@ -9,10 +9,9 @@ import type { Cluster } from "./cluster.ts";
 import type { FlowMQError } from "../common/errors.ts";
 import { Session } from "./session.ts";
 
-/** What a session is for. */
 export type SessionPurpose = "producers" | "consumers";
 
-/** Hands out sessions, and closes those that nobody needs any more. */
+/** Provides sessions, and closes unused ones. */
 export class SessionPool {
   readonly #cluster: Cluster;
   readonly #current = {
@@ -20,12 +19,11 @@ export class SessionPool {
     consumers: new Map<number, Session>(),
   };
   /**
-   * Sessions of named producers, replaced sessions whose members still wait for answers, and those that have followed a
-   * partition to another shard.
+   * Sessions of named producers, replaced sessions whose members still await responses, and
+   * sessions that followed a partition to another shard.
    */
   readonly #others = new Set<Session>();
 
-  /** Makes an empty pool. */
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     cluster.leaders.whenChanged((shard, leader) => {
@@ -44,14 +42,14 @@ export class SessionPool {
     return session;
   }
 
-  /** Opens a session for one named producer. It closes when it has no members any more. */
+  /** Opens a session for one named producer. It closes when its last member leaves. */
   open(shard: number, producer: string): Session {
     const session = new Session(shard, this.#cluster, producer);
     this.#others.add(session);
     return session;
   }
 
-  /** From now on new producers join another session than this one; its members finish what they have sent. */
+  /** Gives new producers a new session. The members of this one finish what they have sent. */
   replace(session: Session): void {
     const sessions = this.#current.producers;
     if (sessions.get(session.shard) !== session) return;
@@ -59,7 +57,7 @@ export class SessionPool {
     this.#others.add(session);
   }
 
-  /** Finds a session as another shard knows it, to which a partition has moved that it uses. */
+  /** Returns a session's counterpart in the shard that one of its partitions has moved to. */
   follow(session: Session, shard: number): Session {
     const id = idIn(shard, session.id, session.shard);
     let there = this.find(shard, id);
@@ -67,7 +65,6 @@ export class SessionPool {
     return there;
   }
 
-  /** Finds a session by its number in a shard. */
   find(shard: number, id: number): Session | undefined {
     for (const session of this.#all()) {
       if (session.shard === shard && session.id === id) return session;
@@ -75,7 +72,7 @@ export class SessionPool {
     return undefined;
   }
 
-  /** Closes replaced sessions and those of named producers once they have no members; runs with every sweep. */
+  /** Closes sessions in `#others` that have no members. Runs on every sweep. */
   sweep(signal: AbortSignal): void {
     for (const session of this.#others) {
       if (session.memberCount > 0 || session.isKnownElsewhere) continue;
@@ -84,7 +81,7 @@ export class SessionPool {
     }
   }
 
-  /** Forgets all sessions: the cluster is a new one. */
+  /** Ends all sessions after the cluster was replaced. */
   outlive(error: FlowMQError): void {
     const sessions = [...this.#all()];
     this.#current.producers.clear();
@@ -93,7 +90,6 @@ export class SessionPool {
     for (const session of sessions) session.outlive(error);
   }
 
-  /** Closes all sessions. */
   async close(signal: AbortSignal): Promise<void> {
     await Promise.all([...this.#all()].map((session) => session.close(signal)));
   }

@@ -1,5 +1,5 @@
 /**
- * The shards of the cluster, to be asked until they answer.
+ * Sends requests to shards, with retries.
  *
  * @module
  */
@@ -31,20 +31,19 @@ import type { KeepAlive } from "./keep_alive.ts";
 import { checkOptionNames } from "../common/option_names.ts";
 import { clientLimits, positiveMs, waitOptionNames, type WaitOptions } from "../common/options.ts";
 
-/** The reason of a signal when time is up. */
+/** The abort reason for a timeout. */
 const timedOut = new Error("Time is up");
 
-/** What else a caller of {@linkcode Shards.ask} wants to hear. */
+/** Optional callbacks for {@linkcode Shards.ask}. */
 export interface AskEvents<Reply> {
-  /** An attempt may have been carried out, and is repeated. */
+  /** An attempt that may have taken effect is being retried. */
   doubted?(): void;
-  /** The partition that was asked about is in another shard. */
+  /** The request's partition has moved to another shard. */
   moved?(): void;
-  /** The answer has come when the caller had stopped waiting. */
+  /** The response arrived after the caller stopped waiting. */
   late?(reply: Reply): void;
 }
 
-/** See the module comment. */
 export class Shards {
   readonly #cluster: Cluster;
   readonly #keepAlive: KeepAlive;
@@ -55,13 +54,15 @@ export class Shards {
   }
 
   /**
-   * Asks a shard until it answers. Errors that may pass are tried again, at whichever node leads by then.
+   * Sends a request to a shard. Transient errors are retried at the current leader until the
+   * timeout.
    *
-   * @param what What is asked for, for the error: "Cannot {what} within 500 ms".
-   * @param shard The shard that has the partition. The first one has all that is not about partitions.
+   * @param what The operation, as in "Cannot {what} within 500 ms".
+   * @param shard The partition's shard. Shard 0 handles all requests that are not about a
+   *   partition.
    * @throws {TypeError} when a value in the request has the wrong type.
-   * @throws {QueueNotFoundError} when there is no queue of the name in the request.
-   * @throws {FlowMQError} when the answer is another error, or none comes in time.
+   * @throws {QueueNotFoundError} when the queue named in the request does not exist.
+   * @throws {FlowMQError} on any other error, or on timeout.
    */
   ask<K extends RequestKind>(
     what: string,
@@ -88,7 +89,7 @@ export class Shards {
     const deadline = new Deadline(clock, timeoutMs, timedOut, closed, options.signal);
     const { signal } = deadline;
     const backoff = new Backoff(clientLimits.backoff, random);
-    // After a change, a lost answer leaves a doubt.
+    // Only a write can have taken effect when its response is lost.
     const isChange = !isReading(request.kind);
     let maybeApplied = false;
     let lastError: FlowMQError | undefined;
@@ -97,7 +98,7 @@ export class Shards {
         try {
           const connection = await this.#cluster.acquire(shard, signal);
           if (this.#cluster.life !== life && namesPartition(request)) {
-            // In the new cluster this number may belong to a partition of another queue.
+            // In the new cluster, this partition id may belong to another queue.
             const code = ErrorCode.partitionNotFound;
             throw new FlowMQError("The cluster began anew, without the partition", { code });
           }
@@ -141,7 +142,7 @@ export class Shards {
   }
 }
 
-/** The error for the caller, who looks for classes, and wants to know what to do. */
+/** Converts a rejection into a specific error class, or adds advice to its message. */
 function refusalOf(what: string, request: ClientRequest, error: FlowMQError): FlowMQError {
   const { code, maybeApplied } = error;
   if (code === ErrorCode.queueNotFound && "name" in request) {
@@ -154,7 +155,10 @@ function refusalOf(what: string, request: ClientRequest, error: FlowMQError): Fl
   return new FlowMQError(message, { code, maybeApplied, cause: error });
 }
 
-/** Requests that come often, and whose values the client has checked or made itself. */
+/**
+ * Frequent requests that skip `checkRequest`, because the client has validated or generated their
+ * values.
+ */
 const SURE: ReadonlySet<ClientRequest["kind"]> = new Set([
   "receive",
   "awaitMessages",

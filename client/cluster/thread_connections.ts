@@ -1,6 +1,7 @@
 /**
- * The connections to single threads of nodes: a node with several threads takes clients at a port for each. The thread
- * with the shard of a request serves it without a detour. Where a thread cannot be reached, the node can, and relays.
+ * Connections to individual threads. A multi-threaded node listens on one port per thread, and the
+ * thread that owns a shard serves its requests directly. If that thread is unreachable, the node's
+ * main port relays them.
  *
  * @module
  */
@@ -11,15 +12,14 @@ import { inTime } from "../../runtime/waiting.ts";
 import type { Connection } from "./connection.ts";
 import { clientLimits } from "../common/options.ts";
 
-/** See the module comment. */
 export class ThreadConnections {
   readonly #clock: Clock;
   readonly #open: (address: Address, nodeId: number) => Promise<Connection>;
-  /** By node: the port of each thread; 0 where that is the one of the node. */
+  /** The port of each thread, by node. 0 means the node's main port. */
   readonly #ports = new Map<number, readonly number[]>();
   readonly #connections = new Map<string, Connection>();
   readonly #dials = new Map<string, Promise<void>>();
-  /** Addresses that could not be reached, and until when they are not tried again. */
+  /** Unreachable addresses, and until when to avoid them. */
   readonly #avoidedUntilMs = new Map<string, number>();
 
   /** @param open Connects to a thread of a node. */
@@ -28,17 +28,19 @@ export class ThreadConnections {
     this.#open = open;
   }
 
-  /** Learns from the map of the cluster. */
+  /** Records a node's thread ports from the cluster map. */
   learn(nodeId: number, ports: readonly number[] = []): void {
     this.#ports.set(nodeId, ports);
   }
 
-  /** The connections that there are. */
   list(): Connection[] {
     return [...this.#connections.values()];
   }
 
-  /** Finds or makes the connection to the thread with a shard; `undefined` if there is none soon. */
+  /**
+   * Returns a connection to the thread that owns a shard, or `undefined` if none can be established
+   * quickly.
+   */
   async find(
     nodeId: number,
     node: Address,
@@ -58,7 +60,7 @@ export class ThreadConnections {
       dial = this.#dial(address, nodeId, place).finally(() => this.#dials.delete(place));
       this.#dials.set(place, dial);
     }
-    // One request waits for the connection; if it does so in vain, the others do not.
+    // Only the first request waits for the dial. If it times out, later ones do not wait.
     if (avoidedUntilMs === undefined) {
       await inTime(dial, this.#clock, clientLimits.dialPatienceMs, undefined);
       const isDecided = this.#connections.has(place) || this.#avoidedUntilMs.has(place);
@@ -67,7 +69,7 @@ export class ThreadConnections {
     return this.#connections.get(place);
   }
 
-  /** A connection has ended; says whether it was one of these. */
+  /** Removes an ended connection. Returns whether it was a thread connection. */
   ended(connection: Connection): boolean {
     const place = formatAddress(connection.address);
     return this.#connections.get(place) === connection && this.#connections.delete(place);
