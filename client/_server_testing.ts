@@ -1,5 +1,5 @@
 /**
- * For tests: a fake broker that answers as a test says.
+ * A scriptable fake broker for tests.
  *
  * @module
  */
@@ -76,12 +76,12 @@ export class ServerConnection {
     void this.#run();
   }
 
-  /** Sends a frame; nothing where the connection is closed. */
+  /** Sends a frame, unless the connection is closed. */
   send(frame: Uint8Array): void {
     if (!this.isClosed) this.#toClient.write(frame);
   }
 
-  /** Breaks the connection, both ways. */
+  /** Closes both directions. */
   close(): void {
     this.isClosed = true;
     this.#toClient.close();
@@ -99,7 +99,7 @@ export class ServerConnection {
   }
 }
 
-/** A request as a fake broker got it. */
+/** A request that a fake broker received. */
 export interface ReceivedRequest {
   readonly connection: ServerConnection;
   readonly request: ClientRequest;
@@ -107,7 +107,6 @@ export interface ReceivedRequest {
   readonly correlationId: number;
 }
 
-/** A publish as a fake broker got it. */
 export interface ReceivedPublish extends ReceivedRequest {
   readonly command: PublishCommand;
   readonly messages: Message[];
@@ -115,14 +114,13 @@ export interface ReceivedPublish extends ReceivedRequest {
   readonly bytes: Uint8Array;
 }
 
-/** A settle as a fake broker got it. */
 export interface ReceivedSettle extends ReceivedRequest {
   readonly command: SettleCommand;
 }
 
 type Reply = ServerReply | "silence";
 
-/** How a fake broker answers. A test replaces the answers that it is about. */
+/** A fake broker's responses. Tests override the ones that they need. */
 export interface Behaviour {
   publish(received: ReceivedPublish): Reply;
   settle(received: ReceivedSettle): Reply;
@@ -134,7 +132,7 @@ export interface Behaviour {
   other(received: ReceivedRequest): Reply | undefined;
 }
 
-/** The requests that only a leader can answer. */
+/** The requests that only a leader can handle. */
 const needsLeader: ReadonlySet<string> = new Set([
   "openSession",
   "attachSession",
@@ -148,7 +146,7 @@ const needsLeader: ReadonlySet<string> = new Set([
 
 const done: ServerReply = { kind: "done", term: 1, index: 1 };
 
-/** A broker that stores nothing, and answers as a test says. */
+/** A broker that stores nothing, and responds as the test specifies. */
 export class FakeServer {
   readonly address: Address;
   readonly network: FakeNetwork;
@@ -158,13 +156,13 @@ export class FakeServer {
   readonly requests: ReceivedRequest[] = [];
   readonly publishes: ReceivedPublish[] = [];
   readonly settles: ReceivedSettle[] = [];
-  /** Whether it takes connections and answers. */
+  /** Whether it accepts connections and responds. */
   isUp = true;
-  /** Whether clients reach it; other nodes do in any case. */
+  /** Whether clients can reach it. Other nodes always can. */
   isReachable = true;
-  /** Whether it is cut off from the other nodes: it then looks for a leader in a higher term of its own. */
+  /** Whether it is cut off from the other nodes. It then reports no leader and a higher term. */
   isCutOff = false;
-  /** Whether it takes connections and bytes but never answers, like a paused process. */
+  /** Whether it accepts connections and bytes but never responds, like a paused process. */
   isPaused = false;
   readonly behaviour: Behaviour;
 
@@ -208,7 +206,7 @@ export class FakeServer {
     };
   }
 
-  /** The usual answer to a publish: the messages get the next offsets of the partition. */
+  /** The default response to a publish, which assigns the partition's next offsets. */
   published({ command }: ReceivedPublish, duplicate = false): ServerReply {
     const { partitionId, count } = command;
     const firstOffset = this.network.nextOffset.get(partitionId) ?? 0;
@@ -225,18 +223,18 @@ export class FakeServer {
     };
   }
 
-  /** Breaks all connections and takes none until {@linkcode start}. */
+  /** Closes all connections and refuses new ones until {@linkcode start}. */
   stop(): void {
     this.isUp = false;
     for (const connection of this.connections.splice(0)) connection.close();
   }
 
-  /** Takes connections again. */
+  /** Accepts connections again. */
   start(): void {
     this.isUp = true;
   }
 
-  /** Breaks all connections; new ones are taken. */
+  /** Closes all connections, but accepts new ones. */
   dropConnections(): void {
     for (const connection of this.connections.splice(0)) connection.close();
   }
@@ -283,14 +281,14 @@ export class FakeServer {
     this.push(builder.finish());
   }
 
-  /** Tells a consumer that there is nothing more. */
+  /** Notifies a consumer that its partition is drained. */
   drained(consumerId: number, partitionId: number): void {
     const { term } = this.network;
     const push = { kind: "drained", term, consumerId, partitionId } as const;
     this.push(encodePush(push, this.#shardOf(consumerId)));
   }
 
-  /** Tells a consumer that its partition was deleted. */
+  /** Notifies a consumer that its partition was deleted. */
   endConsumer(consumerId: number, partitionId: number): void {
     const push = {
       kind: "consumerEnded",
@@ -301,13 +299,13 @@ export class FakeServer {
     this.push(encodePush(push, this.#shardOf(consumerId)));
   }
 
-  /** Tells a consumer that its queue has more partitions. */
+  /** Notifies a consumer that its queue has more partitions. */
   queueGrown(consumerId: number, partitionId: number, partitionCount: number): void {
     const push = { kind: "queueGrown", consumerId, partitionId, partitionCount } as const;
     this.push(encodePush(push, this.#shardOf(consumerId)));
   }
 
-  /** Tells a client about its session. */
+  /** Notifies a client that its session has ended. */
   endSession(sessionId: number, reason: string, shard = 0): void {
     this.push(encodePush({ kind: "sessionEnded", sessionId, reason }, shard));
   }
@@ -319,7 +317,6 @@ export class FakeServer {
     ) as Extract<ClientRequest, { kind: K }>[];
   }
 
-  /** A frame has come. */
   received(connection: ServerConnection, frame: Frame): void {
     if (this.isPaused) return;
     const request = decodeRequest(frame.type, frame.payload);
@@ -331,15 +328,15 @@ export class FakeServer {
     this.answer(received, reply);
   }
 
-  /** Answers a request, perhaps one that was left without an answer before. */
+  /** Responds to a request, which may be one that was left pending earlier. */
   answer({ connection, request, shard, correlationId }: ReceivedRequest, reply: Reply): void {
     if (reply === "silence") return;
-    // What is asked about a partition that has moved is answered by its new shard.
+    // The new shard responds to requests for a moved partition.
     const home = this.network.homeOf(request) ?? shard;
     connection.send(encodeReply(reply, home, correlationId));
   }
 
-  /** The shard in which a consumer was attached last. */
+  /** The shard in which a consumer last attached. */
   #shardOf(consumerId: number): number {
     return this.requests.findLast(({ request }) =>
       request.kind === "attachConsumer" && request.consumerId === consumerId
@@ -401,7 +398,7 @@ export class FakeServer {
         const { after = "" } = request;
         const behind = [...this.network.queues.values()].filter(({ name }) => name > after)
           .sort((a, b) => a.name < b.name ? -1 : 1);
-        // Two a page.
+        // Two queues per page.
         const next = behind.length > 2 ? { next: behind[1]!.name } : {};
         return { kind: "queueList", queues: behind.slice(0, 2), ...next };
       }
@@ -413,7 +410,7 @@ export class FakeServer {
   }
 }
 
-/** An error reply. */
+/** An error response. */
 export function refusal(
   code: number,
   message: string,

@@ -1,5 +1,5 @@
 /**
- * For tests: a network in memory with fake brokers.
+ * An in-memory network of fake brokers, for tests.
  *
  * @module
  */
@@ -27,7 +27,7 @@ export class FakeNetwork {
   readonly queues = new Map<string, QueueInfo>();
   readonly nextOffset = new Map<number, number>();
   readonly leaders: number[];
-  /** The addresses that were dialled, in order. */
+  /** The addresses that were dialed, in order. */
   readonly dials: string[] = [];
   clusterId = "cluster-1";
   term = 1;
@@ -37,7 +37,7 @@ export class FakeNetwork {
   publishCount = 0;
   /** The log index of the next entry about a session. */
   nextIndex = 1_000;
-  /** Counts all queues that there ever were: no id is used twice. */
+  /** Counts all queues ever created, so that no id is reused. */
   #queueCount = 0;
 
   constructor(serverCount: number, shardCount = 1) {
@@ -48,13 +48,13 @@ export class FakeNetwork {
 
   get runtime(): ClientRuntime {
     let seed = 1;
-    // Not random, so that each run is the same.
+    // Seeded, so that runs are reproducible.
     const random = () => (seed = (seed * 48_271) % 0x7fff_ffff) / 0x7fff_ffff;
     const dialer: Dialer = { connect: (address, signal) => this.#dial(address, signal) };
     return { clock: this.clock, dialer, random };
   }
 
-  /** Makes a queue, its partitions spread over the shards. */
+  /** Creates a queue, with its partitions spread across the shards. */
   addQueue(name: string, partitionCount = 1): QueueInfo {
     const existing = this.queues.get(name);
     if (existing !== undefined) return existing;
@@ -78,7 +78,7 @@ export class FakeNetwork {
     return queue;
   }
 
-  /** Gives a queue more partitions. */
+  /** Adds partitions to a queue. */
   growQueue(name: string, partitionCount: number): QueueInfo {
     const { partitions: known, ...rest } = this.queues.get(name)!;
     const partitions = Array.from({ length: partitionCount }, (_, number) => ({
@@ -96,14 +96,14 @@ export class FakeNetwork {
     return queue;
   }
 
-  /** Brings all partitions of a queue to another shard. */
+  /** Moves all partitions of a queue to another shard. */
   moveQueue(name: string, shard: number): void {
     const queue = this.queues.get(name)!;
     const partitions = queue.partitions.map((one) => ({ ...one, shard }));
     this.queues.set(name, { ...queue, partitions });
   }
 
-  /** The shard of the partition that a request is about, if it is about one. */
+  /** The shard of a request's partition, if it has one. */
   homeOf(request: ClientRequest): number | undefined {
     const id = "command" in request
       ? commandPartitionId(request.command)
@@ -114,12 +114,12 @@ export class FakeNetwork {
       .find((one) => one.id === id)?.shard;
   }
 
-  /** A client of the first server. */
+  /** Connects a client to the first server. */
   connect(options: ConnectOptions = {}): Promise<Client> {
     return connect(formatAddress(this.servers[0]!.address), { runtime: this.runtime, ...options });
   }
 
-  /** Another node leads all shards from now on. */
+  /** Makes a node the leader of all shards. */
   elect(nodeId: number): void {
     this.term++;
     this.leaders.fill(nodeId);
@@ -190,7 +190,7 @@ export async function startClient(
   return { network, servers, server: servers[0]!, client, queue: client.queue("orders") };
 }
 
-/** What the client says on the console while a test does something. */
+/** Captures the console warnings that are logged during `work`. */
 export async function warningsOf(work: () => unknown): Promise<string[]> {
   const { warn } = console;
   const said: string[] = [];

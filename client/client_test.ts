@@ -12,7 +12,7 @@ import {
   RequestTimeoutError,
 } from "./common/errors.ts";
 
-Deno.test("connect() rejects when nobody answers in time, and says what was tried", async () => {
+Deno.test("connect() rejects on timeout and reports what it tried", async () => {
   const network = new FakeNetwork(2);
   for (const server of network.servers) server.stop();
   const outcome = outcomeOf(
@@ -42,7 +42,7 @@ Deno.test("connect() waits for a node that comes up", async () => {
   await outcome.value!.close();
 });
 
-Deno.test("connect() does not wait for a node that says nothing while another one comes up", async () => {
+Deno.test("connect() does not wait for an unresponsive node when another one comes up", async () => {
   const network = new FakeNetwork(2);
   const [first, second] = network.servers;
   first!.stop();
@@ -55,7 +55,7 @@ Deno.test("connect() does not wait for a node that says nothing while another on
   await outcome.value!.close();
 });
 
-Deno.test("connect() tells which nodes refused and which said nothing", async () => {
+Deno.test("connect() reports which nodes refused and which did not respond", async () => {
   const network = new FakeNetwork(2);
   const [first, second] = network.servers;
   first!.stop();
@@ -71,7 +71,7 @@ Deno.test("connect() tells which nodes refused and which said nothing", async ()
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("connect() gives up a node that takes the connection and says nothing", async () => {
+Deno.test("connect() times out on a node that accepts the connection but never responds", async () => {
   const network = new FakeNetwork(1);
   network.servers[0]!.isPaused = true;
   const outcome = outcomeOf(network.connect({ connectTimeoutMs: 5_000 }));
@@ -81,7 +81,7 @@ Deno.test("connect() gives up a node that takes the connection and says nothing"
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("connect() can be aborted, and refuses bad addresses and settings at once", async () => {
+Deno.test("connect() can be aborted, and rejects invalid addresses and options immediately", async () => {
   const network = new FakeNetwork(1);
   network.servers[0]!.stop();
   const controller = new AbortController();
@@ -108,7 +108,7 @@ Deno.test("a node of another cluster is not used", async () => {
   await client.close();
 });
 
-Deno.test("a broker that refuses the hello says why", async () => {
+Deno.test("connect() reports why a broker rejected the hello", async () => {
   const network = new FakeNetwork(1);
   network.servers[0]!.behaviour.other = ({ request }) =>
     request.kind === "hello" ? refusal(ErrorCode.unsupportedProtocol, "we speak 2") : undefined;
@@ -117,7 +117,7 @@ Deno.test("a broker that refuses the hello says why", async () => {
   assert(outcome.error!.message.includes("we speak 2"), outcome.error!.message);
 });
 
-Deno.test("connect() does not wait where that is of no use", async () => {
+Deno.test("connect() does not retry permanent errors", async () => {
   const full = new FakeNetwork(1);
   full.servers[0]!.behaviour.other = ({ request }) =>
     request.kind === "hello" ? refusal(ErrorCode.limitReached, "too many clients") : undefined;
@@ -141,7 +141,7 @@ Deno.test("connect() does not wait where that is of no use", async () => {
   await assertRejects(() => full.connect({ runtime }), ConnectionLostError, "--allow-net");
 });
 
-Deno.test("ensureQueue() makes a queue, or gives the one that is there its settings", async () => {
+Deno.test("ensureQueue() creates a queue or updates its settings", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers;
   const client = await network.connect();
@@ -158,7 +158,7 @@ Deno.test("ensureQueue() makes a queue, or gives the one that is there its setti
   await client.close();
 });
 
-Deno.test("a silent connection is asked for a sign of life, then given up", async () => {
+Deno.test("a silent connection is pinged, then closed", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers;
   const client = await network.connect({ pingIntervalMs: 1_000, pingTimeoutMs: 2_000 });
@@ -172,7 +172,7 @@ Deno.test("a silent connection is asked for a sign of life, then given up", asyn
   await client.close();
 });
 
-Deno.test("close() leaves no connection behind, at whichever moment a dial ends", async () => {
+Deno.test("close() leaks no connection, whenever a dial completes", async () => {
   for (let turns = 0; turns < 20; turns++) {
     const network = new FakeNetwork(2);
     const client = await network.connect();
@@ -187,7 +187,7 @@ Deno.test("close() leaves no connection behind, at whichever moment a dial ends"
   }
 });
 
-Deno.test("metadata() that is given up goes on dialling no longer", async () => {
+Deno.test("an abandoned metadata() stops dialing", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect();
   network.servers[0]!.stop();
@@ -201,7 +201,7 @@ Deno.test("metadata() that is given up goes on dialling no longer", async () => 
   await client.close();
 });
 
-Deno.test("createQueue() is retried while nobody leads, and is not asked twice for one answer", async () => {
+Deno.test("createQueue() is retried while there is no leader, and is not sent twice for one response", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers;
   const client = await network.connect();
@@ -221,7 +221,7 @@ Deno.test("createQueue() is retried while nobody leads, and is not asked twice f
   await client.close();
 });
 
-Deno.test("a request that gets no answer fails in time and says whether it may have been done", async () => {
+Deno.test("a request without a response times out and reports maybeApplied", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers;
   const client = await network.connect();
@@ -236,7 +236,7 @@ Deno.test("a request that gets no answer fails in time and says whether it may h
   await client.close();
 });
 
-Deno.test("a request that is under way when the client is closed may have been done", async () => {
+Deno.test("a request in flight when the client closes reports maybeApplied", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers;
   const client = await network.connect();
@@ -252,7 +252,7 @@ Deno.test("a request that is under way when the client is closed may have been d
   ]);
 });
 
-Deno.test("errors of the catalog come as what they are", async () => {
+Deno.test("catalog errors keep their classes and codes", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers;
   const client = await network.connect();
@@ -270,7 +270,7 @@ Deno.test("errors of the catalog come as what they are", async () => {
   await client.close();
 });
 
-Deno.test("purge() says how many partitions have answered when a shard does not", async () => {
+Deno.test("purge() reports how many partitions responded when a shard does not", async () => {
   const { network, server, client, queue } = await startClient({ shards: 2, partitions: 3 });
   server.behaviour.other = ({ request }) => {
     if (request.kind !== "purgePartition") return undefined;
@@ -288,7 +288,7 @@ Deno.test("purge() says how many partitions have answered when a shard does not"
   await client.close();
 });
 
-Deno.test("deleteQueue() takes a queue for removed that is gone after an answer was lost", async () => {
+Deno.test("deleteQueue() succeeds if the queue is gone after a lost response", async () => {
   const network = new FakeNetwork(1);
   const server = network.servers[0]!;
   const client = await network.connect();
@@ -307,7 +307,7 @@ Deno.test("deleteQueue() takes a queue for removed that is gone after an answer 
   await client.close();
 });
 
-Deno.test("editQueue(), pause() and resume() say what is to change, and nothing else", async () => {
+Deno.test("editQueue(), pause() and resume() send only the changed fields", async () => {
   const network = new FakeNetwork(1);
   const queue = network.addQueue("orders");
   const [server] = network.servers;
@@ -324,7 +324,7 @@ Deno.test("editQueue(), pause() and resume() say what is to change, and nothing 
   await client.close();
 });
 
-Deno.test("purge() asks every partition in its shard and adds up", async () => {
+Deno.test("purge() sends a request to each partition's shard and sums the counts", async () => {
   const network = new FakeNetwork(1, 2);
   network.addQueue("orders", 3);
   const [server] = network.servers;
@@ -382,7 +382,7 @@ Deno.test("info() adds up the partitions of all shards", async () => {
   await client.close();
 });
 
-Deno.test("info() waits for a partition on its way to another shard, and gives no report without it", async () => {
+Deno.test("info() waits for a moving partition, and never reports without it", async () => {
   const network = new FakeNetwork(1);
   network.addQueue("orders", 2);
   const there = [100];
@@ -404,7 +404,7 @@ Deno.test("info() waits for a partition on its way to another shard, and gives n
   await client.close();
 });
 
-Deno.test("queueReports() counts what is in all queues, with a question for each page", async () => {
+Deno.test("queueReports() counts all queues, with one request per page", async () => {
   const network = new FakeNetwork(1);
   for (const name of ["b", "a", "c"]) network.addQueue(name, 2);
   const [server] = network.servers;
@@ -422,7 +422,7 @@ Deno.test("queueReports() counts what is in all queues, with a question for each
   await client.close();
 });
 
-Deno.test("queues() are sorted by name; metadata() and nodeStatus() answer", async () => {
+Deno.test("queues() is sorted by name, and metadata() and nodeStatus() respond", async () => {
   const network = new FakeNetwork(1);
   for (const name of ["b", "a", "c"]) network.addQueue(name);
   const client = await network.connect();
@@ -451,7 +451,7 @@ Deno.test("a malformed reply ends the connection and fails the request, and noth
   await client.close();
 });
 
-Deno.test("a client of a node that is cut off from the cluster asks the others", async () => {
+Deno.test("a client whose node is cut off from the cluster uses the other nodes", async () => {
   const network = new FakeNetwork(2);
   network.addQueue("orders");
   network.elect(2);
@@ -463,7 +463,7 @@ Deno.test("a client of a node that is cut off from the cluster asks the others",
   await client.close();
 });
 
-Deno.test("a client whose only node knew no leader, and then restarted, finds it again", async () => {
+Deno.test("a client reconnects to its only node after it had no leader and restarted", async () => {
   const network = new FakeNetwork(1);
   network.addQueue("orders");
   const [server] = network.servers;
@@ -481,7 +481,7 @@ Deno.test("a client whose only node knew no leader, and then restarted, finds it
   await client.close();
 });
 
-Deno.test("what is not of its type is refused at once, and nothing else suffers", async () => {
+Deno.test("a value of the wrong type is rejected immediately, without affecting other requests", async () => {
   // JavaScript does not check types.
   const wrong = <T>(value: unknown) => value as T;
   const { network, client } = await startClient();
@@ -510,7 +510,7 @@ Deno.test("what is not of its type is refused at once, and nothing else suffers"
   await client.close();
 });
 
-Deno.test("a client asks for the process to live while something is under way, and not when it is closed", async () => {
+Deno.test("a client keeps the process alive while work is pending, and not after it is closed", async () => {
   const network = new FakeNetwork(1);
   const needs: boolean[] = [];
   const runtime = { ...network.runtime, keepAlive: (isNeeded: boolean) => needs.push(isNeeded) };

@@ -9,7 +9,7 @@ import { fnv1a, partitionOfKey } from "../wire/mod.ts";
 import { parseServer, parseServers } from "./cluster/servers.ts";
 import { atEndOfTurn } from "./common/turn.ts";
 
-Deno.test("parseServer() reads names, IPv4 and IPv6, and refuses the rest", () => {
+Deno.test("parseServer() parses hostnames, IPv4 and IPv6, and rejects anything else", () => {
   assertEquals(parseServer("broker"), { hostname: "broker", port: 7400 });
   assertEquals(parseServer(" 10.1.2.3:80 "), { hostname: "10.1.2.3", port: 80 });
   assertEquals(parseServer("[fe80::1]:7410"), { hostname: "fe80::1", port: 7410 });
@@ -61,7 +61,7 @@ Deno.test("partitionOfKey() spreads keys over all partitions", () => {
   }));
 });
 
-Deno.test("partitionOfKey() is what docs/PROTOCOL.md says", () => {
+Deno.test("partitionOfKey() matches docs/PROTOCOL.md", () => {
   const plainly = (key: string, count: number) => {
     const u32 = (value: bigint) => value & 0xffff_ffffn;
     let hash = BigInt(fnv1a(key));
@@ -92,7 +92,7 @@ Deno.test("partitionOfKey() moves a key to a new partition or not at all", () =>
   }));
 });
 
-Deno.test("Backoff grows to its longest pause, with jitter, and starts over", () => {
+Deno.test("Backoff grows to its maximum delay, with jitter, and resets", () => {
   const backoff = new Backoff({ msMin: 10, msMax: 50, factor: 2 }, () => 0.999_999);
   const rounded = () => Math.round(backoff.next());
   assertEquals([rounded(), rounded(), rounded(), rounded(), rounded()], [10, 20, 40, 50, 50]);
@@ -101,7 +101,7 @@ Deno.test("Backoff grows to its longest pause, with jitter, and starts over", ()
   assertEquals(new Backoff({ msMin: 10, msMax: 50, factor: 2 }, () => 0).next(), 5);
 });
 
-Deno.test("sleep() ends in time, or with the signal's reason and without its timer", async () => {
+Deno.test("sleep() resolves on time, or rejects with the signal's reason and clears its timer", async () => {
   const clock = new ManualClock();
   const slept = sleep(clock, 100);
   await clock.advance(100);
@@ -114,7 +114,7 @@ Deno.test("sleep() ends in time, or with the signal's reason and without its tim
   await assertRejects(() => sleep(clock, 100, controller.signal), Error, "stop");
 });
 
-Deno.test("a timer that is set for longer than a system can count does not fire at once", async () => {
+Deno.test("a timer beyond the system's maximum delay does not fire immediately", async () => {
   let isOver = false;
   const timer = denoClock.setTimeout(() => isOver = true, Number.MAX_SAFE_INTEGER);
   await new Promise<void>((resolve) => denoClock.setTimeout(resolve, 20));
@@ -122,7 +122,7 @@ Deno.test("a timer that is set for longer than a system can count does not fire 
   assertEquals(isOver, false);
 });
 
-Deno.test("untilAborted() follows its promise until the signal", async () => {
+Deno.test("untilAborted() follows its promise until the signal aborts", async () => {
   const controller = new AbortController();
   assertEquals(await untilAborted(Promise.resolve(5), controller.signal), 5);
   await assertRejects(
@@ -135,7 +135,7 @@ Deno.test("untilAborted() follows its promise until the signal", async () => {
   await assertRejects(() => never, Error, "stop");
 });
 
-Deno.test("inTime() follows its promise for a while, and leaves no timer", async () => {
+Deno.test("inTime() follows its promise until the timeout, and leaks no timer", async () => {
   const clock = new ManualClock();
   assertEquals(await inTime(Promise.resolve(5), clock, 100, "late"), 5);
   await assertRejects(
@@ -151,7 +151,7 @@ Deno.test("inTime() follows its promise for a while, and leaves no timer", async
   assertEquals([slow.value, clock.timerCount], ["late", 0]);
 });
 
-Deno.test("firstOf() waits as long as none has failed, and not much longer", async () => {
+Deno.test("firstOf() waits until one promise fails, and only briefly after that", async () => {
   const clock = new ManualClock();
   const slow = sleep(clock, 1_000).then(() => "slow");
   const first = outcomeOf(firstOf([slow, new Promise<string>(() => {})], clock, 100));
@@ -169,7 +169,7 @@ Deno.test("firstOf() waits as long as none has failed, and not much longer", asy
   assertEquals(clock.timerCount, 0);
 });
 
-Deno.test("atEndOfTurn() runs once, after all that a turn brings", async () => {
+Deno.test("atEndOfTurn() runs once, after all the work of a turn", async () => {
   let count = 0;
   const flushed: number[] = [];
   const add = async (hops: number) => {
@@ -181,7 +181,7 @@ Deno.test("atEndOfTurn() runs once, after all that a turn brings", async () => {
   assertEquals(flushed, [4]);
 });
 
-Deno.test("atEndOfTurn() ends each turn by itself, also one that begins where another ends", async () => {
+Deno.test("atEndOfTurn() flushes each batch separately, even one that starts as another ends", async () => {
   const ended: string[] = [];
   let long = 1;
   atEndOfTurn(() => long, () => ended.push("long"));
@@ -195,7 +195,7 @@ Deno.test("atEndOfTurn() ends each turn by itself, also one that begins where an
   assertEquals(ended, ["short", "next", "long"]);
 });
 
-Deno.test("resolveOptions() fills in defaults and refuses what is out of range", () => {
+Deno.test("resolveOptions() fills in defaults and rejects out-of-range values", () => {
   const settings = resolveOptions({});
   assertEquals([settings.requestTimeoutMs, settings.windowBytes], [30_000, 8_388_608]);
   assertThrows(() => resolveOptions({ sessionTimeoutMs: 99 }), RangeError, "from 100");

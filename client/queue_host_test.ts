@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { startClient } from "./_testing.ts";
 
-Deno.test("messages of one turn travel together, in order, whichever object of their queue publishes them", async () => {
+Deno.test("messages from one turn are batched in order, whichever queue handle publishes them", async () => {
   const { server, client, queue } = await startClient();
   await queue.publish("first");
   const bodies = ["a", "b", "c", "d"];

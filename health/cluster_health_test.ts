@@ -4,11 +4,11 @@ import { type ClusterHealth, healthOf, type NodeView } from "./cluster_health.ts
 import { findingsOf, findingsOfMap } from "./findings.ts";
 import { localFaultTolerance } from "./quorum.ts";
 
-/** What one of three nodes says. */
+/** The status that one node reports. */
 interface Word {
-  /** By shard: which node it takes for the leader. */
+  /** The leader that it knows for each shard. */
   readonly leaders?: readonly number[];
-  /** What it says of the others where it leads; versions 0.1.0 and 0.2.0 say nothing. */
+  /** Its followers' states in the shards that it leads. Versions 0.1.0 and 0.2.0 report none. */
   readonly followers?: Readonly<Record<number, string>>;
   /** Nodes that it is not connected with. */
   readonly apart?: readonly number[];
@@ -16,7 +16,7 @@ interface Word {
   readonly lag?: number;
   readonly role?: string;
   readonly isOld?: boolean;
-  /** A node that has no vote, as this one says where it leads. */
+  /** A non-voter, as reported in the shards that this node leads. */
   readonly voteless?: number;
   readonly voterSets?: readonly (readonly number[])[];
   readonly status?: Partial<NodeStatus>;
@@ -97,7 +97,7 @@ function judge(...words: (Word | undefined)[]) {
 
 const troubled = { isHealthy: false, faultTolerance: 0, leaderless: 0 };
 
-Deno.test("healthOf() goes by what the leader says, and not by who answers", () => {
+Deno.test("healthOf() uses the leader's report, not which nodes respond", () => {
   assertEquals(judge({}, {}, {}), ["up, up, up", {
     isHealthy: true,
     faultTolerance: 1,
@@ -119,29 +119,29 @@ Deno.test("healthOf() counts a node that is missing in one shard only", () => {
   assertEquals(judge({ leaders }, third, { leaders }), ["catching up, up, up", troubled]);
 });
 
-Deno.test("healthOf() counts votes, and not nodes", () => {
+Deno.test("healthOf() counts voters, not nodes", () => {
   const says = { voteless: 3 };
   const none = { isHealthy: true, faultTolerance: 0, leaderless: 0 };
   assertEquals(judge(says, {}, {}), ["up, up, up", none]);
 });
 
-Deno.test("healthOf() does not count on a node that has much to apply before it can lead", () => {
+Deno.test("healthOf() excludes a node with a large apply backlog", () => {
   assertEquals(judge({}, { lag: 5_000 }, {}), ["up, catching up, up", troubled]);
   assertEquals(judge({}, { lag: 50 }, {})[0], "up, up, up");
 });
 
-Deno.test("healthOf() sees that two followers could not go on without the leader", () => {
+Deno.test("healthOf() detects two followers that could not elect a new leader", () => {
   assertEquals(judge({}, { apart: [3] }, {}), ["up, up, up", troubled]);
 });
 
-Deno.test("healthOf() says that nobody leads, and not who is to blame", () => {
+Deno.test("healthOf() reports a missing leader without blaming a node", () => {
   const alone = { leaders: [0], apart: [1, 2, 3] };
   const nobody = { isHealthy: false, faultTolerance: 0, leaderless: 1 };
   assertEquals(judge(undefined, undefined, alone), ["no answer, no answer, no leader", nobody]);
   assertEquals(judge(alone, alone, alone), ["no leader, no leader, no leader", nobody]);
 });
 
-Deno.test("healthOf() takes a node's own word where the leader is of an older version", () => {
+Deno.test("healthOf() uses a node's own report if the leader is an older version", () => {
   const old = { isOld: true };
   assertEquals(judge(old, old, old), ["up, up, up", {
     isHealthy: true,

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { parseFeeds, writeFeeds } from "./feeds.ts";
 
-Deno.test("feeds are read as they are written, whatever the queues are called", () => {
+Deno.test("fan-out targets round-trip, whatever the queue names", () => {
   const feeds = [
     { queue: "100%, or more?", key: "a&b=*" },
     { queue: "mails", headers: { "x-type": "paid?" } },
@@ -10,7 +10,7 @@ Deno.test("feeds are read as they are written, whatever the queues are called", 
   assertEquals(parseFeeds(""), []);
 });
 
-Deno.test("feeds that cannot be read are refused with what to write", () => {
+Deno.test("invalid fan-out targets are rejected with the correct syntax", () => {
   assertThrows(() => parseFeeds("100%"), SyntaxError, 'in "100%", write %25 for a percent sign');
   assertThrows(() => parseFeeds("mails?colour=red"), SyntaxError, "not colour");
 });

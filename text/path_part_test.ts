@@ -1,12 +1,12 @@
 import { assertEquals } from "@std/assert";
 import { nameOfPathPart, pathPartOf } from "./path_part.ts";
 
-Deno.test("every name comes through an address as it is", () => {
+Deno.test("every name round-trips through a URL", () => {
   const names = ["orders", "a/b c%", "é", ".", "..", "...", ".a", "%2E", "%2e.", "%252E%2e", "%25"];
   for (const name of names) {
     const { pathname } = new URL(`/v1/queues/${pathPartOf(name)}/messages`, "http://127.0.0.1");
     assertEquals(nameOfPathPart(pathname.split("/")[3]!), name);
   }
-  // Programs that leave paths alone may send dots.
+  // Clients that do not normalize paths may send plain dots.
   assertEquals(["..", "%2e%2E"].map(nameOfPathPart), ["..", ".."]);
 });

@@ -1,18 +1,18 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { parseTag, parseTags, writeTags } from "./tags.ts";
 
-Deno.test("tags are read as they are written, whatever they say", () => {
+Deno.test("tags round-trip, whatever their content", () => {
   const tags = { team: "mail, sms", "a=b": "100% = all", empty: "", " wide ": " x\n" };
   assertEquals(parseTags(writeTags(tags)), tags);
   assertEquals(parseTags(" team=mail , cost=12 "), { team: "mail", cost: "12" });
   assertEquals(parseTags(""), {});
 });
 
-Deno.test("one tag is read letter by letter", () => {
+Deno.test("a single tag is parsed literally", () => {
   assertEquals(parseTag("sum=1+1=2, 100%"), ["sum", "1+1=2, 100%"]);
 });
 
-Deno.test("tags that cannot be read are refused with what to write", () => {
+Deno.test("invalid tags are rejected with the correct syntax", () => {
   assertThrows(() => parseTag("team"), SyntaxError, "it takes NAME=VALUE");
   assertThrows(() => parseTags("=mail"), SyntaxError, "it takes NAME=VALUE");
   assertThrows(() => parseTags("a=100%"), SyntaxError, 'in "100%", write %25 for a percent sign');

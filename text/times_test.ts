@@ -12,7 +12,7 @@ const minute = 60_000;
 const hour = 60 * minute;
 const day = 24 * hour;
 
-Deno.test("parseDuration() takes the units that people write", () => {
+Deno.test("parseDuration() accepts common units", () => {
   const cases: [ms: number, texts: string[]][] = [
     [0, ["0", "0s", "0.0", "00"]],
     [250, ["250ms", "250 ms", "0.25s", ".25s", "250 milliseconds"]],
@@ -27,7 +27,7 @@ Deno.test("parseDuration() takes the units that people write", () => {
   }
 });
 
-Deno.test("parseDuration() says what to write instead", () => {
+Deno.test("parseDuration() errors suggest the correct format", () => {
   const cases = [
     ["10", "it needs a unit, such as 10s or 10m"],
     ["5M", "write 5m for minutes"],
@@ -43,19 +43,19 @@ Deno.test("parseDuration() says what to write instead", () => {
   }
 });
 
-Deno.test("writeDuration() writes what parseDuration() reads", () => {
+Deno.test("writeDuration() round-trips through parseDuration()", () => {
   const written = ["0ms", "250ms", "1500ms", "30s", "90s", "2m", "24m", "3h", "7d"];
   assertEquals(written.map((text) => writeDuration(parseDuration(text))), written);
 });
 
-Deno.test("writeDuration() takes the unit that was typed, if it can", () => {
+Deno.test("writeDuration() prefers the unit that was typed", () => {
   assertEquals(writeDuration(day, "48h"), "24h");
   assertEquals(writeDuration(day, "3000 minutes"), "1440m");
   assertEquals(writeDuration(day, "2w"), "1d");
   assertEquals(writeDuration(1, "0"), "1ms");
 });
 
-Deno.test("parseTime() takes ISO 8601, in the zone of this machine where none is given", () => {
+Deno.test("parseTime() accepts ISO 8601, and defaults to the local time zone", () => {
   const now = new Date(2027, 0, 31, 12, 30).getTime();
   const cases: [text: string, time: Date][] = [
     ["2027-01-31T18:00Z", new Date(Date.UTC(2027, 0, 31, 18))],
@@ -83,7 +83,7 @@ Deno.test("parseTime() takes ISO 8601, in the zone of this machine where none is
   }
 });
 
-Deno.test("a day that does not exist is refused by every reader of times", () => {
+Deno.test("every time parser rejects a day that does not exist", () => {
   for (const read of [parseTime, parsePastTime]) {
     assertThrows(() => read("2027-02-31", 0), SyntaxError, "no such day: 2027-02 has 28 days");
     assertThrows(() => read("2027-04-31T10:00Z", 0), SyntaxError, "2027-04 has 30 days");
@@ -92,7 +92,7 @@ Deno.test("a day that does not exist is refused by every reader of times", () =>
   }
 });
 
-Deno.test("dates as other programs write them are refused with what to write", () => {
+Deno.test("other date formats are rejected with the correct format", () => {
   for (const read of [parseTime, parsePastTime]) {
     assertThrows(() => read("1893456000", 0), SyntaxError, "write 2030-01-01T00:00:00.000Z for");
     assertThrows(() => read("1893456000000", 0), SyntaxError, "write 2030-01-01T00:00:00.000Z for");
@@ -102,7 +102,7 @@ Deno.test("dates as other programs write them are refused with what to write", (
   }
 });
 
-Deno.test("parsePastTime() reads times, and how long ago one was", () => {
+Deno.test("parsePastTime() parses absolute and relative times", () => {
   const nowMs = Date.UTC(2026, 0, 31, 12);
   const times = ["2026-01-31T11:59Z", "2026-01-31T12:59:00+01:00", "1m", "60s", "1 minute ago"];
   assertEquals(times.map((text) => parsePastTime(text, nowMs)), times.map(() => nowMs - minute));
@@ -117,14 +117,14 @@ Deno.test("parsePastTime() reads times, and how long ago one was", () => {
   }
 });
 
-Deno.test("isLocalTime() tells whether a time depends on the zone of this machine", () => {
+Deno.test("isLocalTime() reports whether a time depends on the local time zone", () => {
   const local = ["2027-01-31", "2027-01-31T18:00", "9:00"];
   const other = ["2027-01-31T18:00Z", "9:00 +0100", "10m", "soon", ""];
   assertEquals(local.map(isLocalTime), local.map(() => true));
   assertEquals(other.map(isLocalTime), other.map(() => false));
 });
 
-Deno.test("oddTime() has a word for what has passed, and for seconds", () => {
+Deno.test("oddTime() warns about past times and about seconds", () => {
   const nowMs = Date.UTC(2027, 0, 31);
   assertEquals(
     oddTime(nowMs - day, nowMs),

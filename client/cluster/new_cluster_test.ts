@@ -13,12 +13,12 @@ function beginAnew(network: FakeNetwork): void {
   network.clusterId = "cluster-2";
   network.queues.clear();
   network.nextOffset.clear();
-  // The new cluster uses the same numbers for sessions and terms.
+  // The new cluster reuses session ids and terms.
   network.nextSessionId = 1_001;
   network.term = 1;
 }
 
-Deno.test("a client goes on with the cluster that came after its own, and asks it nothing about the old one", async () => {
+Deno.test("a client continues with a replacement cluster, and sends it no ids from the old one", async () => {
   const network = new FakeNetwork(3);
   network.term = 7;
   network.addQueue("orders");
@@ -61,13 +61,13 @@ Deno.test("a client goes on with the cluster that came after its own, and asks i
   holder.deliver(request.consumerId, id, [{ offset: 0, body: "waits" }]);
   await runMicrotasks();
   assertEquals(next.value?.value?.text(), "waits");
-  // The numbers of messages begin at 0 again, so the program has to open the producer again.
+  // Sequence numbers restart at 0, so the program must reopen the producer.
   await assertRejects(() => producer.publish("x"), FlowMQError, "was removed: open the producer");
   assertEquals((await queue.producer("importer")).nextSequence, 0);
   await client.close();
 });
 
-Deno.test("a client stays with its own cluster where only some addresses belong to another one", async () => {
+Deno.test("a client stays with its cluster when only some addresses belong to another one", async () => {
   const network = new FakeNetwork(2);
   network.addQueue("orders");
   const [own, other] = network.servers.map(({ address }) => formatAddress(address));
@@ -100,7 +100,7 @@ Deno.test("a client stays with its own cluster where only some addresses belong 
   await client.close();
 });
 
-Deno.test("a cluster that the caller did not name is never taken for the next one", async () => {
+Deno.test("a cluster at an address that was not configured is never accepted as the replacement", async () => {
   const { network, client } = await startClient({ servers: 2, requestTimeoutMs: 5_000 });
   await client.queue("orders").publish("one");
   beginAnew(network);
@@ -112,7 +112,7 @@ Deno.test("a cluster that the caller did not name is never taken for the next on
   await client.close();
 });
 
-Deno.test("a cluster with the same members and no data is known by its log, and gets nothing of the old one", async () => {
+Deno.test("a replacement cluster with the same members is detected by its log index, and gets no old state", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers as [typeof network.servers[0]];
   network.addQueue("orders");
@@ -126,7 +126,7 @@ Deno.test("a cluster with the same members and no data is known by its log, and 
   beginAnew(network);
   network.clusterId = clusterId;
   network.nextIndex = 3;
-  // Another client's session has our number: requests in it get that client's answers.
+  // Another client's session has our id, so requests would get that client's responses.
   server.behaviour.publish = (received) =>
     received.command.sessionId === 1_001
       ? server.published(received, true)
@@ -140,7 +140,7 @@ Deno.test("a cluster with the same members and no data is known by its log, and 
   await client.close();
 });
 
-Deno.test("a cluster that has forgotten a session is asked for the queue before anything is sent or taken", async () => {
+Deno.test("after a lost session, the queue is looked up again before publishing or consuming", async () => {
   const network = new FakeNetwork(1);
   const [server] = network.servers as [typeof network.servers[0]];
   network.addQueue("orders");
@@ -158,7 +158,7 @@ Deno.test("a cluster that has forgotten a session is asked for the queue before 
     stored.push(received.command.partitionId);
     return server.published(received);
   };
-  // The number of our partition now belongs to another queue.
+  // Our partition id now belongs to another queue.
   network.queues.set("jobs", { ...network.queues.get("orders")!, name: "jobs" });
   network.queues.delete("orders");
   const { partitions: [partition] } = network.addQueue("orders");

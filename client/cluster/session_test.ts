@@ -5,7 +5,7 @@ import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
 import { refusal } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 
-Deno.test("a dial without an answer does not keep the client from the leader that is elected meanwhile", async () => {
+Deno.test("a hanging dial does not keep the client from a newly elected leader", async () => {
   const { network, servers: [first, second, third], client, queue } = await startClient({
     servers: 3,
     shards: 2,
@@ -13,7 +13,7 @@ Deno.test("a dial without an answer does not keep the client from the leader tha
   });
   await queue.publish("a");
   await queue.publish("b");
-  // Node 1 leads both shards and falls silent; its kernel still takes connections.
+  // Node 1 leads both shards and stops responding, but its kernel still accepts connections.
   first!.isPaused = true;
   const outcomes = [outcomeOf(queue.publish("c"))];
   await runMicrotasks();
@@ -23,7 +23,7 @@ Deno.test("a dial without an answer does not keep the client from the leader tha
   network.leaders[0] = 2;
   await network.clock.advance(700);
   assertEquals(second!.publishes.length, 1);
-  // The other shard still names node 1, and a dial of node 1 is under way for seconds.
+  // The other shard still names node 1, and the dial to node 1 hangs for seconds.
   assert(network.dials.filter((address) => address === "10.0.0.1:7400").length > 1);
   network.leaders[1] = 3;
   await network.clock.advance(500);
@@ -32,7 +32,7 @@ Deno.test("a dial without an answer does not keep the client from the leader tha
   await client.close();
 });
 
-Deno.test("a session that was served by a relay goes to the new leader as soon as one is known", async () => {
+Deno.test("a relayed session moves to the new leader as soon as it is known", async () => {
   const network = new FakeNetwork(3);
   network.addQueue("orders");
   const [first, second, third] = network.servers;
@@ -55,10 +55,10 @@ Deno.test("a session that was served by a relay goes to the new leader as soon a
   await client.close();
 });
 
-Deno.test("a request that hangs on a connection that lives makes the client ask who leads", async () => {
+Deno.test("a request that hangs on a live connection triggers a leader lookup", async () => {
   const { network, servers: [first, second], client, queue } = await startClient({ servers: 2 });
   await queue.publish("zero");
-  // The node answers pings, but has relayed the request to a leader that is gone.
+  // The node responds to pings, but has relayed the request to a dead leader.
   first!.behaviour.publish = () => "silence";
   const outcome = outcomeOf(queue.publish("one"));
   await network.clock.advance(500);
@@ -70,7 +70,7 @@ Deno.test("a request that hangs on a connection that lives makes the client ask 
   await client.close();
 });
 
-Deno.test("an attach that hangs is tried again", async () => {
+Deno.test("a hanging attach is retried", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   let attempts = 0;
@@ -85,7 +85,7 @@ Deno.test("an attach that hangs is tried again", async () => {
 });
 
 for (const kind of ["openSession", "attachSession"] as const) {
-  Deno.test(`a session that ends in the same breath as ${kind} is answered is attached again`, async () => {
+  Deno.test(`a session that ends right after the ${kind} response is reattached`, async () => {
     const network = new FakeNetwork(1);
     network.addQueue("orders");
     const server = network.servers[0]!;
@@ -107,7 +107,7 @@ for (const kind of ["openSession", "attachSession"] as const) {
     const outcome = outcomeOf(client.queue("orders").publish("zero"));
     await network.clock.advance(1_000);
     assertEquals(outcome.value?.offset, 0);
-    // The client sends nothing that could be refused.
+    // The client sends nothing that could be rejected.
     if (kind === "attachSession") server.dropConnections();
     await network.clock.advance(1_000);
     assertEquals(server.requestsOf("openSession").length, 1);
@@ -117,7 +117,7 @@ for (const kind of ["openSession", "attachSession"] as const) {
   });
 }
 
-Deno.test("sessions of producers and consumers are apart, one of each in a shard", async () => {
+Deno.test("producers and consumers have separate sessions, one each per shard", async () => {
   const network = new FakeNetwork(1);
   for (const name of ["a", "b"]) network.addQueue(name);
   const [server] = network.servers;
@@ -135,7 +135,7 @@ Deno.test("sessions of producers and consumers are apart, one of each in a shard
   assertEquals(server!.requestsOf("closeSession").length, 2);
 });
 
-Deno.test("a time-out says what kept the session from being attached", async () => {
+Deno.test("a timeout reports why the session could not attach", async () => {
   const network = new FakeNetwork(1);
   network.addQueue("orders");
   network.servers[0]!.behaviour.openSession = () => refusal(ErrorCode.overloaded, "too much to do");
@@ -147,7 +147,7 @@ Deno.test("a time-out says what kept the session from being attached", async () 
   await client.close();
 });
 
-Deno.test("whoever gets no session is told so at once, and goes on when there is room again", async () => {
+Deno.test("a denied session fails calls immediately, and recovers when there is capacity", async () => {
   const network = new FakeNetwork(1);
   network.addQueue("orders");
   const { behaviour } = network.servers[0]!;
@@ -169,7 +169,7 @@ Deno.test("whoever gets no session is told so at once, and goes on when there is
   await client.close();
 });
 
-Deno.test("a connection that was quiet for long is pinged, and nobody is asked who leads", async () => {
+Deno.test("an idle connection is pinged without a leader lookup", async () => {
   const { network, servers: [first, second], client, queue } = await startClient({ servers: 2 });
   await client.nodeStatus("10.0.0.2:7400").catch(() => {});
   await queue.publish("zero");
@@ -182,7 +182,7 @@ Deno.test("a connection that was quiet for long is pinged, and nobody is asked w
 });
 
 for (const [silent, leader] of [[2, 3], [3, 2]] as const) {
-  Deno.test(`a node that is silent as well (${silent}) does not keep the client from the new leader (${leader})`, async () => {
+  Deno.test(`a second unresponsive node (${silent}) does not keep the client from the new leader (${leader})`, async () => {
     const network = new FakeNetwork(5);
     network.addQueue("orders");
     const client = await network.connect();
@@ -201,12 +201,12 @@ for (const [silent, leader] of [[2, 3], [3, 2]] as const) {
   });
 }
 
-Deno.test("a client that cannot reach the leader goes on when the node that relays has restarted", async () => {
+Deno.test("a client that cannot reach the leader recovers after the relaying node restarts", async () => {
   const network = new FakeNetwork(3);
   network.addQueue("orders");
   network.elect(2);
   const [first, second] = network.servers;
-  // Node 2 gets nothing that the client sends.
+  // Node 2 receives nothing from the client.
   second!.isPaused = true;
   const client = await network.connect();
   const queue = client.queue("orders");
@@ -222,7 +222,7 @@ Deno.test("a client that cannot reach the leader goes on when the node that rela
   await client.close();
 });
 
-Deno.test("a leader that was out of reach is tried again without making anybody wait for long", async () => {
+Deno.test("an unreachable leader is redialed without delaying requests for long", async () => {
   const network = new FakeNetwork(2);
   network.addQueue("orders");
   network.elect(2);
@@ -246,7 +246,7 @@ Deno.test("a leader that was out of reach is tried again without making anybody 
   await client.close();
 });
 
-Deno.test("nodes that say nothing do not keep the client from asking again who knew no leader", async () => {
+Deno.test("unresponsive nodes do not keep the client from asking a leaderless node again", async () => {
   const { network, servers: [first, second, third], client, queue } = await startClient({
     servers: 3,
   });
@@ -263,7 +263,7 @@ Deno.test("nodes that say nothing do not keep the client from asking again who k
   await client.close();
 });
 
-Deno.test("a silent leader does not keep the client from nodes that were down when it asked", async () => {
+Deno.test("an unresponsive leader does not keep the client from nodes that were down earlier", async () => {
   const { network, servers: [first, second, third], client, queue } = await startClient({
     servers: 3,
   });

@@ -38,7 +38,7 @@ Deno.test("a client connects once to the thread of each shard, and to the node f
   assertEquals(dialled, [41, 42, 41]);
 });
 
-Deno.test("a thread behind a firewall keeps a client waiting once, and is tried again later", async () => {
+Deno.test("a firewalled thread delays the client once, and is retried later", async () => {
   const dial = Promise.withResolvers<Connection>();
   const { clock, dialled, threads } = connections(() => dial.promise);
   const first = threads.find(2, NODE, 1);

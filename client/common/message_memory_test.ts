@@ -1,14 +1,14 @@
 import { assertEquals } from "@std/assert";
 import { startConsumer } from "../consume/_consumer_testing.ts";
 
-/** Hands a body to another thread, as `postMessage(body, [body.buffer])` does. */
+/** Transfers a body to another thread, as `postMessage(body, [body.buffer])` does. */
 function transfer(body: Uint8Array): Uint8Array {
   return structuredClone(body, { transfer: [body.buffer as ArrayBuffer] });
 }
 
 const textOf = (body: Uint8Array) => new TextDecoder().decode(body);
 
-Deno.test("each body can be handed to another thread, and takes no other message along", async () => {
+Deno.test("transferring one body to another thread does not affect other messages", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   const bodies = ["one", "", "three", "four"];
   server.deliver(
@@ -29,7 +29,7 @@ Deno.test("each body can be handed to another thread, and takes no other message
   await client.close();
 });
 
-Deno.test("a body that is changed stays changed, and changes no other", async () => {
+Deno.test("modifying a body persists, and does not affect other bodies", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 0, body: "aaa" }, { offset: 1, body: "bbb" }]);
   const { value: first } = await consumer.next();
@@ -39,7 +39,7 @@ Deno.test("a body that is changed stays changed, and changes no other", async ()
   await client.close();
 });
 
-Deno.test("bodies are right in whichever order they are read, and however long they are", async () => {
+Deno.test("bodies are correct for any read order and size", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   const bodies = Array.from({ length: 60 }, (_, i) => `${i} `.repeat(i % 7 === 0 ? 9_000 : i));
   server.deliver(ids[0]!, 100, bodies.map((body, offset) => ({ offset, body })));

@@ -4,7 +4,7 @@ import { startClient, warningsOf } from "../_testing.ts";
 /** JavaScript does not check types. */
 const loose = (options: unknown) => options as never;
 
-Deno.test("a misspelt option is refused where a message would go out otherwise than it was meant", async () => {
+Deno.test("a misspelled option throws if it would change how a message is sent", async () => {
   const { network, client, queue } = await startClient();
   const cases: [() => Promise<unknown>, string][] = [
     [() => queue.publish("x", loose({ delay: 3_600_000 })), "delayMs"],
@@ -22,7 +22,7 @@ Deno.test("a misspelt option is refused where a message would go out otherwise t
   await client.close();
 });
 
-Deno.test("other misspelt options are ignored, as in version 0.1.0, and told once", async () => {
+Deno.test("other misspelled options are ignored, as in version 0.1.0, with one warning", async () => {
   const { network, client, queue } = await startClient();
   const calls = async () => {
     await (await network.connect(loose({ requestTimeout: 5 }))).close(loose({ timeout: 5 }));
@@ -46,7 +46,7 @@ Deno.test("other misspelt options are ignored, as in version 0.1.0, and told onc
   await client.close();
 });
 
-Deno.test("options that other queues have are told with what there is instead", async () => {
+Deno.test("options of other queue systems cause a warning that names the equivalent", async () => {
   const { client, queue } = await startClient();
   const told = await warningsOf(async () => {
     await queue.publish("x", loose({ runAt: 5, startAfter: 5, expires: 5 }));
@@ -57,7 +57,7 @@ Deno.test("options that other queues have are told with what there is instead", 
   await client.close();
 });
 
-Deno.test("names that nobody knows are told once for each kind of call, without their values", async () => {
+Deno.test("unknown names cause one warning per kind of call, without their values", async () => {
   const { client, queue } = await startClient();
   const told = await warningsOf(async () => {
     await client.queues(loose({ id: "secret", topic: "a", delay: undefined, keys: null }));
@@ -72,7 +72,7 @@ Deno.test("names that nobody knows are told once for each kind of call, without 
   await client.close();
 });
 
-Deno.test("rows with fields of their own are published, whatever the fields are called", async () => {
+Deno.test("rows with unrelated fields are published, whatever the field names", async () => {
   const { server, client, queue } = await startClient();
   const row = {
     id: 7,

@@ -2,15 +2,15 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { startClient } from "../_testing.ts";
 import type * as api from "../mod.ts";
 
-/** The options of `T` that may be left out. */
+/** The optional keys of `T`. */
 type LeftOut<T> = { [Name in keyof T]-?: object extends Pick<T, Name> ? Name : never }[keyof T];
 
-/** `T`, if all that may be left out may be `undefined` too. */
+/** `T`, if all its optional keys accept `undefined`. */
 type TakesUndefined<T> = { readonly [Name in LeftOut<T>]: undefined } extends Pick<T, LeftOut<T>>
   ? T
   : never;
 
-/** All types of options. This compiles only if each of them takes `undefined`. */
+/** All option types. This compiles only if each accepts `undefined`. */
 interface OptionTypes {
   AckOptions: TakesUndefined<api.AckOptions>;
   CloseOptions: TakesUndefined<api.CloseOptions>;
@@ -40,8 +40,9 @@ interface OptionTypes {
 
 type HasNever<T> = { [Name in keyof T]: [T[Name]] extends [never] ? Name : never }[keyof T];
 
-Deno.test("options may be undefined, which is as if they were left out", async () => {
-  // In a project with `exactOptionalPropertyTypes`, as this one, functions could not pass on their own options.
+Deno.test("an undefined option is treated as omitted", async () => {
+  // Otherwise functions could not forward their own options under `exactOptionalPropertyTypes`,
+  // which this project uses.
   const missing: HasNever<OptionTypes>[] = [];
   assertEquals(missing, []);
   const { server, client, queue } = await startClient({ token: undefined, signal: undefined });
@@ -59,7 +60,7 @@ Deno.test("options may be undefined, which is as if they were left out", async (
   await client.close({ timeoutMs: undefined });
 });
 
-Deno.test("a signal may be null, as for fetch(), and anything else that is none is called so", async () => {
+Deno.test("a signal may be null, as in fetch(), and any other non-signal is reported", async () => {
   const { client, queue } = await startClient();
   const signal = null as unknown as AbortSignal;
   await queue.publish("x", { signal });
@@ -76,7 +77,7 @@ Deno.test("a signal may be null, as for fetch(), and anything else that is none 
   await client.close();
 });
 
-Deno.test("parts of a millisecond are rounded up, as in the rest of a deadline", async () => {
+Deno.test("fractions of a millisecond are rounded up", async () => {
   const { server, client, queue } = await startClient({ requestTimeoutMs: 1_000.4 });
   await queue.publish("x", { delayMs: 1_500.5, ttlMs: 2_000.1, timeoutMs: 0.3 + 100 });
   assertEquals(server.publishes[0]!.messages[0]!.options, { delayMs: 1_501, ttlMs: 2_001 });

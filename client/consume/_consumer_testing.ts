@@ -1,5 +1,5 @@
 /**
- * What tests of consumers begin with.
+ * Fixtures for consumer tests.
  *
  * @module
  */
@@ -12,7 +12,10 @@ import type { Client } from "../client.ts";
 import type { ConsumeOptions } from "./consume_options.ts";
 import type { Consumer } from "./consumer.ts";
 
-/** A client that consumes queue "orders" at a single fake broker, which delivers when the test says so. */
+/**
+ * Starts a consumer of queue "orders" on one fake broker, which delivers only when the test calls
+ * it.
+ */
 export async function startConsumer(
   partitions = 1,
   options: ConsumeOptions = {},
@@ -26,7 +29,7 @@ export async function startConsumer(
   return { network, server, client, consumer, ids };
 }
 
-/** Makes a server answer settles so that some messages have lost their lease. */
+/** Makes a server report lost leases for these offsets. */
 export function loseLeases(server: FakeServer, lost: readonly number[]): void {
   server.behaviour.settle = ({ command }) => ({
     kind: "settled",

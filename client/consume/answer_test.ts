@@ -14,7 +14,10 @@ import { MessageTooLargeError } from "../common/errors.ts";
 const replyTo = replyQueueOf("0f1e2d3c4b5a69788796a5b4c3d2e1f0", "billing");
 const request = { "flowmq-reply-to": replyTo, "flowmq-request-id": "7", other: "x" };
 
-/** A delivery with these headers, and what the cluster hears of it. */
+/**
+ * Starts a consumer with one delivery that has these headers, and records what the cluster
+ * receives.
+ */
 async function startWith(headers: MessageHeaders) {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.behaviour.other = ({ request }) => {
@@ -37,7 +40,7 @@ async function startWith(headers: MessageHeaders) {
   return { network, server, client, delivery, answers };
 }
 
-Deno.test("a request is answered in one step with its ack, and its reply queue is not looked up", async () => {
+Deno.test("a reply is published atomically with the ack, without looking up the reply queue", async () => {
   const json = { "content-type": "application/json" };
   const results: [unknown, string, MessageHeaders][] = [
     ["text", "text", {}],
@@ -61,7 +64,7 @@ Deno.test("a request is answered in one step with its ack, and its reply queue i
   }
 });
 
-Deno.test("a message that is no request is acked, whatever came of it", async () => {
+Deno.test("a message that is not a request is acked, whatever the reply", async () => {
   const { "flowmq-request-id": _, ...withoutId } = request;
   for (const headers of [{}, withoutId, { ...request, "flowmq-reply-to": "payments" }]) {
     const { server, client, delivery, answers } = await startWith(headers);
@@ -71,7 +74,7 @@ Deno.test("a message that is no request is acked, whatever came of it", async ()
   }
 });
 
-Deno.test("a request whose answer cannot be sent is not settled", async () => {
+Deno.test("a request whose reply cannot be sent is not settled", async () => {
   const { network, server, client, delivery, answers } = await startWith(request);
   const circle: { itself?: unknown } = {};
   circle.itself = circle;

@@ -8,7 +8,7 @@ import type { Client } from "../client.ts";
 import type { Receipt } from "../publish/completions.ts";
 import type { Queue } from "../queue.ts";
 
-/** A client with a session, and two publishes that the broker has not answered. */
+/** A client with a session and two unconfirmed publishes. */
 interface Rig {
   readonly network: FakeNetwork;
   readonly server: FakeServer;
@@ -35,7 +35,7 @@ async function startRig(servers = 1, timeoutMs = 30_000): Promise<Rig> {
   return { network, server, client, queue, sent };
 }
 
-/** Holds back the answers to attaches; the function that it returns sends them. */
+/** Withholds attach responses until the returned function is called. */
 function holdAttaches({ server }: Rig): () => void {
   const held: ReceivedRequest[] = [];
   const { attachSession } = server.behaviour;
@@ -51,7 +51,7 @@ function holdAttaches({ server }: Rig): () => void {
 
 const bodiesAt = ({ publishes }: FakeServer): string[] => publishes.flatMap(({ bodies }) => bodies);
 
-Deno.test("what is unconfirmed is sent behind the attach, and not once more when that is answered", async () => {
+Deno.test("unconfirmed batches are pipelined behind the attach, and not resent on its response", async () => {
   const rig = await startRig();
   const { network, server, client, queue, sent } = rig;
   const answerAttaches = holdAttaches(rig);
@@ -78,7 +78,7 @@ Deno.test("what is unconfirmed is sent behind the attach, and not once more when
   await client.close();
 });
 
-Deno.test("what was sent behind an attach that is refused goes to the leader, once and in order", async () => {
+Deno.test("batches behind a rejected attach go to the leader, once and in order", async () => {
   const rig = await startRig(2);
   const { network, server, client, queue, sent } = rig;
   const other = network.servers[1]!;
@@ -95,7 +95,7 @@ Deno.test("what was sent behind an attach that is refused goes to the leader, on
   await client.close();
 });
 
-Deno.test("a connection that breaks before the attach is answered leaves in doubt what was sent behind", async () => {
+Deno.test("batches behind an attach are in doubt if the connection breaks before its response", async () => {
   const rig = await startRig(1, 400);
   const { network, server, client, queue } = rig;
   holdAttaches(rig);
@@ -113,7 +113,7 @@ Deno.test("a connection that breaks before the attach is answered leaves in doub
   await client.close();
 });
 
-Deno.test("an attach that finds no session leaves what was first sent behind it without a doubt", async () => {
+Deno.test("batches first sent behind an attach that finds no session are not in doubt", async () => {
   const rig = await startRig(1, 400);
   const { network, server, client, queue, sent } = rig;
   const forgotten = refusal(ErrorCode.sessionNotFound, "forgotten");
@@ -133,7 +133,7 @@ Deno.test("an attach that finds no session leaves what was first sent behind it 
   await client.close();
 });
 
-Deno.test("a doubt from an attach that was not answered stays when the next one finds no session", async () => {
+Deno.test("batches behind an unanswered attach stay in doubt when the next attach finds no session", async () => {
   const rig = await startRig();
   const { network, server, client, queue } = rig;
   holdAttaches(rig);
@@ -155,7 +155,7 @@ Deno.test("a doubt from an attach that was not answered stays when the next one 
   await client.close();
 });
 
-Deno.test("a publish that is refused behind an attach makes the session attach again, before it is sent again", async () => {
+Deno.test("a publish rejected behind an attach makes the session reattach before it is resent", async () => {
   const rig = await startRig();
   const { network, server, client, sent } = rig;
   const answerAttaches = holdAttaches(rig);
@@ -166,7 +166,7 @@ Deno.test("a publish that is refused behind an attach makes the session attach a
       return "silence";
     }
     server.behaviour.publish = (received) => server.published(received);
-    // Both arrive together: the confirmation makes room, and another message waits to be sent.
+    // Both arrive together: the confirmation frees window space, and another message is waiting.
     const { connection, shard, correlationId } = received;
     const lost = refusal(ErrorCode.leadershipLost, "deposed", { maybeApplied: true });
     connection.send(concat([
@@ -192,7 +192,7 @@ Deno.test("a publish that is refused behind an attach makes the session attach a
   await client.close();
 });
 
-Deno.test("what was sent behind an attach that hangs is sent again behind the next", async () => {
+Deno.test("batches behind a hanging attach are resent behind the next one", async () => {
   const rig = await startRig();
   const { network, server, client, sent } = rig;
   const answerAttaches = holdAttaches(rig);
@@ -208,7 +208,7 @@ Deno.test("what was sent behind an attach that hangs is sent again behind the ne
   await client.close();
 });
 
-Deno.test("a publisher that joins while the session is being attached sends at once, and its messages are in no more doubt", async () => {
+Deno.test("a publisher that joins during an attach sends immediately, without added doubt", async () => {
   const rig = await startRig();
   const { network, server, client } = rig;
   network.addQueue("others");

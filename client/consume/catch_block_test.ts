@@ -5,7 +5,7 @@ import { warningsOf } from "../_testing.ts";
 import type { Delivery } from "./delivery.ts";
 import { reasonOf } from "./failure_reason.ts";
 
-/** What the broker hears when a message is settled like this. */
+/** Returns what the broker receives for this settle. */
 async function heard(settle: (delivery: Delivery) => Promise<unknown>) {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 0, body: "x" }]);
@@ -14,14 +14,14 @@ async function heard(settle: (delivery: Delivery) => Promise<unknown>) {
   return server.settles.map(({ command }) => [command.delayMs, command.reason])[0];
 }
 
-Deno.test("nack() takes any delay: it never throws, and never loses the message", async () => {
+Deno.test("nack() accepts any delay without throwing or losing the message", async () => {
   const nackIn = (delayMs: unknown) => heard((one) => one.nack({ delayMs: delayMs as number }));
   const told = await warningsOf(async () => {
     assertEquals(await nackIn(1_000 * 0.7003), [701, undefined]);
     assertEquals(await nackIn(-0.5), [0, undefined]);
     assertEquals(await nackIn(-Infinity), [0, undefined]);
     assertEquals(await nackIn(messageTimeMsMax), [messageTimeMsMax, undefined]);
-    // The queue's back-off.
+    // These fall back to the queue's backoff.
     for (const ms of [NaN, Infinity, messageTimeMsMax + 1, "5m", 5n, Symbol("x"), {}, null]) {
       assertEquals(await nackIn(ms), [undefined, undefined]);
     }
@@ -30,7 +30,7 @@ Deno.test("nack() takes any delay: it never throws, and never loses the message"
   assertMatch(told[0]!, /^FlowMQ leaves it to the queue .* delayMs of a nack/);
 });
 
-Deno.test("nack() and reject() take whatever was thrown for a reason", async () => {
+Deno.test("nack() and reject() accept any thrown value as the reason", async () => {
   const error = new Error("the mail server is down", { cause: new Error("connection refused") });
   const text = "the mail server is down: connection refused";
   const loose = (value: unknown) => value as never;
@@ -46,7 +46,7 @@ Deno.test("nack() and reject() take whatever was thrown for a reason", async () 
   assertEquals(misspelt, ['FlowMQ ignores option "delay" (to nack): it is called delayMs']);
 });
 
-Deno.test("batches take the same", async () => {
+Deno.test("batches accept the same delays and reasons", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [0, 1].map((offset) => ({ offset, body: "x" })));
   const batches = consumer.batches(1);
@@ -59,7 +59,7 @@ Deno.test("batches take the same", async () => {
   await client.close();
 });
 
-Deno.test("every value has a text that says what went wrong", () => {
+Deno.test("every value converts to a useful reason", () => {
   const circular: Record<string, unknown> = {};
   circular.self = circular;
   const endless = new Error("again");

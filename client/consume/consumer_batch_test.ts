@@ -20,7 +20,7 @@ function offsetsOf(batch: ConsumerBatch): number[] {
   return [...batch].map(({ offset }) => offset);
 }
 
-/** The settle frames that the broker got. */
+/** The settle frames that the broker received. */
 function words(server: FakeServer): [SettleOperation, readonly number[]][] {
   return server.settles.map(({ command }) => [command.operation, command.offsets]);
 }
@@ -30,7 +30,7 @@ function failureOf(settled: Promise<void>): Promise<BatchSettleError> {
   return assertRejects(() => settled, BatchSettleError);
 }
 
-Deno.test("a batch has what has come, in order, and no more than was asked for", async () => {
+Deno.test("a batch has the messages that have arrived, in order, up to its maximum size", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   const batches = consumer.batches(3);
   const waiting = next(batches);
@@ -50,7 +50,7 @@ Deno.test("a batch is acked in one frame", async () => {
   await client.close();
 });
 
-Deno.test("batches of several partitions go to each in one frame", async () => {
+Deno.test("a batch that spans partitions is settled with one frame per partition", async () => {
   const { server, client, consumer, ids } = await startConsumer(2);
   server.deliver(ids[0]!, 100, messages(1, 2));
   server.deliver(ids[1]!, 101, messages(7, 8));
@@ -65,7 +65,7 @@ Deno.test("batches of several partitions go to each in one frame", async () => {
   await client.close();
 });
 
-Deno.test("what was settled one by one is not settled again with its batch", async () => {
+Deno.test("individually settled messages are not settled again with their batch", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, messages(1, 4));
   const batch = await next(consumer.batches(10));
@@ -82,7 +82,7 @@ Deno.test("what was settled one by one is not settled again with its batch", asy
   await client.close();
 });
 
-Deno.test("a batch of which everything was settled one by one has nothing more to say", async () => {
+Deno.test("settling a batch sends nothing if all its messages were settled individually", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, messages(1, 1));
   const batch = await next(consumer.batches(10));
@@ -92,7 +92,7 @@ Deno.test("a batch of which everything was settled one by one has nothing more t
   await client.close();
 });
 
-Deno.test("a lost lease of a batch is told with its message, the others are acked", async () => {
+Deno.test("a lost lease in a batch is reported for its message, and the others are acked", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, messages(4, 7));
   const batch = await next(consumer.batches(10));
@@ -109,7 +109,7 @@ Deno.test("a lost lease of a batch is told with its message, the others are acke
   await client.close();
 });
 
-Deno.test("a batch shares its frame with what others say, and hears of its own messages only", async () => {
+Deno.test("a batch shares a frame with other settles, and gets only its own results", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, messages(1, 4));
   const batches = consumer.batches(2);
@@ -124,7 +124,7 @@ Deno.test("a batch shares its frame with what others say, and hears of its own m
   await client.close();
 });
 
-Deno.test("a batch that is longer than a frame goes in several", async () => {
+Deno.test("a batch that exceeds one frame is split", async () => {
   const { server, client, consumer, ids } = await startConsumer(1, { prefetch: 10_000 });
   const count = clientLimits.settleCountSoft + 10;
   server.deliver(ids[0]!, 100, messages(1, count));
@@ -140,7 +140,7 @@ Deno.test("a batch that is longer than a frame goes in several", async () => {
   await client.close();
 });
 
-Deno.test("a batch that nobody answers fails in time, each of its messages", async () => {
+Deno.test("a batch without a response times out for each message", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, messages(1, 2));
   const batch = await next(consumer.batches(10));
@@ -153,7 +153,7 @@ Deno.test("a batch that nobody answers fails in time, each of its messages", asy
   await client.close();
 });
 
-Deno.test("a batch of a lost life, or of a closed client, cannot be settled", async () => {
+Deno.test("a batch from a lost session or a closed client cannot be settled", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, messages(1, 1));
   const lost = await next(consumer.batches(10));
@@ -169,7 +169,7 @@ Deno.test("a batch of a lost life, or of a closed client, cannot be settled", as
   assertInstanceOf(failure, ClientClosedError);
 });
 
-Deno.test("leaving a loop of batches gives back what is held", async () => {
+Deno.test("leaving a loop of batches releases the leased messages", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, messages(1, 3));
   for await (const batch of consumer.batches(2)) {
@@ -195,7 +195,7 @@ Deno.test("batches of a draining consumer can be settled after the end", async (
   await client.close();
 });
 
-Deno.test("batches of a queue that is not there throw, and a size that cannot be is refused", async () => {
+Deno.test("batches() throws for a missing queue and for an invalid size", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect();
   const consumer = client.queue("missing").consume();

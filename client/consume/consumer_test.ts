@@ -20,7 +20,7 @@ async function take(consumer: Consumer): Promise<Delivery> {
   return value!;
 }
 
-Deno.test("consume() attaches to every partition and hands out what comes, in order", async () => {
+Deno.test("consume() attaches to every partition and yields messages in order", async () => {
   const { server, client, consumer, ids } = await startConsumer(2, { prefetch: 50 });
   assertEquals(
     server.requestsOf("attachConsumer").map((
@@ -56,7 +56,7 @@ Deno.test("consume() attaches to every partition and hands out what comes, in or
   await client.close();
 });
 
-Deno.test("consume() of an unknown queue is told by the first next()", async () => {
+Deno.test("consume() reports a missing queue on the first next()", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect();
   const consumer = client.queue("missing").consume();
@@ -67,7 +67,7 @@ Deno.test("consume() of an unknown queue is told by the first next()", async () 
   await client.close();
 });
 
-Deno.test("a consumer that is bound to partitions attaches to those, and to none that come later", async () => {
+Deno.test("a consumer with explicit partitions attaches only to those, and not to new ones", async () => {
   const { network, server, client } = await startClient({ partitions: 4 });
   client.queue("orders").consume({ partitions: [3, 1], prefetch: 10 });
   await runMicrotasks();
@@ -91,7 +91,7 @@ Deno.test("a consumer that is bound to partitions attaches to those, and to none
   await client.close();
 });
 
-Deno.test("acks of one turn travel in one frame", async () => {
+Deno.test("acks from one turn share a frame", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, Array.from({ length: 5 }, (_, i) => ({ offset: i, body: "x" })));
   const deliveries = [];
@@ -112,7 +112,7 @@ Deno.test("acks of one turn travel in one frame", async () => {
   await client.close();
 });
 
-Deno.test("acks, nacks and extensions keep the order in which they were said", async () => {
+Deno.test("acks, nacks and extensions are sent in call order", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [0, 1, 2].map((offset) => ({ offset, body: "x" })));
   const [a, b, c] = [await take(consumer), await take(consumer), await take(consumer)];
@@ -126,7 +126,7 @@ Deno.test("acks, nacks and extensions keep the order in which they were said", a
   await client.close();
 });
 
-Deno.test("nacks and rejections say when and why, and only those that say the same share a frame", async () => {
+Deno.test("nacks and rejections carry their delay and reason, and only identical ones share a frame", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   const offsets = [0, 1, 2, 3, 4, 5];
   server.deliver(ids[0]!, 100, offsets.map((offset) => ({ offset, body: "x" })));
@@ -154,7 +154,7 @@ Deno.test("nacks and rejections say when and why, and only those that say the sa
   await client.close();
 });
 
-Deno.test("a consumer that extends its leases keeps them as they were when it began", async () => {
+Deno.test("a consumer that extends leases keeps its initial lease duration", async () => {
   const { network, client } = await startClient();
   client.queue("orders").consume();
   client.queue("orders").consume({ extendForMs: 0 });
@@ -164,7 +164,7 @@ Deno.test("a consumer that extends its leases keeps them as they were when it be
   await client.close();
 });
 
-Deno.test("the lease that a consumer asks for is asked for again after a lost connection", async () => {
+Deno.test("a consumer's lease duration is requested again after a reconnect", async () => {
   const { network, server, client, consumer } = await startConsumer(2, { leaseMs: 5_000 });
   server.dropConnections();
   await network.clock.advance(100);
@@ -177,7 +177,7 @@ Deno.test("the lease that a consumer asks for is asked for again after a lost co
   await client.close();
 });
 
-Deno.test("a delivery tells what its message was published with", async () => {
+Deno.test("a delivery exposes the message's publish options", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   const options = { ttlMs: 60_000, priority: 9, unique: "u" };
   server.deliver(ids[0]!, 100, [{ offset: 0, body: "x", options }, { offset: 1, body: "y" }]);
@@ -186,7 +186,7 @@ Deno.test("a delivery tells what its message was published with", async () => {
   await client.close();
 });
 
-Deno.test("a rejection that is repeated and finds the lease over is done", async () => {
+Deno.test("a retried rejection that finds the lease gone succeeds", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 0, body: "x" }]);
   const delivery = await take(consumer);
@@ -207,7 +207,7 @@ function extended(server: FakeServer): number[][] {
     .map(({ command }) => [...command.offsets]);
 }
 
-Deno.test("the client extends the leases of what takes long, and of nothing else", async () => {
+Deno.test("the client extends only the leases of long-running messages", async () => {
   const { network, server, client, consumer, ids } = await startConsumer(1, { leaseMs: 3_000 });
   server.deliver(ids[0]!, 100, [0, 1, 2].map((offset) => ({ offset, body: "x" })));
   const [slow, quick] = [await take(consumer), await take(consumer)];
@@ -217,7 +217,7 @@ Deno.test("the client extends the leases of what takes long, and of nothing else
   await network.clock.advance(1_000);
   server.deliver(ids[0]!, 100, [{ offset: 3, body: "later" }]);
   await network.clock.advance(1_000);
-  // Offset 2 is still in the client's buffer, which counts as held. Offset 3 is too young.
+  // Offset 2 is still in the client's buffer, so it is leased. Offset 3 is too recent.
   assertEquals(extended(server).at(-1), [0, 2]);
   await network.clock.advance(1_000);
   assertEquals(extended(server).at(-1), [0, 2, 3]);
@@ -227,7 +227,7 @@ Deno.test("the client extends the leases of what takes long, and of nothing else
   await client.close();
 });
 
-Deno.test("leases are extended for as long as the consumer says, by its own lease or the queue's", async () => {
+Deno.test("leases are extended for extendForMs, based on the consumer's or the queue's leaseMs", async () => {
   const count = async (options: ConsumeOptions, ms: number) => {
     const { network, server, client, ids } = await startConsumer(1, options);
     server.deliver(ids[0]!, 100, [{ offset: 0, body: "x" }]);
@@ -248,7 +248,7 @@ Deno.test("leases are extended for as long as the consumer says, by its own leas
   await client.close();
 });
 
-Deno.test("a lease that cannot be extended any more is not extended again", async () => {
+Deno.test("a lease whose extension failed is not extended again", async () => {
   const { network, server, client, ids } = await startConsumer(1, { leaseMs: 3_000 });
   server.deliver(ids[0]!, 100, [{ offset: 0, body: "x" }]);
   loseLeases(server, [0]);
@@ -257,7 +257,7 @@ Deno.test("a lease that cannot be extended any more is not extended again", asyn
   await client.close();
 });
 
-Deno.test("while there is no connection nothing is extended, and afterwards at once", async () => {
+Deno.test("leases are not extended while disconnected, and immediately after reconnecting", async () => {
   const { network, server, client, ids } = await startConsumer(1, { leaseMs: 3_000 });
   server.deliver(ids[0]!, 100, [{ offset: 0, body: "x" }]);
   await network.clock.advance(500);
@@ -270,7 +270,7 @@ Deno.test("while there is no connection nothing is extended, and afterwards at o
   await client.close();
 });
 
-Deno.test("an ack of a lost lease rejects, the others of its frame do not", async () => {
+Deno.test("an ack of a lost lease fails without affecting the others in its frame", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 4, body: "x" }, { offset: 5, body: "y" }]);
   const [a, b] = [await take(consumer), await take(consumer)];
@@ -283,7 +283,7 @@ Deno.test("an ack of a lost lease rejects, the others of its frame do not", asyn
   await client.close();
 });
 
-Deno.test("a delivery that comes twice is handed out once; a redelivery in place of the one before", async () => {
+Deno.test("a duplicate delivery is dropped, and a redelivery replaces the earlier one", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "x" }]);
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "x" }, { offset: 2, body: "y" }]);
@@ -301,7 +301,7 @@ Deno.test("a delivery that comes twice is handed out once; a redelivery in place
   await client.close();
 });
 
-Deno.test("after a lost connection the consumer says what it holds and repeats its acks", async () => {
+Deno.test("after a reconnect, the consumer reports its leases and resends its acks", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [1, 2, 3, 4].map((offset) => ({ offset, body: `${offset}` })));
   const [first, second] = [await take(consumer), await take(consumer)];
@@ -313,12 +313,12 @@ Deno.test("after a lost connection the consumer says what it holds and repeats i
   server.behaviour.settle = settleAgain;
   server.dropConnections();
   await network.clock.advance(100);
-  // Message 1 is acked for sure; the ack of message 2 has no answer yet.
+  // The ack of message 1 is confirmed, and the ack of message 2 is pending.
   const held = [2, 3, 4].map((offset) => [offset, 1]);
   assertEquals(server.requestsOf("attachConsumer").map((request) => request.held), [[], held]);
   assertEquals(pending.value?.offset, 2);
   assertEquals(server.settles.map(({ command }) => command.offsets), [[1], [2], [2]]);
-  // The consumer is the same, and still holds its messages.
+  // The consumer keeps its id and its leases.
   assertEquals(server.requestsOf("attachConsumer").map(({ consumerId }) => consumerId), [
     ids[0],
     ids[0],
@@ -327,7 +327,7 @@ Deno.test("after a lost connection the consumer says what it holds and repeats i
   await client.close();
 });
 
-Deno.test("a nack that is repeated and finds the lease over is done", async () => {
+Deno.test("a retried nack that finds the lease gone succeeds", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "x" }]);
   const delivery = await take(consumer);
@@ -341,7 +341,7 @@ Deno.test("a nack that is repeated and finds the lease over is done", async () =
   await client.close();
 });
 
-Deno.test("a nack that was refused, and then finds the lease over, is not done", async () => {
+Deno.test("a nack that was rejected and then finds the lease gone fails", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "x" }, { offset: 2, body: "y" }]);
   const deliveries = [await take(consumer), await take(consumer)];
@@ -351,7 +351,7 @@ Deno.test("a nack that was refused, and then finds the lease over, is not done",
   loseLeases(server, [1]);
   await network.clock.advance(200);
   assertInstanceOf(nack.value?.failure, LeaseExpiredError);
-  // The ack was refused each time, so it was surely not carried out.
+  // Every attempt of the ack was rejected, so it definitely did not take effect.
   server.behaviour.settle = () => refusal(ErrorCode.overloaded, "too much");
   const late = outcomeOf(deliveries[1]!.ack());
   await network.clock.advance(31_000);
@@ -360,7 +360,7 @@ Deno.test("a nack that was refused, and then finds the lease over, is not done",
   await client.close({ timeoutMs: 1 });
 });
 
-Deno.test("a loop that nacks in its catch outlives lost leases and outages", async () => {
+Deno.test("a loop that nacks in its catch block survives lost leases and outages", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [1, 2, 3].map((offset) => ({ offset, body: "x" })));
   loseLeases(server, [1]);
@@ -385,7 +385,7 @@ Deno.test("a loop that nacks in its catch outlives lost leases and outages", asy
   await client.close();
 });
 
-Deno.test("whoever takes longer than extendForMs is told the name of that option", async () => {
+Deno.test("a lease that outlives extendForMs fails with an error that names the option", async () => {
   const { network, server, client, consumer, ids } = await startConsumer(1, {
     leaseMs: 3_000,
     extendForMs: 9_000,
@@ -402,7 +402,7 @@ Deno.test("whoever takes longer than extendForMs is told the name of that option
   await client.close();
 });
 
-Deno.test("when the session is forgotten its leases are over and the consumer begins anew", async () => {
+Deno.test("when the session expires, the consumer loses its leases and reattaches", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "taken" }, {
     offset: 2,
@@ -419,14 +419,14 @@ Deno.test("when the session is forgotten its leases are over and the consumer be
   assert(again!.consumerId !== ids[0]);
   assertEquals(again!.held, []);
   assertEquals(server.requestsOf("openSession").length, 2);
-  // Messages in the buffer from before are not handed out any more.
+  // Messages that were buffered earlier are dropped.
   server.deliver(again!.consumerId, 100, [{ offset: 1, body: "again", deliveryCount: 2 }]);
   const next = await take(consumer);
   assertEquals([next.offset, next.deliveryCount], [1, 2]);
   await client.close();
 });
 
-Deno.test("sessionEnded makes the client attach again at once", async () => {
+Deno.test("sessionEnded makes the client reattach immediately", async () => {
   const { network, server, client, ids } = await startConsumer();
   const sessionId = server.requestsOf("attachConsumer")[0]!.sessionId;
   server.endSession(sessionId, "leaderChanged");
@@ -439,7 +439,7 @@ Deno.test("sessionEnded makes the client attach again at once", async () => {
   await client.close();
 });
 
-Deno.test("an ack that nobody answers fails in time", async () => {
+Deno.test("an ack without a response times out", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "x" }]);
   const delivery = await take(consumer);
@@ -451,7 +451,7 @@ Deno.test("an ack that nobody answers fails in time", async () => {
   await client.close();
 });
 
-Deno.test("a message whose ack was given up is not kept from others: its lease is not extended", async () => {
+Deno.test("the lease of a message whose ack timed out is not extended", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "given up" }, { offset: 2, body: "kept" }]);
   const [first] = [await take(consumer), await take(consumer)];
@@ -467,7 +467,7 @@ Deno.test("a message whose ack was given up is not kept from others: its lease i
   await client.close();
 });
 
-Deno.test("leaving the loop gives back what is held, after what was said has been answered", async () => {
+Deno.test("leaving the loop releases leased messages after pending settles are confirmed", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [1, 2, 3].map((offset) => ({ offset, body: "x" })));
   let ack;
@@ -482,7 +482,7 @@ Deno.test("leaving the loop gives back what is held, after what was said has bee
   await client.close();
 });
 
-Deno.test("leaving the loop waits for an ack that publishes, as for any other", async () => {
+Deno.test("leaving the loop also waits for an ack that publishes", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.behaviour.other = ({ request }) => {
     if (request.kind !== "settleAndPublish") return undefined;
@@ -505,7 +505,7 @@ Deno.test("leaving the loop waits for an ack that publishes, as for any other", 
 });
 
 for (const [place, code] of [["outbox", "overloaded"], ["disks", "diskFull"]] as const) {
-  Deno.test(`an ack that publishes waits for room in the ${place}, and the session stays as it is`, async () => {
+  Deno.test(`an ack that publishes waits for capacity in the ${place}, and keeps its session`, async () => {
     const { network, server, client, consumer, ids } = await startConsumer();
     let isFull = true;
     server.behaviour.other = ({ request }) => {
@@ -526,7 +526,7 @@ for (const [place, code] of [["outbox", "overloaded"], ["disks", "diskFull"]] as
   });
 }
 
-Deno.test("an ack that finds no room in time says so, and that nothing was done", async () => {
+Deno.test("an ack that times out waiting for capacity reports why, and that it was not applied", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.behaviour.other = ({ request }) =>
     request.kind === "settleAndPublish" ? refusal(ErrorCode.diskFull, "No room") : undefined;
@@ -550,7 +550,7 @@ Deno.test("a delivery of a closed consumer cannot be settled", async () => {
   await assertRejects(() => delivery.ack(), ClientClosedError);
 });
 
-Deno.test("a consumer that could not be detached is detached when the connection is back", async () => {
+Deno.test("a consumer that could not detach does so after reconnecting", async () => {
   const { network, server, client, consumer } = await startConsumer();
   server.stop();
   await runMicrotasks();
@@ -565,7 +565,7 @@ Deno.test("a consumer that could not be detached is detached when the connection
   await client.close();
 });
 
-Deno.test("leaving the loop does not wait for ever for a cluster that is away", async () => {
+Deno.test("leaving the loop does not wait forever for an unreachable cluster", async () => {
   const { network, server, client, consumer } = await startConsumer();
   server.stop();
   const left = outcomeOf(consumer.return());
@@ -573,7 +573,7 @@ Deno.test("leaving the loop does not wait for ever for a cluster that is away", 
   assertEquals(left, {});
   await network.clock.advance(2_000);
   assertEquals(left.value?.done, true);
-  // If it were never detached, it would go on getting messages.
+  // If it never detached, it would keep receiving messages.
   server.start();
   await network.clock.advance(2_000);
   assertEquals(server.requestsOf("detachConsumer").length, 1);
@@ -581,7 +581,7 @@ Deno.test("leaving the loop does not wait for ever for a cluster that is away", 
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("stop() ends the loop, leaves it what it has taken, and gives the rest back", async () => {
+Deno.test("stop() ends the loop, keeps the messages already taken, and releases the rest", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [1, 2, 3].map((offset) => ({ offset, body: `${offset}` })));
   const atHand = await take(consumer);
@@ -593,7 +593,7 @@ Deno.test("stop() ends the loop, leaves it what it has taken, and gives the rest
   consumer.stop();
   assertEquals((await consumer.next()).done, true);
   await runMicrotasks();
-  // It tells which messages it still works on, and gets no more.
+  // It reports the messages that it is still processing, and receives no more.
   const { held, prefetch } = server.requestsOf("attachConsumer").at(-1)!;
   assertEquals([held.map(([offset]) => offset), prefetch], [[1, 2, 3], 1]);
   for (const delivery of [atHand, second, third]) {
@@ -605,7 +605,7 @@ Deno.test("stop() ends the loop, leaves it what it has taken, and gives the rest
   await client.close();
 });
 
-Deno.test("consume() with create makes the queue that is not there yet", async () => {
+Deno.test("consume() with create creates a missing queue", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect();
   const consumer = client.queue("later").consume({ create: true });
@@ -615,7 +615,7 @@ Deno.test("consume() with create makes the queue that is not there yet", async (
   await client.close();
 });
 
-Deno.test("a draining consumer ends when all partitions have nothing more", async () => {
+Deno.test("a draining consumer ends when all partitions are drained", async () => {
   const { server, client, consumer, ids } = await startConsumer(2, { drain: true });
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "a" }]);
   server.drained(ids[0]!, 100);
@@ -638,7 +638,7 @@ Deno.test("a draining consumer ends when all partitions have nothing more", asyn
   await client.close();
 });
 
-Deno.test("a draining consumer that has heard of more partitions looks into them first", async () => {
+Deno.test("a draining consumer checks newly added partitions before it ends", async () => {
   const { network, server, client, consumer, ids } = await startConsumer(1, { drain: true });
   const next = outcomeOf(consumer.next());
   network.growQueue("orders", 2);
@@ -656,7 +656,7 @@ Deno.test("a draining consumer that has heard of more partitions looks into them
   await client.close();
 });
 
-Deno.test("a draining consumer whose session is forgotten has not got everything yet", async () => {
+Deno.test("a draining consumer does not end when its session expires", async () => {
   const { network, server, client, consumer, ids } = await startConsumer(1, { drain: true });
   server.deliver(ids[0]!, 100, [{ offset: 0, body: "a" }, { offset: 1, body: "b" }]);
   server.drained(ids[0]!, 100);
@@ -679,14 +679,14 @@ Deno.test("a draining consumer whose session is forgotten has not got everything
   await client.close();
 });
 
-Deno.test("what a draining consumer has handed out can be settled after the end", async () => {
+Deno.test("a draining consumer's messages can be settled after the loop ends", async () => {
   const { server, client, consumer, ids } = await startConsumer(1, { drain: true });
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "a" }, { offset: 2, body: "b" }]);
   server.drained(ids[0]!, 100);
   const taken = [];
   for await (const delivery of consumer) taken.push(delivery);
   await runMicrotasks();
-  // It keeps the messages that it holds, and asks for no more.
+  // It keeps its leased messages, and requests no more.
   assertEquals(server.requestsOf("detachConsumer"), []);
   const { prefetch, held } = server.requestsOf("attachConsumer").at(-1)!;
   assertEquals([prefetch, held.length], [1, 2]);
@@ -698,7 +698,7 @@ Deno.test("what a draining consumer has handed out can be settled after the end"
   await client.close();
 });
 
-Deno.test("a draining consumer that still gets something has lost its leases and detaches", async () => {
+Deno.test("a drained consumer that still receives a message has lost its leases, and detaches", async () => {
   const { server, client, consumer, ids } = await startConsumer(1, { drain: true });
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "a" }]);
   server.drained(ids[0]!, 100);
@@ -710,17 +710,17 @@ Deno.test("a draining consumer that still gets something has lost its leases and
   await client.close();
 });
 
-Deno.test("what crosses the end of a drain does not cost the application what it has taken", async () => {
+Deno.test("a delivery that races with the end of a drain does not release the application's messages", async () => {
   const { network, server, client, consumer, ids } = await startConsumer(1, { drain: true });
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "a" }]);
   server.drained(ids[0]!, 100);
   const taken: Delivery[] = [];
   for await (const delivery of consumer) taken.push(delivery);
-  // Sent before the broker knew that the consumer wants no more.
+  // Sent before the broker knew that the consumer had stopped.
   server.deliver(ids[0]!, 100, [{ offset: 2, body: "new" }]);
   await runMicrotasks();
   assertEquals(server.requestsOf("detachConsumer"), []);
-  // The consumer does not say that it holds this message, so it is sent again.
+  // The consumer does not report this message as leased, so it is resent.
   server.behaviour.attachConsumer = () => {
     queueMicrotask(() => server.deliver(ids[0]!, 100, [{ offset: 2, body: "new" }]));
     return { kind: "done", term: 1, index: 1 };
@@ -751,7 +751,7 @@ Deno.test("aborting the signal ends the iteration with its reason", async () => 
   await client.close();
 });
 
-Deno.test("closing the client ends a loop that waits", async () => {
+Deno.test("closing the client ends a waiting loop", async () => {
   const { network, server, client, consumer } = await startConsumer();
   const waiting = outcomeOf(consumer.next());
   await runMicrotasks();
@@ -765,7 +765,7 @@ Deno.test("closing the client ends a loop that waits", async () => {
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("a consumer is told when its queue is deleted, and its deliveries are over", async () => {
+Deno.test("deleting a queue fails its consumers and their deliveries", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "x" }]);
   const delivery = await take(consumer);
@@ -779,7 +779,7 @@ Deno.test("a consumer is told when its queue is deleted, and its deliveries are 
   assertEquals(server.requestsOf("detachConsumer"), []);
 });
 
-Deno.test("a queue that is gone when the client attaches again ends its consumers", async () => {
+Deno.test("a queue that is gone when the client reattaches ends its consumers", async () => {
   const { network, server, client, consumer } = await startConsumer();
   const waiting = outcomeOf(consumer.next());
   network.queues.delete("orders");
@@ -790,7 +790,7 @@ Deno.test("a queue that is gone when the client attaches again ends its consumer
   await client.close();
 });
 
-Deno.test("a consumer goes on with a queue that is removed and made anew", async () => {
+Deno.test("a consumer continues with a queue that is deleted and re-created", async () => {
   const { network, server, client, consumer, ids } = await startConsumer(2);
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "old" }, { offset: 2, body: "never taken" }]);
   const old = await take(consumer);
@@ -812,7 +812,7 @@ Deno.test("a consumer goes on with a queue that is removed and made anew", async
   await client.close();
 });
 
-Deno.test("an ack whose answer was lost before its queue was deleted stays in doubt", async () => {
+Deno.test("an ack whose response was lost before its queue was deleted stays in doubt", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [{ offset: 1, body: "x" }]);
   const delivery = await take(consumer);
@@ -827,7 +827,7 @@ Deno.test("an ack whose answer was lost before its queue was deleted stays in do
   await client.close();
 });
 
-Deno.test("a consumer takes nothing from a leader that has been succeeded", async () => {
+Deno.test("a consumer ignores deliveries from a deposed leader", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   const next = outcomeOf(take(consumer));
   network.term = 0;
@@ -842,7 +842,7 @@ Deno.test("a consumer takes nothing from a leader that has been succeeded", asyn
   await client.close();
 });
 
-Deno.test("what is under way over a connection that the session has left is not handed out again", async () => {
+Deno.test("deliveries on a connection that the session has left are dropped", async () => {
   const network = new FakeNetwork(2);
   const [relay, leader] = network.servers;
   network.addQueue("orders");
@@ -855,7 +855,7 @@ Deno.test("what is under way over a connection that the session has left is not 
   leader!.isReachable = true;
   relay!.endSession(sessionId, "attachedElsewhere");
   await network.clock.advance(200);
-  // The client did not say that it has this message, so the leader sends it again.
+  // The client did not report this message as leased, so the leader resends it.
   leader!.deliver(consumerId, 100, [{ offset: 1, body: "late on the first way" }]);
   await (await take(consumer)).ack();
   const next = outcomeOf(consumer.next());

@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import type { Delivery } from "./delivery.ts";
 import { DeliveryBuffer } from "./delivery_buffer.ts";
 
-Deno.test("DeliveryBuffer lets go of a message when it is taken, though others wait behind it", async () => {
+Deno.test("DeliveryBuffer does not retain a taken message while others remain", async () => {
   setFlagsFromString("--expose-gc");
   const collectGarbage = runInNewContext("gc") as () => void;
   const buffer = new DeliveryBuffer();
@@ -14,7 +14,7 @@ Deno.test("DeliveryBuffer lets go of a message when it is taken, though others w
     return new WeakRef(delivery);
   });
   assertEquals(buffer.take()!.offset, 0);
-  // What a WeakRef refers to lives until the end of the turn.
+  // A WeakRef keeps its target alive until the end of the turn.
   await new Promise((resolve) => setTimeout(resolve));
   collectGarbage();
   assertEquals(memories.map((memory) => memory.deref()?.offset), [undefined, 1, 2]);

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { assert, infiniteStream, nat, noBias, property } from "fast-check";
 import { HeldMessages } from "./held_messages.ts";
 
-Deno.test("HeldMessages takes each delivery once, and the newest one of a message", () => {
+Deno.test("HeldMessages ignores duplicates, and keeps the newest delivery of a message", () => {
   const held = new HeldMessages();
   const received = [[7, 1], [8, 1], [7, 1], [7, 2]] as const;
   assertEquals(received.map(([offset, count]) => held.receive(offset, count)), [
@@ -18,7 +18,7 @@ Deno.test("HeldMessages takes each delivery once, and the newest one of a messag
   assertEquals([...held], [[8, 1]]);
 });
 
-Deno.test("HeldMessages.dropOldest() forgets what came first", () => {
+Deno.test("HeldMessages.dropOldest() drops the earliest deliveries", () => {
   const held = new HeldMessages();
   for (const [offset, count] of [[3, 1], [1, 1], [2, 4]] as const) held.receive(offset, count);
   held.dropOldest(3);
@@ -27,7 +27,7 @@ Deno.test("HeldMessages.dropOldest() forgets what came first", () => {
   assertEquals([...held], [[2, 4]]);
 });
 
-Deno.test("HeldMessages does what a Map does, in and out of order", () => {
+Deno.test("HeldMessages behaves like a Map, in and out of order", () => {
   assert(property(noBias(infiniteStream(nat({ max: 999 }))), (numbers) => {
     const below = (end: number) => Math.floor(numbers.next().value * end / 1_000);
     const held = new HeldMessages();

@@ -10,13 +10,13 @@ import { BatchSettleError, type ConsumerBatch } from "./consumer_batch.ts";
 import type { Delivery } from "./delivery.ts";
 import { LeaseExpiredError } from "../common/errors.ts";
 
-/** The offsets of the messages that the client has called failed. */
+/** The offsets that the client has nacked. */
 function failed(server: FakeServer): number[] {
   return server.settles.filter(({ command }) => command.operation === SettleOperation.nack)
     .flatMap(({ command }) => [...command.offsets]);
 }
 
-/** A consumer that has got messages with these offsets. */
+/** Starts a consumer that has received messages with these offsets. */
 async function startWith(offsets: readonly number[], options = {}) {
   const started = await startConsumer(1, options);
   const { server, ids } = started;
@@ -27,7 +27,7 @@ async function startWith(offsets: readonly number[], options = {}) {
 
 const broken = new Error("no such address");
 
-Deno.test("a loop that an error leaves has failed with the message at hand, and with no other", async () => {
+Deno.test("an error that exits a loop fails only the current message", async () => {
   const { server, client, consumer } = await startWith([1, 2, 3]);
   await assertRejects(async () => {
     for await (const delivery of consumer) {
@@ -41,12 +41,12 @@ Deno.test("a loop that an error leaves has failed with the message at hand, and 
     undefined,
     "its loop was left before it was settled, probably by an error",
   ]);
-  // The cluster hears of the failure before the consumer gives the rest back.
+  // The nack is sent before the consumer releases the rest.
   assertEquals(server.requests.at(-1)!.request.kind, "detachConsumer");
   await client.close();
 });
 
-Deno.test("break and return leave a loop as an error does, unless the message is settled", async () => {
+Deno.test("break and return fail the current message like an error, unless it is settled", async () => {
   const leave = async (work: (delivery: Delivery) => unknown, how: "break" | "return") => {
     const { server, client, consumer } = await startWith([1, 2]);
     await (async () => {
@@ -68,7 +68,7 @@ Deno.test("break and return leave a loop as an error does, unless the message is
   assertEquals(await leave((delivery) => delivery.nack(), "break"), [[nack, 1]]);
 });
 
-Deno.test("a message whose result cannot be published fails with its loop", async () => {
+Deno.test("a message whose ack cannot publish fails when its loop exits", async () => {
   const { network, server, client, consumer } = await startWith([1]);
   const body = new Uint8Array(network.messageBytesMax + 1);
   await assertRejects(async () => {
@@ -80,7 +80,7 @@ Deno.test("a message whose result cannot be published fails with its loop", asyn
   await client.close();
 });
 
-Deno.test("of several loops, the one that is left has failed with its message, and the others have not", async () => {
+Deno.test("with several loops, only the one that exits fails its message", async () => {
   const { server, client, consumer } = await startWith([1, 2, 3, 4]);
   const [first, others] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const work = async () => {
@@ -105,7 +105,7 @@ Deno.test("of several loops, the one that is left has failed with its message, a
   await client.close();
 });
 
-Deno.test("after stop() and close(), a loop that is left has not failed", async () => {
+Deno.test("after stop() or close(), leaving a loop fails no message", async () => {
   for (const end of ["stop", "close"] as const) {
     const { server, client, consumer } = await startWith([1, 2]);
     await assertRejects(async () => {
@@ -119,7 +119,7 @@ Deno.test("after stop() and close(), a loop that is left has not failed", async 
   }
 });
 
-Deno.test("one loop of a draining consumer has got everything, and another one fails with its message", async () => {
+Deno.test("one loop of a draining consumer ends normally while another fails its message", async () => {
   const { server, client, consumer, ids } = await startWith([1], { drain: true });
   const goesOn = Promise.withResolvers<void>();
   const failing = outcomeOf((async () => {
@@ -137,7 +137,7 @@ Deno.test("one loop of a draining consumer has got everything, and another one f
   await client.close();
 });
 
-Deno.test("a block that is left fails with the message that it has taken, and with no message of a loop", async () => {
+Deno.test("leaving an await using block fails its own message, not the message of a loop", async () => {
   const { server, client, consumer } = await startWith([1, 2, 3]);
   const loop = consumer[Symbol.asyncIterator]();
   await assertRejects(async () => {
@@ -150,7 +150,7 @@ Deno.test("a block that is left fails with the message that it has taken, and wi
   await client.close();
 });
 
-Deno.test("a loop of batches has failed with what is not settled of the batch at hand", async () => {
+Deno.test("leaving a loop of batches fails the unsettled messages of the current batch", async () => {
   const { server, client, consumer } = await startWith([1, 2, 3, 4, 5]);
   await assertRejects(async () => {
     for await (const batch of consumer.batches(3)) {
@@ -162,7 +162,7 @@ Deno.test("a loop of batches has failed with what is not settled of the batch at
   await client.close();
 });
 
-Deno.test("a batch that is acked after its loop was left is not acked, and says so", async () => {
+Deno.test("acking a batch after its loop has exited reports an error", async () => {
   const { client, consumer } = await startWith([1, 2]);
   let late: ConsumerBatch | undefined;
   for await (const batch of consumer.batches(2)) {
@@ -174,7 +174,7 @@ Deno.test("a batch that is acked after its loop was left is not acked, and says 
   await client.close();
 });
 
-Deno.test("a loop of batches that is left after it has settled its batch, or asked for the next one, has not failed", async () => {
+Deno.test("leaving a loop of batches fails nothing after the batch is settled or the next one is requested", async () => {
   const { server, client, consumer, ids } = await startWith([1, 2]);
   for await (const batch of consumer.batches(3)) {
     void batch.ack();
@@ -196,9 +196,9 @@ Deno.test("a loop of batches that is left after it has settled its batch, or ask
   await client.close();
 });
 
-Deno.test("a message that may die of its next failure comes in a batch of its own", async () => {
+Deno.test("a message on its last attempt is delivered in its own batch", async () => {
   const { server, client, consumer, ids } = await startConsumer();
-  // The queue lets a message fail ten times.
+  // The queue allows ten attempts.
   const counts = [10, 1, 9, 11, 1, 10];
   server.deliver(
     ids[0]!,
@@ -216,7 +216,7 @@ Deno.test("a message that may die of its next failure comes in a batch of its ow
   await client.close();
 });
 
-Deno.test("an ack that comes after the end of its consumer says what has ended it", async () => {
+Deno.test("an ack after the consumer has ended reports why it ended", async () => {
   const ends: [string, (consumer: Consumer, controller: AbortController) => unknown][] = [
     ["the signal of its consumer was aborted", (_consumer, controller) => controller.abort(broken)],
     ["its consumer was closed", (consumer) => consumer.close()],

@@ -13,7 +13,9 @@ import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
 import { refusal } from "../_server_testing.ts";
 import { startConsumer } from "./_consumer_testing.ts";
 
-/** Acks messages 3, 1 and 2 in one turn, each with a message of its own, at a server that does not take number 2. */
+/**
+ * Acks messages 3, 1 and 2 in one turn, each with a message to publish. The server fails message 2.
+ */
 async function ackThree(isRefused: boolean) {
   const { server, client, consumer, ids } = await startConsumer();
   const seen: string[] = [];
@@ -47,7 +49,7 @@ async function ackThree(isRefused: boolean) {
   return { seen, acks };
 }
 
-Deno.test("acks that publish travel together, and one that cannot be harms no other", async () => {
+Deno.test("acks that publish are batched, and one that fails does not affect the others", async () => {
   for (const isRefused of [false, true]) {
     const { seen, acks } = await ackThree(isRefused);
     assertEquals(seen, ["1,2,3 of 3,of 1,of 2", "3 of 3", "1 of 1", "2 of 2"]);

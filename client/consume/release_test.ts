@@ -4,7 +4,7 @@ import { warningsOf } from "../_testing.ts";
 import { LeaseExpiredError } from "../common/errors.ts";
 import { loseLeases, startConsumer } from "./_consumer_testing.ts";
 
-/** What the broker hears. */
+/** What the broker received. */
 function wordsOf(settles: readonly { readonly command: object }[]) {
   return settles.map(({ command }) => {
     const { operation, offsets, delayMs, reason } = command as {
@@ -17,7 +17,7 @@ function wordsOf(settles: readonly { readonly command: object }[]) {
   });
 }
 
-Deno.test("release() gives a message back with a delay and a reason, and never throws", async () => {
+Deno.test("release() requeues a message with a delay and a reason, and never throws", async () => {
   const { server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [0, 1, 2, 3].map((offset) => ({ offset, body: "x" })));
   const [a, b, c, d] = [
@@ -46,7 +46,7 @@ Deno.test("release() gives a message back with a delay and a reason, and never t
   assertEquals((await a.release()).failure === undefined, false, "the client is closed");
 });
 
-Deno.test("where a node is older, a release is a nack with the same delay", async () => {
+Deno.test("with an older node, a release becomes a nack with the same delay", async () => {
   const { network, server, client, consumer, ids } = await startConsumer();
   server.deliver(ids[0]!, 100, [0, 1].map((offset) => ({ offset, body: "x" })));
   const told = { code: ErrorCode.unknownRequest, name: "", message: "", maybeApplied: false };

@@ -11,7 +11,7 @@ import { FlowMQError } from "../common/errors.ts";
 const forbidden = refusal(ErrorCode.permissionDenied, "shop may not publish to orders");
 const loginFailed = refusal(ErrorCode.loginFailed, "nobody has this token");
 
-Deno.test("a client that the cluster does not let in is told so at once, even if other nodes are down", async () => {
+Deno.test("an authentication failure is reported immediately, even if other nodes are down", async () => {
   const network = new FakeNetwork(2);
   network.servers[1]!.stop();
   network.servers[0]!.behaviour.other = ({ request }) =>
@@ -26,7 +26,7 @@ Deno.test("a client that the cluster does not let in is told so at once, even if
   assertEquals(network.servers[0]!.requestsOf("hello")[0]!.token, "fmq_x");
 });
 
-Deno.test("when a token is taken away, publishes fail, consumers end, and the cluster is not asked all the time", async () => {
+Deno.test("revoking a token fails publishes and ends consumers, without a retry storm", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("1");
   const next = outcomeOf(queue.consume().next());
@@ -54,7 +54,7 @@ Deno.test("when a token is taken away, publishes fail, consumers end, and the cl
   await client.close();
 });
 
-Deno.test("a publish that is not allowed takes no number along, and none that is sent behind it does", async () => {
+Deno.test("a denied publish and the ones behind it use no sequence numbers", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("1");
   server.behaviour.publish = () => forbidden;
@@ -74,7 +74,7 @@ Deno.test("a publish that is not allowed takes no number along, and none that is
   await client.close();
 });
 
-Deno.test("a publish that was not answered before it was forbidden stays in doubt, and the next has a fresh session", async () => {
+Deno.test("a publish that was unconfirmed before it was denied stays in doubt, and the next gets a new session", async () => {
   const { network, server, client, queue } = await startClient();
   server.behaviour.publish = () => "silence";
   const outcome = outcomeOf(queue.publish("1"));
@@ -90,7 +90,7 @@ Deno.test("a publish that was not answered before it was forbidden stays in doub
   await client.close();
 });
 
-Deno.test("a named producer that may not publish has ended, and nobody waits for it", async () => {
+Deno.test("a named producer without permission ends, and leaves nothing pending", async () => {
   const { server, client, queue } = await startClient();
   const producer = await queue.producer("importer");
   server.behaviour.publish = () => forbidden;
@@ -102,7 +102,7 @@ Deno.test("a named producer that may not publish has ended, and nobody waits for
   await client.close();
 });
 
-Deno.test("a consumer whose permission is gone ends with that error", async () => {
+Deno.test("a consumer that loses its permission ends with that error", async () => {
   const { network, server, client, queue } = await startClient();
   const next = outcomeOf(queue.consume().next());
   await network.clock.advance(10);
@@ -113,7 +113,7 @@ Deno.test("a consumer whose permission is gone ends with that error", async () =
   await client.close();
 });
 
-Deno.test("a token is made by the client, and the cluster gets its hash", async () => {
+Deno.test("the client generates a token, and sends only its hash", async () => {
   const { server, client } = await startClient();
   const user = { name: "shop", allow: ["publish=orders.*"], tokens: [] };
   server.behaviour.other = ({ request }) =>
@@ -136,7 +136,7 @@ Deno.test("a token is made by the client, and the cluster gets its hash", async 
   await client.close();
 });
 
-Deno.test("a key for SQS is a token whose secret the cluster gets, once all nodes know of such", async () => {
+Deno.test("an SQS key is a token whose secret is sent to the cluster, once all nodes support that", async () => {
   const { server, client } = await startClient();
   const accessKeyId = "FMQ0A1B2C3D4E5F67890";
   server.behaviour.other = ({ request }) => {
@@ -179,7 +179,7 @@ Deno.test("a call about a user that lacks its argument warns and changes nothing
   await client.close();
 });
 
-Deno.test("a token can be taken away by itself, and only its hash is sent", async () => {
+Deno.test("a token can be revoked by its value, and only its hash is sent", async () => {
   const { server, client } = await startClient();
   const user = { name: "shop", allow: ["publish"], tokens: [] };
   server.behaviour.other = ({ request }) =>
@@ -191,7 +191,7 @@ Deno.test("a token can be taken away by itself, and only its hash is sent", asyn
   await client.close();
 });
 
-Deno.test("who makes the first user logs in as that one, also to hear that the user is there", async () => {
+Deno.test("the client that creates the first user authenticates as that user, even before the response", async () => {
   const { network, server, client } = await startClient();
   let user: UserRecord | undefined;
   server.behaviour.other = ({ request, connection }) => {

@@ -187,14 +187,14 @@ Deno.test("a ready message, and no consumer with credit", () => {
   assertEquals(sentence.endsWith(" and 2 more"), true);
 });
 
-Deno.test("a ready message that a consumer gets now", () => {
+Deno.test("a ready message that is being delivered", () => {
   assertEquals(explained({}, [mailer, { ...mailer, clientName: "printer", held: 9 }]), [
     "underWay",
     "orders/0/17 is being delivered to printer (10.0.0.1:4000)",
   ]);
 });
 
-Deno.test("a queue with nothing in it", () => {
+Deno.test("an empty queue", () => {
   assertEquals(explainEmpty("orders"), {
     reason: "empty",
     sentence: "orders has no message that waits, and none that is leased",
@@ -238,7 +238,7 @@ Deno.test("a shard without a leader", () => {
   });
 });
 
-Deno.test("a shard whose leader does not get through to the others", () => {
+Deno.test("a shard whose leader cannot reach the other nodes", () => {
   const nodes = [witness(1, "leader", 1), witness(2, "candidate"), witness(3, "follower")];
   assertEquals(
     explainShard(1, nodes).sentence,
@@ -246,7 +246,7 @@ Deno.test("a shard whose leader does not get through to the others", () => {
   );
 });
 
-Deno.test("a shard whose nodes do not let each other in", () => {
+Deno.test("a shard whose nodes reject each other's connections", () => {
   const nodes = [1, 2, 3].map((id) => witness(id, "preCandidate"));
   assertEquals(
     explainShard(0, nodes, ["Nodes 1 and 2 have different secrets"]).sentence,

@@ -26,7 +26,7 @@ function recordOf(body: string): Uint8Array {
   return batch.recordAt(0);
 }
 
-Deno.test("incoming() gathers what is on its way from all shards, page by page", async () => {
+Deno.test("incoming() collects messages in transit from all shards, page by page", async () => {
   const network = new FakeNetwork(1, 2);
   const client = await network.connect();
   network.servers[0]!.behaviour.other = ({ request, shard }): ServerReply | undefined => {
@@ -52,7 +52,7 @@ Deno.test("incoming() gathers what is on its way from all shards, page by page",
   await client.close();
 });
 
-Deno.test("incoming() knows of nothing where a node is older, or a shard does not answer", async () => {
+Deno.test("incoming() skips older nodes and unresponsive shards", async () => {
   const network = new FakeNetwork(1, 2);
   const client = await network.connect();
   network.servers[0]!.behaviour.other = ({ request, shard }) => {

@@ -7,7 +7,7 @@ import { FlowMQError, QueueNotFoundError } from "../common/errors.ts";
 
 const isGone = refusal(ErrorCode.messageGone, "Message orders/0/7 is gone");
 
-Deno.test("removeMessage() tells a message that it took out from one that was gone", async () => {
+Deno.test("removeMessage() distinguishes a removed message from one that was already gone", async () => {
   const network = new FakeNetwork(1);
   const id = network.addQueue("orders").partitions[0]!.id;
   const [server] = network.servers;
@@ -31,7 +31,7 @@ Deno.test("removeMessage() tells a message that it took out from one that was go
   await client.close();
 });
 
-Deno.test("removeMessage() does not claim to know who removed it after an answer was lost", async () => {
+Deno.test("removeMessage() returns unknown after a lost response", async () => {
   const { network, server, client } = await startClient();
   let attempts = 0;
   server.behaviour.other = ({ request, connection }) => {
@@ -62,7 +62,7 @@ Deno.test("promoteMessage() does not report a message as not delayed after a los
   await client.close();
 });
 
-Deno.test("removeMessage() passes refusals on", async () => {
+Deno.test("removeMessage() propagates rejections", async () => {
   const { network, client } = await startClient();
   network.servers[0]!.behaviour.other = ({ request }) =>
     request.kind === "removeMessage"

@@ -5,7 +5,7 @@ import { refusal } from "../_server_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 import { FlowMQError, QueueNotFoundError } from "../common/errors.ts";
 
-Deno.test("replay() asks again for the same after a lost answer, so that nothing comes back twice", async () => {
+Deno.test("replay() retries the same range after a lost response, so nothing is replayed twice", async () => {
   const network = new FakeNetwork(1);
   const { partitions } = network.addQueue("orders", 2);
   const [server] = network.servers;
@@ -37,7 +37,7 @@ Deno.test("replay() asks again for the same after a lost answer, so that nothing
   await client.close();
 });
 
-Deno.test("replay() passes refusals on, and takes times only", async () => {
+Deno.test("replay() propagates rejections, and accepts only valid times", async () => {
   const { network, client } = await startClient();
   network.servers[0]!.behaviour.other = ({ request }) =>
     request.kind === "inspect"

@@ -14,7 +14,7 @@ const there: ScheduleInfo = {
   fired: 0,
 };
 
-Deno.test("what an older node would leave out of a schedule is asked for in words that it does not know", async () => {
+Deno.test("schedule options that an older node would ignore use a request that it rejects", async () => {
   const { server, client, queue: { schedules } } = await startClient();
   server.behaviour.other = ({ request }) => {
     if (request.kind === "ensureSchedule") return refusal(ErrorCode.unknownRequest, "no request");

@@ -6,7 +6,7 @@ import { type FakeServer, type ReceivedPublish, refusal } from "../_server_testi
 import { FakeNetwork, startClient } from "../_testing.ts";
 import { QueueNotFoundError, RequestTimeoutError } from "../common/errors.ts";
 
-/** Refuses, as a cluster does, batches that were filled for fewer partitions than there are. */
+/** Rejects batches that were built for an outdated partition count, as a cluster does. */
 function refuseWhatKnewFewer(server: FakeServer): void {
   server.behaviour.publish = (received) => {
     const known = received.command.partitionCount || Infinity;
@@ -17,7 +17,10 @@ function refuseWhatKnewFewer(server: FakeServer): void {
   };
 }
 
-/** Does that, and refuses unique messages in new partitions while the queue grows. Their bodies say "unique". */
+/**
+ * Also rejects messages with `unique` in new partitions while the queue grows. Their bodies contain
+ * "unique".
+ */
 function refuseAsGrowing(server: FakeServer): void {
   server.behaviour.publish = (received) => {
     const { partitionCount = 0, partitionId } = received.command;
@@ -37,7 +40,7 @@ function endGrowth(network: FakeNetwork): void {
   network.queues.set("orders", queue);
 }
 
-/** A text that belongs to a partition, if there are so many. */
+/** Returns a key that hashes to this partition. */
 function textIn(partition: number, partitionCount: number, but?: string): string {
   for (let i = 0;; i++) {
     const text = `text-${i}`;
@@ -59,7 +62,7 @@ function bodiesByPartition(publishes: readonly ReceivedPublish[]): Record<number
   return bodies;
 }
 
-Deno.test("publish() places anew, in order, what was refused as the queue has more partitions", async () => {
+Deno.test("publish() redistributes, in order, batches that were rejected after partitions were added", async () => {
   const { network, server, client, queue } = await startClient();
   refuseWhatKnewFewer(server);
   await queue.publish("first", { key: "a" });
@@ -71,7 +74,7 @@ Deno.test("publish() places anew, in order, what was refused as the queue has mo
     queue.publish("unique", { unique: "u" }),
   ];
   await runMicrotasks();
-  // Meanwhile more messages wait in line.
+  // More messages are queued in the meantime.
   receipts.push(...keys.map((key, i) => queue.publish(`${key} ${i + 12}`, { key })));
   const places = await Promise.all(receipts);
   const stored = server.publishes.filter(({ command }) => command.partitionCount === 4);
@@ -89,13 +92,13 @@ Deno.test("publish() places anew, in order, what was refused as the queue has mo
       return partitionOfKey(key, 4);
     }),
   );
-  // The old partition has stored one message, so its numbers go on at 1.
+  // The old partition has stored one message, so its sequence continues at 1.
   const old = stored.filter(({ command }) => command.partitionId === 100);
   assertEquals(old[0]?.command.baseSequence, 1);
   await client.close();
 });
 
-Deno.test("messages from several partitions keep the order of the calls in a new one, and calls stay whole", async () => {
+Deno.test("redistributed messages keep their call order, and each call stays in one batch", async () => {
   const { network, server, client, queue } = await startClient({ partitions: 2 });
   refuseWhatKnewFewer(server);
   await queue.publishBatch([{ body: "", key: textIn(0, 2) }, { body: "", key: textIn(1, 2) }]);
@@ -121,7 +124,7 @@ Deno.test("messages from several partitions keep the order of the calls in a new
   await client.close();
 });
 
-Deno.test("messages for a queue that is made anew with fewer partitions keep the order of the calls", async () => {
+Deno.test("messages for a queue that is re-created with fewer partitions keep their call order", async () => {
   const { network, server, client, queue } = await startClient({ partitions: 4 });
   await queue.publishBatch([0, 1, 2, 3].map((one) => ({ body: "", key: textIn(one, 4) })));
   network.queues.delete("orders");
@@ -138,7 +141,7 @@ Deno.test("messages for a queue that is made anew with fewer partitions keep the
   await client.close();
 });
 
-Deno.test("while a queue grows, only what is published with the same text waits behind a unique message", async () => {
+Deno.test("while a queue grows, only messages with the same key wait behind a deduplicated message", async () => {
   const { network, server, client, queue } = await startClient();
   refuseAsGrowing(server);
   await queue.publish("before");
@@ -156,7 +159,7 @@ Deno.test("while a queue grows, only what is published with the same text waits 
     { body: "in an old partition", key: textIn(0, 3) },
   ]));
   await runMicrotasks();
-  // Most growths are over soon: for a moment the order of the whole partition is kept.
+  // Growth usually ends quickly, so the order of the whole partition is preserved briefly.
   assertEquals([plain.every(({ value }) => value?.partition === 0), keyed], [true, {}]);
   await network.clock.advance(1_100);
   assertEquals([unique, keyed.value?.partition, same, batch], [{}, 1, {}, {}]);
@@ -178,7 +181,7 @@ Deno.test("while a queue grows, only what is published with the same text waits 
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("a growth that is over soon changes no order, not even that of unique messages", async () => {
+Deno.test("brief growth preserves the order, even of deduplicated messages", async () => {
   const { network, server, client, queue } = await startClient({ partitions: 2 });
   refuseAsGrowing(server);
   await queue.publishBatch([{ body: "", key: textIn(0, 2) }, { body: "", key: textIn(1, 2) }]);
@@ -202,7 +205,7 @@ Deno.test("a growth that is over soon changes no order, not even that of unique 
   await client.close();
 });
 
-Deno.test("unique messages that wait for a growth can be called off, and fail in time", async () => {
+Deno.test("deduplicated messages that wait for growth can be aborted, and time out", async () => {
   const { network, server, client, queue } = await startClient();
   refuseAsGrowing(server);
   await queue.publish("before");
@@ -226,7 +229,7 @@ Deno.test("unique messages that wait for a growth can be called off, and fail in
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("unique messages wait for the next growth as well, or go to the next queue of the name", async () => {
+Deno.test("deduplicated messages also wait for a second growth, or go to the re-created queue", async () => {
   const { network, server, client, queue } = await startClient();
   refuseAsGrowing(server);
   await queue.publish("before");
@@ -235,7 +238,7 @@ Deno.test("unique messages wait for the next growth as well, or go to the next q
     .filter((text) => partitionOfKey(text, 2) === 1);
   const all = texts.map((unique) => outcomeOf(queue.publish(`unique ${unique}`, { unique })));
   await network.clock.advance(1_500);
-  // The queue has grown, and grows again before the client hears of it.
+  // The queue grows again before the client learns that the first growth has ended.
   network.growQueue("orders", 4);
   await network.clock.advance(1_500);
   for (const [i, text] of texts.entries()) {
@@ -255,10 +258,10 @@ Deno.test("unique messages wait for the next growth as well, or go to the next q
   await client.close();
 });
 
-Deno.test("a publish of unknown fate is decided before anything is placed anew", async () => {
+Deno.test("a publish that is in doubt is resolved before any redistribution", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("before", { key: "a" });
-  // The broker stores it, but the answer is lost.
+  // The broker stores it, but the response is lost.
   server.behaviour.publish = () => "silence";
   const lost = outcomeOf(queue.publish("lost", { key: "a" }));
   await runMicrotasks();
@@ -275,7 +278,7 @@ Deno.test("a publish of unknown fate is decided before anything is placed anew",
   server.dropConnections();
   await network.clock.advance(1_000);
   await runMicrotasks();
-  // The later batch is refused, the earlier one is still being tried.
+  // The later batch is rejected while the earlier one is still being retried.
   assertEquals([lost, refused], [{}, {}]);
   assertEquals(server.publishes.some(({ command }) => command.partitionCount === 4), false);
   isKnown = true;
@@ -286,7 +289,7 @@ Deno.test("a publish of unknown fate is decided before anything is placed anew",
   await client.close();
 });
 
-Deno.test("publishes that may not make a queue fail when theirs is deleted while it grows", async () => {
+Deno.test("publishes with create: false fail when their queue is deleted while growing", async () => {
   const { network, server, client, queue } = await startClient();
   refuseWhatKnewFewer(server);
   await queue.publish("first", { key: "a" });
@@ -299,7 +302,7 @@ Deno.test("publishes that may not make a queue fail when theirs is deleted while
   await client.close();
 });
 
-Deno.test("a publish that has to wait for a queue that grows is tried again, and tells why in the end", async () => {
+Deno.test("a publish that waits for a growing queue is retried, and reports why on timeout", async () => {
   const network = new FakeNetwork(1);
   const server = network.servers[0]!;
   network.addQueue("orders", 1);
@@ -322,7 +325,7 @@ Deno.test("a publish that has to wait for a queue that grows is tried again, and
   await client.close();
 });
 
-Deno.test("a consumer attaches to partitions that its queue gets, and shares its prefetch anew", async () => {
+Deno.test("a consumer attaches to added partitions, and redistributes its prefetch", async () => {
   const { network, server, client } = await startClient();
   const consumer = client.queue("orders").consume({ prefetch: 12 });
   await runMicrotasks();
@@ -334,7 +337,7 @@ Deno.test("a consumer attaches to partitions that its queue gets, and shares its
   const { consumerId } = server.requestsOf("attachConsumer")[0]!;
   network.growQueue("orders", 3);
   server.queueGrown(consumerId, 100, 3);
-  // Each partition tells of the growth.
+  // Each partition reports the growth.
   server.queueGrown(consumerId, 100, 3);
   await runMicrotasks();
   assertEquals(attached().slice(1), [[100, 4, 3], [101, 4, 3], [102, 4, 3]]);
@@ -346,10 +349,10 @@ Deno.test("a consumer attaches to partitions that its queue gets, and shares its
   await client.close();
 });
 
-Deno.test("a producer that was given up comes to its end while its queue grows", async () => {
+Deno.test("a retired producer finishes while its queue grows", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("before", { key: "a" });
-  // These get no answer. The first is given up, so messages behind it get a new session.
+  // These get no response. The first times out, so later messages get a new session.
   server.behaviour.publish = () => "silence";
   const givenUp = outcomeOf(queue.publish("given up", { key: "a", timeoutMs: 1_000 }));
   await runMicrotasks();
@@ -370,7 +373,7 @@ Deno.test("a producer that was given up comes to its end while its queue grows",
   await client.close();
 });
 
-Deno.test("a queue that is made anew, with fewer partitions, while it grows is found", async () => {
+Deno.test("a growing queue that is re-created with fewer partitions is found", async () => {
   const { network, server, client, queue } = await startClient({ partitions: 2 });
   const { findQueue } = server.behaviour;
   refuseWhatKnewFewer(server);
@@ -392,7 +395,7 @@ Deno.test("a queue that is made anew, with fewer partitions, while it grows is f
   await client.close();
 });
 
-Deno.test("a consumer that cannot learn of new partitions asks again after a pause", async () => {
+Deno.test("a consumer that fails to look up new partitions retries after a delay", async () => {
   const { network, server, client } = await startClient();
   const { findQueue } = server.behaviour;
   const consumer = client.queue("orders").consume();
@@ -416,7 +419,7 @@ Deno.test("a consumer that cannot learn of new partitions asks again after a pau
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("a consumer with a smaller share than before still knows all that it holds", async () => {
+Deno.test("a consumer whose prefetch share shrinks still tracks all its leases", async () => {
   const { network, server, client, ids } = await startConsumer(1, { prefetch: 4_000 });
   const messages = Array.from({ length: 3_999 }, (_, offset) => ({ offset, body: "x" }));
   server.deliver(ids[0]!, 100, messages);

@@ -4,7 +4,7 @@ import { runMicrotasks } from "../../runtime/_testing.ts";
 import { FakeNetwork, startClient } from "../_testing.ts";
 import { encodeProperties, type MessageProperties } from "./message_properties.ts";
 
-Deno.test("publish() and publishBatch() send along what a message asks for", async () => {
+Deno.test("publish() and publishBatch() send the message options", async () => {
   const { network, client, queue } = await startClient();
   const at = network.clock.now() + 60_000;
   await Promise.all([
@@ -24,7 +24,7 @@ Deno.test("publish() and publishBatch() send along what a message asks for", asy
   await client.close();
 });
 
-Deno.test("a batch says whether its messages have to be looked at", async () => {
+Deno.test("a batch is flagged if its messages have options to inspect", async () => {
   const { network, client, queue } = await startClient();
   // Options with default values take no bytes.
   await queue.publish("plain", { priority: 0, headers: { a: "b" } });
@@ -35,7 +35,7 @@ Deno.test("a batch says whether its messages have to be looked at", async () => 
   await client.close();
 });
 
-Deno.test("what cannot be is refused at once, and nothing is sent", async () => {
+Deno.test("invalid properties are rejected immediately, and nothing is sent", async () => {
   const { network, client, queue } = await startClient();
   const now = network.clock.now();
   const ranges: [MessageProperties, string][] = [
@@ -64,7 +64,7 @@ Deno.test("what cannot be is refused at once, and nothing is sent", async () => 
   await client.close();
 });
 
-Deno.test("a unique message without a key goes to the partition of its unique text", async () => {
+Deno.test("a message without a key is partitioned by its deduplication key", async () => {
   const network = new FakeNetwork(1);
   const { partitions } = network.addQueue("orders", 7);
   const client = await network.connect();
@@ -81,7 +81,7 @@ Deno.test("a unique message without a key goes to the partition of its unique te
   await client.close();
 });
 
-Deno.test("options are sent again as they were after a lost connection", async () => {
+Deno.test("options are resent unchanged after a lost connection", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("first");
   server.behaviour.publish = () => "silence";
@@ -97,7 +97,7 @@ Deno.test("options are sent again as they were after a lost connection", async (
   await client.close();
 });
 
-Deno.test("a message that was not stored gets the receipt of the one with its unique text", async () => {
+Deno.test("a deduplicated message gets the receipt of the original", async () => {
   const { server, client, queue } = await startClient();
   server.behaviour.publish = (received) => {
     const reply = server.published(received);
@@ -115,7 +115,7 @@ Deno.test("a message that was not stored gets the receipt of the one with its un
   await client.close();
 });
 
-Deno.test("a time to come is refused in seconds, one that has passed is none", () => {
+Deno.test("a future time in seconds is rejected, and a past time means no delay", () => {
   const clock = { now: () => Date.UTC(2027, 0, 31) };
   assertThrows(
     () => encodeProperties({ at: 1_893_456_000 }, clock),

@@ -5,7 +5,7 @@ import { startClient } from "../_testing.ts";
 import { MessageInvalidError } from "../typed/message_schema.ts";
 import { ChunkError } from "./message_writer.ts";
 
-Deno.test("a stream publishes its chunks together, and is closed when all are stored", async () => {
+Deno.test("a stream batches its chunks, and closes when all are stored", async () => {
   const { server, queue, client } = await startClient();
   const writer = queue.writable({ key: "k" }).getWriter();
   for (const chunk of ["a", { b: 1 }, "c"]) void writer.write(chunk);
@@ -42,7 +42,7 @@ Deno.test("a stream waits while the window is full", async () => {
   await client.close();
 });
 
-Deno.test("the error of a stream tells which chunk could not be published", async () => {
+Deno.test("a stream's error identifies the chunk that failed", async () => {
   const { queue, client } = await startClient();
   const write = async (chunks: unknown[], options = {}) => {
     const writer = queue.writable(options).getWriter();
@@ -52,7 +52,7 @@ Deno.test("the error of a stream tells which chunk could not be published", asyn
   };
   const error = await assertRejects(() => write(["a", undefined, "c"]), ChunkError, "chunk 1 ");
   assertEquals([error.index, error.chunk, error.maybeApplied], [1, undefined, false]);
-  // Nothing is known of the queue yet.
+  // This queue is not cached yet.
   const other = client.queue("unknown", {
     schema: { "~standard": { version: 1, vendor: "test", validate: () => ({ issues: [] }) } },
   });

@@ -1,4 +1,4 @@
-/** What clients do when a partition moves to another shard, while the old one passes on their requests. */
+/** Client behavior when a partition moves to another shard and the old shard forwards requests. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { outcomeOf, runMicrotasks } from "../../runtime/_testing.ts";
@@ -7,7 +7,7 @@ import { type FakeServer, type ReceivedPublish, refusal } from "../_server_testi
 import { startClient } from "../_testing.ts";
 import { FlowMQError } from "../common/errors.ts";
 
-/** By publish: the shard that was asked, the first number, and the messages. */
+/** For each publish: the target shard, the base sequence number, and the messages. */
 function sentTo(server: FakeServer): [number, number, string][] {
   return server.publishes.map(({ shard, command, bodies }) => [
     shard,
@@ -16,7 +16,7 @@ function sentTo(server: FakeServer): [number, number, string][] {
   ]);
 }
 
-Deno.test("publish() goes on in the new shard of a partition when all before is answered", async () => {
+Deno.test("publish() switches to a partition's new shard once all earlier batches are confirmed", async () => {
   const { network, server, client, queue } = await startClient({ shards: 3 });
   await queue.publish("a");
   network.moveQueue("orders", 1);
@@ -34,19 +34,19 @@ Deno.test("publish() goes on in the new shard of a partition when all before is 
   assertEquals(first.value?.offset, 1);
   const third = outcomeOf(queue.publish("d"));
   await runMicrotasks();
-  // The new shard does not know that "d" comes behind "c", so "d" waits.
+  // The new shard cannot order "d" after "c", so "d" waits.
   assertEquals(sentTo(server), [[0, 0, "a"], [0, 1, "b"], [0, 2, "c"]]);
   server.answer(late[1]!, server.published(late[1]!));
   await runMicrotasks();
   assertEquals(sentTo(server).slice(3), [[1, 0, "d"]]);
   assertEquals([second.value?.offset, third.value?.offset], [2, 3]);
-  // It moves once more, and comes back.
+  // The partition moves again, and then moves back.
   for (const [shard, body] of [[2, "e"], [0, "f"], [0, "g"]] as const) {
     network.moveQueue("orders", shard);
     await queue.publish(body);
   }
   assertEquals(sentTo(server).slice(4), [[1, 1, "e"], [2, 0, "f"], [0, 0, "g"]]);
-  // These numbers begin anew, so the session is another one than before.
+  // The sequence restarts, so this must be a new session.
   const sessions = [server.publishes[0]!, server.publishes.at(-1)!].map(({ command }) =>
     command.sessionId
   );
@@ -54,7 +54,7 @@ Deno.test("publish() goes on in the new shard of a partition when all before is 
   await client.close();
 });
 
-Deno.test("a named producer goes on in the new shard with its session and its numbers", async () => {
+Deno.test("a named producer continues in the new shard with its session and sequence", async () => {
   const { network, server, client, queue } = await startClient({ shards: 2 });
   const producer = await queue.producer("importer");
   await producer.publish("a");
@@ -68,7 +68,7 @@ Deno.test("a named producer goes on in the new shard with its session and its nu
   await client.close();
 });
 
-Deno.test("a repeated publish that was stored in the log of another shard is no sign of a new cluster", async () => {
+Deno.test("a duplicate publish with another shard's log index is not mistaken for a replaced cluster", async () => {
   const { network, server, client, queue } = await startClient();
   const producer = await queue.producer("importer");
   server.behaviour.publish = (received) => ({
@@ -83,7 +83,7 @@ Deno.test("a repeated publish that was stored in the log of another shard is no 
   await client.close();
 });
 
-Deno.test("a consumer goes on in the new shard with the messages that it holds", async () => {
+Deno.test("a consumer continues in the new shard and keeps its leases", async () => {
   const { network, server, client, queue } = await startClient({ shards: 2 });
   const consumer = queue.consume();
   await runMicrotasks();
@@ -104,14 +104,14 @@ Deno.test("a consumer goes on in the new shard with the messages that it holds",
     1,
     known,
   ]]);
-  // The old shard has sent the first message once more, and that has taken its time.
+  // A delayed duplicate of the first message arrives from the old shard.
   server.deliver(consumerId, partitionId, [{ offset: 0, body: "a" }], 0);
   server.deliver(consumerId, partitionId, [{ offset: 2, body: "c" }]);
   assertEquals((await consumer.next()).value?.text(), "c");
   await client.close();
 });
 
-Deno.test("a consumer that has given messages back waits for the answer before it follows", async () => {
+Deno.test("a consumer with a pending nack waits for the response before it follows a move", async () => {
   const { network, server, client, queue } = await startClient({ shards: 2 });
   const consumer = queue.consume();
   await runMicrotasks();
@@ -136,7 +136,7 @@ Deno.test("a consumer that has given messages back waits for the answer before i
   await client.close();
 });
 
-Deno.test("an ack that the new place puts off is sent again, whatever the old one still says", async () => {
+Deno.test("an ack that the new shard defers is resent, whatever the old shard responds", async () => {
   const { network, servers, client, queue } = await startClient({ servers: 2 });
   const [before, after] = servers as [FakeServer, FakeServer];
   const consumer = queue.consume();
@@ -161,7 +161,7 @@ Deno.test("an ack that the new place puts off is sent again, whatever the old on
   await client.close();
 });
 
-Deno.test("spreadQueues() moves what its shard has too much of, and waits until it is there", async () => {
+Deno.test("spreadQueues() moves partitions off overloaded shards, and waits for the moves", async () => {
   const { network, server, client } = await startClient({ partitions: 4 });
   for (const name of ["growing", "mails"]) network.addQueue(name);
   network.shardCount = 3;
@@ -201,7 +201,7 @@ Deno.test("spreadQueues() moves what its shard has too much of, and waits until 
   await client.close();
 });
 
-Deno.test("cancelMove() waits until it is clear which partitions have left", async () => {
+Deno.test("cancelMove() waits until it is known which partitions moved", async () => {
   const { network, server, client, queue } = await startClient({ partitions: 2 });
   const { partitions, ...rest } = network.queues.get("orders")!;
   const set = (partitions: QueueInfo["partitions"]) =>
@@ -220,7 +220,7 @@ Deno.test("cancelMove() waits until it is clear which partitions have left", asy
   await client.close();
 });
 
-Deno.test("move() says that a node is too old for it", async () => {
+Deno.test("move() reports a node that is too old", async () => {
   const { server, client, queue } = await startClient();
   server.behaviour.other = ({ request }) =>
     request.kind === "moveQueue" ? refusal(ErrorCode.unknownRequest, "no request") : undefined;

@@ -5,7 +5,7 @@ import { refusal } from "../_server_testing.ts";
 import { FakeNetwork } from "../_testing.ts";
 import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
 
-/** A network whose shard says that producers have stored so many messages. */
+/** A network whose shard reports this next sequence number for producers. */
 function networkAt(nextSequence: number): FakeNetwork {
   const network = new FakeNetwork(1);
   network.addQueue("orders", 2);
@@ -20,7 +20,7 @@ function networkAt(nextSequence: number): FakeNetwork {
   return network;
 }
 
-Deno.test("a named producer goes on where the last one of its name has ended", async () => {
+Deno.test("a named producer continues the sequence of its predecessor", async () => {
   const network = networkAt(7);
   const [server] = network.servers;
   const client = await network.connect();
@@ -48,7 +48,7 @@ Deno.test("a named producer goes on where the last one of its name has ended", a
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("a named producer keeps its numbers over a lost connection", async () => {
+Deno.test("a named producer keeps its sequence across a lost connection", async () => {
   const network = networkAt(3);
   const [server] = network.servers;
   const client = await network.connect();
@@ -86,7 +86,7 @@ Deno.test("a named producer ends when another one takes its name, and does not t
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("a named producer leaves no gap: when it has waited too long it ends as a whole", async () => {
+Deno.test("a named producer that times out ends entirely, leaving no gap", async () => {
   const network = networkAt(0);
   const [server] = network.servers;
   const client = await network.connect({ windowBytes: 4 });
@@ -101,7 +101,7 @@ Deno.test("a named producer leaves no gap: when it has waited too long it ends a
   await client.close();
 });
 
-Deno.test("what waits for room goes out in order, and close() waits for it", async () => {
+Deno.test("messages that wait for the window are sent in order, and close() waits for them", async () => {
   const network = networkAt(0);
   const [server] = network.servers;
   const client = await network.connect({ windowBytes: 10 });
@@ -113,7 +113,7 @@ Deno.test("what waits for room goes out in order, and close() waits for it", asy
   await client.close();
 });
 
-Deno.test("producer() rejects for misuse, and when nobody answers", async () => {
+Deno.test("producer() rejects on invalid arguments and on timeout", async () => {
   const network = networkAt(0);
   const client = await network.connect({ requestTimeoutMs: 500 });
   const queue = client.queue("orders");
@@ -127,7 +127,7 @@ Deno.test("producer() rejects for misuse, and when nobody answers", async () => 
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("a number that this producer has used resolves with undefined, but only once it is stored", async () => {
+Deno.test("a repeated sequence number resolves with undefined, but only once it is stored", async () => {
   const network = networkAt(0);
   const [server] = network.servers;
   const client = await network.connect();

@@ -12,7 +12,10 @@ import {
   RequestTimeoutError,
 } from "../common/errors.ts";
 
-/** Makes a broker take only batches with the next number of their session; returns the bodies that it stores. */
+/**
+ * Makes a broker accept only batches with the session's next sequence number. Returns the stored
+ * bodies.
+ */
 function takeInOrder(server: FakeServer, next: Map<number, number>): string[] {
   const stored: string[] = [];
   server.behaviour.publish = (received) => {
@@ -27,7 +30,7 @@ function takeInOrder(server: FakeServer, next: Map<number, number>): string[] {
   return stored;
 }
 
-Deno.test("publish() makes the queue on first use and gives the message's place", async () => {
+Deno.test("publish() creates the queue on first use and returns a receipt", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect();
   const receipt = await client.queue("orders").publish("one", { key: "k", headers: { a: "b" } });
@@ -60,7 +63,7 @@ Deno.test("publish() with create: false rejects for an unknown queue", async () 
   await client.close();
 });
 
-Deno.test("publish() calls of one turn travel in one frame, in order", async () => {
+Deno.test("publish() calls from one turn share a frame, in order", async () => {
   const { network, client, queue } = await startClient();
   await queue.publish("first");
   const receipts = await Promise.all(
@@ -78,7 +81,7 @@ Deno.test("publish() calls of one turn travel in one frame, in order", async () 
   await client.close();
 });
 
-Deno.test("publish() calls of many loops, woken one after the other, travel in one frame", async () => {
+Deno.test("publish() calls from many loops that resume in sequence share a frame", async () => {
   const { network, client, queue } = await startClient();
   const publishDeep = async (body: string, depth: number): Promise<unknown> =>
     depth === 0 ? await queue.publish(body) : await publishDeep(body, depth - 1);
@@ -89,7 +92,7 @@ Deno.test("publish() calls of many loops, woken one after the other, travel in o
   await client.close();
 });
 
-Deno.test("publish() splits what is too much for one frame", async () => {
+Deno.test("publish() splits messages that exceed one frame", async () => {
   const { network, client, queue } = await startClient();
   const body = new Uint8Array(50_000).fill(65);
   const receipts = await Promise.all(Array.from({ length: 20 }, () => queue.publish(body)));
@@ -126,7 +129,7 @@ Deno.test("publish() spreads messages without a key over the partitions, batch b
   await client.close();
 });
 
-Deno.test("publishBatch() gives the receipts in the order of the messages", async () => {
+Deno.test("publishBatch() returns the receipts in message order", async () => {
   const { network, client } = await startClient({ partitions: 3 });
   const keys = ["a", "b", "c", "a", "b", "c", "a"];
   const receipts = await client.queue("orders").publishBatch(
@@ -148,7 +151,7 @@ Deno.test("publishBatch() gives the receipts in the order of the messages", asyn
   await client.close();
 });
 
-Deno.test("publish() refuses a message over the broker's limit without sending it", async () => {
+Deno.test("publish() rejects a message over the broker's limit without sending it", async () => {
   const network = new FakeNetwork(1);
   network.messageBytesMax = 10;
   const client = await network.connect();
@@ -160,7 +163,7 @@ Deno.test("publish() refuses a message over the broker's limit without sending i
   await client.close();
 });
 
-Deno.test("after a lost connection everything unconfirmed is sent again from the oldest on", async () => {
+Deno.test("after a lost connection, all unconfirmed batches are resent, oldest first", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("confirmed");
   server.behaviour.publish = () => "silence";
@@ -185,7 +188,7 @@ Deno.test("after a lost connection everything unconfirmed is sent again from the
     ["b", 2],
     ["c", 3],
   ]);
-  // The session is the same, and was attached before anything was sent again.
+  // The same session was reattached before anything was resent.
   assertEquals(server.requestsOf("openSession").length, 1);
   const attached = server.requestsOf("attachSession");
   assertEquals(attached.map(({ sessionId }) => sessionId), [
@@ -194,7 +197,7 @@ Deno.test("after a lost connection everything unconfirmed is sent again from the
   await client.close();
 });
 
-Deno.test("a batch that went astray makes the client go back, not forward", async () => {
+Deno.test("a lost batch makes the client resend from that batch", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   let expected = 1;
@@ -221,7 +224,7 @@ Deno.test("a batch that went astray makes the client go back, not forward", asyn
 });
 
 for (const code of [ErrorCode.diskFull, ErrorCode.queueFull]) {
-  Deno.test(`a publish waits while there is no room (${code}), and fails with that when its time is over`, async () => {
+  Deno.test(`a publish waits for capacity (${code}), and fails with that code on timeout`, async () => {
     const { network, server, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
     let isFull = true;
     server.behaviour.publish = (received) => {
@@ -243,7 +246,7 @@ for (const code of [ErrorCode.diskFull, ErrorCode.queueFull]) {
   });
 }
 
-Deno.test("a publish that was refused for good when its time is over takes no number along", async () => {
+Deno.test("a publish that is definitely rejected at its timeout uses no sequence number", async () => {
   const { network, server, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
   await queue.publish("zero");
   let isFull = true;
@@ -264,7 +267,7 @@ Deno.test("a publish that was refused for good when its time is over takes no nu
   await client.close();
 });
 
-Deno.test("a publish that is just being refused again when its time is over takes nothing along", async () => {
+Deno.test("a publish that is being rejected again at its timeout does not affect others", async () => {
   const { network, server, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
   await queue.publish("zero");
   let isFull = true;
@@ -296,10 +299,10 @@ Deno.test("a publish that is just being refused again when its time is over take
   await client.close();
 });
 
-Deno.test("where a session publishes to as many partitions as it may, the next one goes on", async () => {
+Deno.test("when a session reaches its partition limit, a new session continues", async () => {
   const { server, client, queue } = await startClient();
   let full = 0;
-  // A batch that is refused like this uses no numbers.
+  // A batch that is rejected this way uses no sequence numbers.
   server.behaviour.publish = (received) => {
     const { sessionId, baseSequence } = received.command;
     full ||= sessionId;
@@ -317,7 +320,7 @@ Deno.test("where a session publishes to as many partitions as it may, the next o
   await client.close();
 });
 
-Deno.test("a publish that nobody answers fails in time, and the next goes under a fresh session", async () => {
+Deno.test("a publish without a response times out, and the next one uses a new session", async () => {
   const { network, server, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -346,7 +349,7 @@ Deno.test("a publish that nobody answers fails in time, and the next goes under 
   await client.close();
 });
 
-Deno.test("a publish that was sent behind one that is given up is stored all the same, once and in order", async () => {
+Deno.test("a publish behind one that timed out is still stored, once and in order", async () => {
   const { network, server, client, queue } = await startClient({ pingTimeoutMs: 500 });
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -367,7 +370,7 @@ Deno.test("a publish that was sent behind one that is given up is stored all the
   await client.close();
 });
 
-Deno.test("a publish that surely failed is not sent again for the sake of one behind it", async () => {
+Deno.test("a publish that definitely failed is not resent for the sake of a later one", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   const { sessionId } = server.publishes[0]!.command;
@@ -392,7 +395,7 @@ Deno.test("a publish that surely failed is not sent again for the sake of one be
   await client.close();
 });
 
-Deno.test("a publish that was refused may be stored after its time if one behind it needs its number", async () => {
+Deno.test("a rejected publish may be stored after its timeout if a later one needs its sequence number", async () => {
   const { network, server, client, queue } = await startClient({ pingTimeoutMs: 500 });
   await queue.publish("zero");
   const { sessionId } = server.publishes[0]!.command;
@@ -410,7 +413,7 @@ Deno.test("a publish that was refused may be stored after its time if one behind
   await client.close();
 });
 
-Deno.test("a publish that was refused until its time is over leaves the session to one before it that is not answered", async () => {
+Deno.test("a publish that is rejected until its timeout leaves the session to an earlier unconfirmed one", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   const { sessionId } = server.publishes[0]!.command;
@@ -434,7 +437,7 @@ Deno.test("a publish that was refused until its time is over leaves the session 
   await client.close();
 });
 
-Deno.test("what waits for room does not go under the session that is given up as it gets some", async () => {
+Deno.test("queued messages do not use the session whose retirement frees the window", async () => {
   const { network, server, client, queue } = await startClient({ windowBytes: 10 });
   await queue.publish("zero");
   const { sessionId } = server.publishes[0]!.command;
@@ -442,7 +445,8 @@ Deno.test("what waits for room does not go under the session that is given up as
   server.behaviour.publish = (received) =>
     received.command.sessionId === sessionId ? "silence" : server.published(received);
   const lost = outcomeOf(queue.publish("0123456789", { timeoutMs: 1_000 }));
-  // Messages with different time-outs do not share a batch: the first one is sent before the turn ends.
+  // Messages with different timeouts do not share a batch, so the first is sent before the turn
+  // ends.
   const waiting = [5_000, 6_000].map((timeoutMs) =>
     outcomeOf(queue.publish("other", { timeoutMs }))
   );
@@ -452,7 +456,7 @@ Deno.test("what waits for room does not go under the session that is given up as
   await client.close();
 });
 
-Deno.test("what waits for the end of a session that was given up goes on when the last of it is refused", async () => {
+Deno.test("messages that wait for a retired session proceed when its last batch is rejected", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -472,7 +476,7 @@ Deno.test("what waits for the end of a session that was given up goes on when th
   await client.close();
 });
 
-Deno.test("a publish that was never sent fails without a doubt", async () => {
+Deno.test("a publish that was never sent fails with maybeApplied false", async () => {
   const { network, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
   await queue.publish("zero");
   network.servers[0]!.stop();
@@ -484,7 +488,7 @@ Deno.test("a publish that was never sent fails without a doubt", async () => {
   await client.close({ timeoutMs: 1 }).catch(() => {});
 });
 
-Deno.test("while nothing can be sent each publish has its own time", async () => {
+Deno.test("while disconnected, each publish has its own timeout", async () => {
   const { network, server, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
   await queue.publish("zero");
   server.stop();
@@ -501,7 +505,7 @@ Deno.test("while nothing can be sent each publish has its own time", async () =>
   await client.close();
 });
 
-Deno.test("a publish whose queue could not be made in time fails without a doubt", async () => {
+Deno.test("a publish whose queue could not be created in time fails with maybeApplied false", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect({ requestTimeoutMs: 1_000 });
   network.servers[0]!.behaviour.createQueue = () => "silence";
@@ -515,7 +519,7 @@ Deno.test("a publish whose queue could not be made in time fails without a doubt
   await client.close();
 });
 
-Deno.test("a forgotten session fails what was sent and lets the rest go on under a new one", async () => {
+Deno.test("an expired session fails the sent batches, and the rest continue in a new one", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -552,7 +556,7 @@ Deno.test("notLeader with a hint sends the client straight to the leader", async
   await client.close();
 });
 
-Deno.test("when the leader dies the others are asked at once and the new leader gets everything", async () => {
+Deno.test("when the leader dies, the client asks the other nodes immediately and resends to the new leader", async () => {
   const { network, servers: [first, second, third], client, queue } = await startClient({
     servers: 3,
   });
@@ -571,7 +575,7 @@ Deno.test("when the leader dies the others are asked at once and the new leader 
   await client.close();
 });
 
-Deno.test("when the leader falls silent the client finds out from the others", async () => {
+Deno.test("when the leader stops responding, the client finds the new one through other nodes", async () => {
   const { network, servers: [first, second], client, queue } = await startClient({ servers: 3 });
   await queue.publish("zero");
   first!.isPaused = true;
@@ -584,7 +588,7 @@ Deno.test("when the leader falls silent the client finds out from the others", a
   await client.close();
 });
 
-Deno.test("a leader whose address cannot be reached is reached through another node", async () => {
+Deno.test("an unreachable leader is reached through another node", async () => {
   const network = new FakeNetwork(2);
   network.addQueue("orders");
   const [first, second] = network.servers;
@@ -614,7 +618,7 @@ Deno.test("publish() waits while the window is full", async () => {
   await client.close();
 });
 
-Deno.test("the time that a publish has waited in line counts", async () => {
+Deno.test("time spent queued counts toward a publish's timeout", async () => {
   const { network, server, client, queue } = await startClient({ windowBytes: 10 });
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -638,7 +642,7 @@ Deno.test("the time that a publish has waited in line counts", async () => {
   await closed;
 });
 
-Deno.test("an aborted publish that waits in line is never sent", async () => {
+Deno.test("an aborted publish that is still queued is never sent", async () => {
   const { network, server, client, queue } = await startClient({ windowBytes: 10 });
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -664,7 +668,7 @@ Deno.test("an aborted publish that waits in line is never sent", async () => {
   await client.close();
 });
 
-Deno.test("publishBatch() can be aborted when a part of it is confirmed", async () => {
+Deno.test("publishBatch() can be aborted after part of it is confirmed", async () => {
   const network = new FakeNetwork(1);
   network.addQueue("orders", 2);
   const [server] = network.servers;
@@ -687,7 +691,7 @@ Deno.test("publishBatch() can be aborted when a part of it is confirmed", async 
   await closed;
 });
 
-Deno.test("publishBatch() of which a part is stored leaves no doubt that it may be", async () => {
+Deno.test("a partly stored publishBatch() fails with maybeApplied", async () => {
   const network = new FakeNetwork(1);
   network.addQueue("orders", 2);
   const server = network.servers[0]!;
@@ -709,7 +713,7 @@ Deno.test("publishBatch() of which a part is stored leaves no doubt that it may 
   await client.close();
 });
 
-Deno.test("publishBatch() that found no queue in time is stored nowhere, whatever its parts shared batches with", async () => {
+Deno.test("a publishBatch() that times out finding its queue is not stored, even if its parts shared batches", async () => {
   const { network, server, client, queue } = await startClient({ partitions: 2 });
   const keyOf = (number: number) =>
     ["a", "b", "c", "d"].find((key) => partitionOfKey(key, 2) === number)!;
@@ -737,7 +741,7 @@ Deno.test("publishBatch() that found no queue in time is stored nowhere, whateve
   await client.close();
 });
 
-Deno.test("what is kept for publishing is given up after a while; the next message goes on with the numbers", async () => {
+Deno.test("an idle publisher is removed, and the next message continues its sequence", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   await network.clock.advance(30_000);
@@ -749,7 +753,7 @@ Deno.test("what is kept for publishing is given up after a while; the next messa
   assertEquals(server.requestsOf("findQueue").length, 2);
   const numbers = server.publishes.map(({ command }) => [command.sessionId, command.baseSequence]);
   assertEquals(numbers, [[1001, 0], [1001, 1], [1001, 2]]);
-  // In another session the numbers begin at 0.
+  // In a new session, the sequence starts at 0.
   await network.clock.advance(61_000);
   server.behaviour.attachSession = () => refusal(ErrorCode.sessionNotFound, "forgotten");
   server.dropConnections();
@@ -760,7 +764,7 @@ Deno.test("what is kept for publishing is given up after a while; the next messa
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("a queue that another client has deleted is made anew, if the message allows that", async () => {
+Deno.test("a queue that another client deleted is re-created, if the message allows it", async () => {
   const network = new FakeNetwork(1);
   const queue = network.addQueue("orders");
   const [server] = network.servers;
@@ -782,7 +786,7 @@ Deno.test("a queue that another client has deleted is made anew, if the message 
   await client.close();
 });
 
-Deno.test("a queue that this client has deleted is made anew at once", async () => {
+Deno.test("a queue that this client deleted is re-created immediately", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("one");
   network.queues.delete("orders");
@@ -792,7 +796,7 @@ Deno.test("a queue that this client has deleted is made anew at once", async () 
   await client.close();
 });
 
-Deno.test("what may have been stored before its queue was deleted stays in doubt", async () => {
+Deno.test("a message that may have been stored before its queue was deleted stays in doubt", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -808,17 +812,17 @@ Deno.test("what may have been stored before its queue was deleted stays in doubt
   await network.clock.advance(1_000);
   assertInstanceOf(sent.error, QueueNotFoundError);
   assertEquals(sent.error?.maybeApplied, true);
-  // The message that was surely not stored goes to the next queue of the name.
+  // The message that was definitely not stored goes to the re-created queue.
   assertEquals([late.value?.offset, server.publishes.at(-1)!.bodies], [0, ["sent once"]]);
   await client.close();
 });
 
-Deno.test("what was sent to a queue that was deleted goes, in order, to the one that was made anew", async () => {
+Deno.test("messages sent to a deleted queue go to the re-created one, in order", async () => {
   const { network, server, client, queue } = await startClient({ shards: 2, partitions: 2 });
   const keys = ["a", "b", "c", "d"];
   const keyOf = (partition: number) => keys.find((key) => partitionOfKey(key, 2) === partition)!;
   await queue.publish("zero", { key: keyOf(0) });
-  // One shard says that the queue is gone, the other one takes its time.
+  // One shard reports the deletion immediately, the other one late.
   const isOld = (partitionId: number) => partitionId < 200;
   let isLate = true;
   server.behaviour.publish = (received) => {
@@ -844,13 +848,13 @@ Deno.test("what was sent to a queue that was deleted goes, in order, to the one 
   for (const at of [0, 1]) {
     const own = anew.filter(({ command }) => command.partitionId % 100 === at);
     assertEquals(own.flatMap(({ bodies }) => bodies), [`first ${at}`, `then ${at}`]);
-    // With an old number the batch would count as a repeat, and not be stored.
+    // With an old sequence number, the batch would be treated as a duplicate and not stored.
     assertEquals(own[0]!.command.baseSequence, 0);
   }
   await client.close();
 });
 
-Deno.test("close() waits for what is under way, ends the session, and refuses what comes later", async () => {
+Deno.test("close() waits for pending publishes, ends the session, and rejects later ones", async () => {
   const { network, server, client, queue } = await startClient();
   const receipt = queue.publish("last words");
   await client.close();
@@ -861,7 +865,7 @@ Deno.test("close() waits for what is under way, ends the session, and refuses wh
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("close() does not wait for publishers that go on", async () => {
+Deno.test("close() does not wait for callers that keep publishing", async () => {
   const { server, client, queue } = await startClient();
   const producer = await queue.producer("importer");
   server.behaviour.publish = () => "silence";
@@ -878,7 +882,7 @@ Deno.test("close() does not wait for publishers that go on", async () => {
   assertEquals(closed.value, true);
 });
 
-Deno.test("close() fails what is not done in time", async () => {
+Deno.test("close() fails publishes that are still pending at its timeout", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("zero");
   server.behaviour.publish = () => "silence";
@@ -891,7 +895,7 @@ Deno.test("close() fails what is not done in time", async () => {
   assertEquals(network.clock.timerCount, 0);
 });
 
-Deno.test("publish() rejects for misuse", async () => {
+Deno.test("publish() rejects invalid arguments", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect();
   const queue = client.queue("orders");

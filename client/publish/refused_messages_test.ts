@@ -9,7 +9,7 @@ const tooLarge = {
   bytesMax: 7,
 } as ServerReply;
 
-Deno.test("what is sent again behind a refused message is in doubt, whatever is still said of the first time", async () => {
+Deno.test("a batch resent behind a rejected message is in doubt, despite late responses to its first attempt", async () => {
   const { network, server, client, queue } = await startClient({ requestTimeoutMs: 1_000 });
   await queue.publish("zero");
   const received: ReceivedPublish[] = [];
@@ -32,7 +32,7 @@ Deno.test("what is sent again behind a refused message is in doubt, whatever is 
   await network.clock.advance(1_200);
   assertEquals([large.error?.code, large.error?.maybeApplied], [ErrorCode.messageTooLarge, false]);
   assertEquals([behind.error?.code, behind.error?.maybeApplied], [ErrorCode.requestTimeout, true]);
-  // Under the number of a message that may be stored, it would be taken for that one.
+  // Reusing the sequence number of a message that may be stored would make this one a duplicate.
   server.behaviour.publish = (one) => server.published(one);
   await queue.publish("next");
   const [zero] = server.publishes;

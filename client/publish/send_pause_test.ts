@@ -8,7 +8,7 @@ import { canTakeLater, SendPause } from "./send_pause.ts";
 const full = new FlowMQError("It is full", { code: ErrorCode.queueFull });
 const busy = new FlowMQError("It is busy", { code: ErrorCode.overloaded });
 
-Deno.test("a pause is over once, and the first is a short one again when the broker has taken a batch", async () => {
+Deno.test("a pause ends once, and the backoff resets when the broker accepts a batch", async () => {
   const { clock, runtime } = new FakeNetwork(0);
   const pause = new SendPause({ ...runtime, random: () => 0.999 });
   let ends = 0;
@@ -31,7 +31,7 @@ Deno.test("a pause is over once, and the first is a short one again when the bro
   assertEquals([pause.isOn, clock.timerCount], [false, 0]);
 });
 
-Deno.test("the error of a late message says what has kept it, if people can do something about that", () => {
+Deno.test("a timeout error reports the rejection, if an operator can act on it", () => {
   const pause = new SendPause(new FakeNetwork(0).runtime);
   const cause = new Error("The connection is lost");
   const lateError = () => pause.lateError("publish", 5, { maybeApplied: true, cause });
@@ -49,7 +49,7 @@ Deno.test("the error of a late message says what has kept it, if people can do s
   assertEquals(pause.refusal, undefined);
 });
 
-Deno.test("the broker may take later what it has no room or no time for, and nothing else", () => {
+Deno.test("only capacity and overload errors are temporary", () => {
   const others = [ErrorCode.messageTooLarge, ErrorCode.sequenceGap, ErrorCode.permissionDenied];
   const errors = others.map((code) => new FlowMQError("", { code }));
   assertEquals([full, busy, ...errors].map(canTakeLater), [true, true, false, false, false]);

@@ -1,4 +1,4 @@
-/** Messages that are unique for a time, as a client sends them and takes the answers. */
+/** How the client sends messages with a deduplication window, and handles the responses. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { runMicrotasks } from "../../runtime/_testing.ts";
 import { ErrorCode, type Published, type Repeat, uniqueForMsMax } from "../../wire/mod.ts";
@@ -6,7 +6,7 @@ import { startClient } from "../_testing.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { MessageProperties } from "./message_properties.ts";
 
-Deno.test("publish() and publishBatch() tell for how long a message is unique", async () => {
+Deno.test("publish() and publishBatch() send the deduplication window", async () => {
   const { server, client, queue } = await startClient();
   await Promise.all([
     queue.publish("a", { unique: "u", uniqueForMs: 300_000, uniqueDigest: "d" }),
@@ -29,7 +29,7 @@ Deno.test("publish() and publishBatch() tell for how long a message is unique", 
   await client.close();
 });
 
-Deno.test("a time that cannot be is refused at once, and where there is none", async () => {
+Deno.test("an invalid or unsupported deduplication window is rejected immediately", async () => {
   const { server, client, queue } = await startClient();
   const time = { unique: "u", uniqueForMs: 1_000 };
   const bad: [MessageProperties, typeof TypeError | typeof RangeError, string][] = [
@@ -55,7 +55,7 @@ Deno.test("a time that cannot be is refused at once, and where there is none", a
   await client.close();
 });
 
-Deno.test("a repeat gets the first receipt, and a message that is refused fails alone", async () => {
+Deno.test("a duplicate gets the first receipt, and a rejected message fails alone", async () => {
   const { server, client, queue } = await startClient();
   const none = { offset: 0, index: 0, term: 0 };
   const repeats: Repeat[] = [
@@ -97,7 +97,7 @@ Deno.test("a repeat gets the first receipt, and a message that is refused fails 
   await client.close();
 });
 
-Deno.test("where a node is older, messages with a time fail, and their neighbours are stored in order", async () => {
+Deno.test("with an older node, messages with a deduplication window fail, and the others are stored in order", async () => {
   const { network, server, client, queue } = await startClient();
   await queue.publish("first");
   const told = { code: ErrorCode.unknownRequest, name: "", message: "", maybeApplied: false };

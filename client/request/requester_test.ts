@@ -12,7 +12,7 @@ import { Publisher } from "../publish/publisher.ts";
 import { Requester, type RequestOptions } from "./requester.ts";
 import { RequestFailedError } from "./request_failed.ts";
 
-/** A client that asks queue "jobs" at a fake broker, which answers when the test says so. */
+/** A client that sends requests to queue "jobs" on a fake broker. The test sends the replies. */
 function start(options: ConnectOptions = {}) {
   const network = new FakeNetwork(1);
   network.addQueue("jobs");
@@ -36,9 +36,9 @@ function start(options: ConnectOptions = {}) {
     removal,
     ask: (body: string, options: RequestOptions = {}) =>
       outcomeOf<ReceivedMessage>(requester.request("jobs", body, options)),
-    /** The requests that the queue has got. */
+    /** The requests that the queue has received. */
     requests: () => server.publishes.flatMap(({ messages }) => messages),
-    /** Brings the client an answer. */
+    /** Delivers a reply to the client. */
     answer: async (headers: MessageHeaders, body = "") => {
       const { consumerId, partitionId } = server.requestsOf("attachConsumer").at(-1)!;
       server.deliver(consumerId, partitionId, [{ offset: ++offset, headers, body }]);
@@ -55,7 +55,7 @@ const idOf = ({ headers }: { readonly headers: MessageHeaders }) => ({
   "flowmq-request-id": headers["flowmq-request-id"]!,
 });
 
-Deno.test("each request gets the answer with its id, and one reply queue serves them all", async () => {
+Deno.test("each request gets the reply with its id, through one shared reply queue", async () => {
   const { server, ask, requests, answer, requester, close } = start();
   const first = ask("a", { headers: { colour: "red" }, key: "k", timeoutMs: 5_000 });
   await runMicrotasks();
@@ -82,7 +82,7 @@ Deno.test("each request gets the answer with its id, and one reply queue serves 
   assertEquals([first.value?.text(), others[1]!.value?.text()], ["to a", "to c"]);
   // Nothing more keeps the program alive.
   assertEquals(requester.isBusy(), false);
-  // Doubles, and what belongs to no request, are taken out of the queue.
+  // Duplicate and unmatched replies are acked.
   await answer(idOf(a), "again");
   await answer({}, "what?");
   assertEquals(server.settles.flatMap(({ command }) => [...command.offsets]), [1, 2, 3, 4, 5]);
@@ -90,7 +90,7 @@ Deno.test("each request gets the answer with its id, and one reply queue serves 
   assertEquals(server.requestsOf("deleteQueue").map(({ name }) => name), [made!.name]);
 });
 
-Deno.test("a request without an answer is over after its time, and a late answer is dropped", async () => {
+Deno.test("a request without a reply times out, and a late reply is dropped", async () => {
   const { network, server, ask, requests, answer, close } = start();
   const [short, long] = [ask("a", { timeoutMs: 1_000 }), ask("b", { timeoutMs: 3_000 })];
   await network.clock.advance(900);
@@ -110,7 +110,7 @@ Deno.test("a request without an answer is over after its time, and a late answer
   await close();
 });
 
-Deno.test("a request that dies rejects with the reason, and one that expires with a time-out", async () => {
+Deno.test("a dead-lettered request rejects with the reason, and an expired one with a timeout", async () => {
   const { ask, requests, answer, close } = start();
   const asked = [ask("a"), ask("b"), ask("c", { timeoutMs: 500 })];
   await runMicrotasks();
@@ -163,7 +163,7 @@ Deno.test("an abort ends the wait", async () => {
   await close();
 });
 
-Deno.test("older nodes are asked for nothing, and the error says why", async () => {
+Deno.test("no request is published to older nodes, and the error explains why", async () => {
   const { server, ask, requests, close } = start();
   server.behaviour.createQueue = () =>
     refusal(ErrorCode.settingsInvalid, 'A queue has no setting "removeUnusedMs"');
@@ -181,7 +181,7 @@ Deno.test("older nodes are asked for nothing, and the error says why", async () 
   await close();
 });
 
-Deno.test("while there can be no reply queue, each request waits for its own time, and says what was in the way", async () => {
+Deno.test("while the reply queue cannot be created, each request has its own timeout and reports the cause", async () => {
   const { network, server, ask, close } = start();
   server.behaviour.createQueue = () => refusal(ErrorCode.overloaded, "Not yet");
   const [short, long] = [ask("a", { timeoutMs: 1_000 }), ask("b", { timeoutMs: 4_000 })];
@@ -202,7 +202,7 @@ Deno.test("while there can be no reply queue, each request waits for its own tim
   assertEquals(long.error?.message, "Cannot go on as the client is closed");
 });
 
-Deno.test("a reply queue that was removed meanwhile is made again for the requests that have its name", async () => {
+Deno.test("a deleted reply queue is re-created for pending requests", async () => {
   const { network, server, ask, requests, answer, close } = start();
   const asked = ask("a");
   await runMicrotasks();

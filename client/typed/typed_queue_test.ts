@@ -5,7 +5,7 @@ import { type FakeNetwork, startClient } from "../_testing.ts";
 import { MessageInvalidError } from "./message_schema.ts";
 import type { SchemaResult, StandardSchema } from "./standard_schema.ts";
 
-/** A schema that does with each value what the test says. */
+/** Builds a schema from a validation function. */
 function schemaOf<Value>(
   validate: (value: unknown) => SchemaResult<Value> | Promise<SchemaResult<Value>>,
 ): StandardSchema<Value> {
@@ -18,7 +18,7 @@ function published(network: FakeNetwork): string[] {
   );
 }
 
-Deno.test("messages go out in the order of the calls, whichever is checked first", async () => {
+Deno.test("messages are sent in call order, whichever is validated first", async () => {
   const { network, client } = await startClient();
   const checks = new Map<unknown, () => void>();
   const schema = schemaOf<number>((value) => {
@@ -43,7 +43,7 @@ Deno.test("messages go out in the order of the calls, whichever is checked first
   await client.close();
 });
 
-Deno.test("an error names the fields that are wrong, and keeps what the schema has said", async () => {
+Deno.test("a validation error names the invalid fields, and keeps the schema's issues", async () => {
   const { network, client } = await startClient();
   const issues = [
     { message: "is too long", path: ["items", 0, { key: "unit price" }] },
@@ -63,7 +63,7 @@ Deno.test("an error names the fields that are wrong, and keeps what the schema h
   await client.close();
 });
 
-Deno.test("a message whose schema fails comes again, as it may fit", async () => {
+Deno.test("a message is redelivered if its schema throws", async () => {
   const { server, client } = await startClient();
   const schema = schemaOf<string>((value) => {
     if (value === "bad") return { issues: [{ message: "is bad" }] };
@@ -99,7 +99,7 @@ Deno.test("a message whose schema fails comes again, as it may fit", async () =>
   await client.close();
 });
 
-Deno.test("what is no schema is refused, and what older programs pass is not", async () => {
+Deno.test("an invalid schema is rejected, but the arguments of older programs are not", async () => {
   const { client } = await startClient();
   for (const schema of [undefined, null, {}, "object"]) {
     const use = () => client.queue("orders", { schema } as never);

@@ -1,5 +1,5 @@
 /**
- * What compiles, and what must not. Nothing here runs but the type check.
+ * Type-level tests of what must and must not compile. Nothing here runs.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import type {
 } from "../mod.ts";
 import type { StandardSchema } from "./standard_schema.ts";
 
-/** A job, as an interface: TypeScript treats those otherwise than other types. */
+/** An interface, because TypeScript treats interfaces differently from other object types. */
 interface Job {
   readonly to: string;
   readonly pages?: number;
@@ -29,7 +29,7 @@ type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends (<T>() => T extends B 
   : false;
 const same = <A, B>(_equal: Equal<A, B>) => {};
 
-/** Programs as they were written before queues had types. */
+/** Programs that were written before queues had type parameters. */
 export function before(client: Client): void {
   const queue: Queue = client.queue("jobs");
   const consumer: Consumer = queue.consume();
@@ -43,7 +43,7 @@ export function before(client: Client): void {
   const follow: MessageToQueue = { queue: "next", body: "text" };
   const sent: (string | Uint8Array)[] = [];
   const receipt = {} as Receipt;
-  // What tests put in the place of a queue and a client.
+  // Mocks of a queue and a client, as users write them in tests.
   const fake: Pick<Queue, "publish"> = {
     publish: (body) => {
       sent.push(body);
@@ -139,7 +139,7 @@ export function typed(
     await visits.work(({ value }) => same<typeof value, { at: Date; count: number }>(true));
     await jobs.work(() => {}, { onFailure: (_error, { value }) => same<typeof value, Job>(true) });
     for (const { value } of await jobs.receive()) same<typeof value, Job>(true);
-    // Looking at messages checks nothing.
+    // Peeking does not validate.
     for await (const { value } of jobs.peek()) same<typeof value, unknown>(true);
     const producer = await jobs.producer("importer");
     await producer.publish({ to: "ada" });

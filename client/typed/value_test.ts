@@ -3,7 +3,7 @@ import { runMicrotasks } from "../../runtime/_testing.ts";
 import { startClient, warningsOf } from "../_testing.ts";
 import { reasonOf } from "../consume/failure_reason.ts";
 
-Deno.test("without a schema, the value is the JSON, or else the text, or else the bytes", async () => {
+Deno.test("without a schema, the value is the parsed JSON, or else a string, or else bytes", async () => {
   const { server, queue, client } = await startClient();
   const consumer = queue.consume();
   await runMicrotasks();
@@ -20,7 +20,7 @@ Deno.test("without a schema, the value is the JSON, or else the text, or else th
   await client.close();
 });
 
-Deno.test("what is neither text nor bytes is sent as JSON, unless that would lose it", async () => {
+Deno.test("a body that is neither a string nor bytes is sent as JSON, unless JSON would lose it", async () => {
   const { server, queue, client } = await startClient();
   class Coffee {
     size = "small";

@@ -2,16 +2,16 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { Slots } from "./slots.ts";
 
-/** A worker of a queue whose partitions have messages as a test says: carries out what `Slots` decides. */
+/** Simulates a worker that applies the decisions of `Slots` to partitions with a given backlog. */
 class Simulation {
   nowMs = 0;
   readonly slots: Slots;
   readonly ready: number[];
-  /** The messages at hand, by partition. */
+  /** The leased messages, by partition. */
   readonly held: number[];
   /** The partitions that have no leader. */
   readonly away = new Set<number>();
-  /** How many jobs were done of each partition. */
+  /** The completed jobs, by partition. */
   readonly done: number[];
 
   constructor(readonly count: number, ready: readonly number[]) {
@@ -31,7 +31,7 @@ class Simulation {
     return this.held.reduce((sum, count) => sum + count, 0);
   }
 
-  /** Partitions send what they have and the worker has room for, and say when nothing is left. */
+  /** Partitions deliver as many messages as they have slots, and report when they are drained. */
   deliver(): void {
     for (const i of this.ready.keys()) {
       if (this.away.has(i)) continue;
@@ -51,7 +51,7 @@ class Simulation {
     this.settle();
   }
 
-  /** Gives slots to who has messages, until nothing changes. */
+  /** Gives slots to partitions with messages, until nothing changes. */
   settle(): void {
     this.deliver();
     for (;;) {
@@ -81,7 +81,7 @@ class Simulation {
   }
 }
 
-Deno.test("a single partition has all slots, and nothing is ever asked", () => {
+Deno.test("a single partition has all slots, and never polls", () => {
   const worker = new Simulation(5, [100]);
   assertEquals([worker.dealt, worker.held], [[5], [5]]);
   worker.work(2_000);
@@ -89,27 +89,27 @@ Deno.test("a single partition has all slots, and nothing is ever asked", () => {
   assertEquals(worker.slots.seekers(worker.nowMs), []);
 });
 
-Deno.test("slots are shared out, and nobody seeks any while each partition has a free one", () => {
+Deno.test("slots are divided evenly, and no partition seeks one while it has a free one", () => {
   const worker = new Simulation(6, [0, 0, 0, 0]);
   assertEquals(worker.dealt, [2, 2, 1, 1]);
   worker.pass(1_000);
   assertEquals([worker.dealt, worker.slots.seekers(worker.nowMs)], [[2, 2, 1, 1], []]);
 });
 
-Deno.test("all slots serve the only partition that has messages, and go back when others have some", () => {
+Deno.test("all slots serve the only busy partition, and return when others have messages", () => {
   const worker = new Simulation(8, [1_000, 0, 0, 0]);
   worker.settle();
   assertEquals([worker.dealt, worker.held], [[8, 0, 0, 0], [8, 0, 0, 0]]);
   worker.ready[2] = 1_000;
   worker.work(3_000);
-  // Two is the share of each; what the others do not need stays where it is.
+  // The fair share is two. Slots that the others do not need stay where they are.
   assertEquals(worker.dealt, [6, 0, 2, 0]);
   worker.ready[0] = 0;
   worker.work(1_000);
   assertEquals(worker.dealt, [0, 0, 8, 0]);
 });
 
-Deno.test("a partition that has no leader for a moment keeps its slots", () => {
+Deno.test("a partition that briefly has no leader keeps its slots", () => {
   const worker = new Simulation(4, [0, 100]);
   worker.away.add(0);
   worker.pass(1_000);
@@ -121,7 +121,7 @@ Deno.test("a partition that has no leader for a moment keeps its slots", () => {
   assertEquals([worker.dealt, worker.done[0]], [[2, 2], 18]);
 });
 
-Deno.test("a single slot holds one message, and goes to where messages are", () => {
+Deno.test("a single slot leases one message, and moves to partitions with messages", () => {
   const worker = new Simulation(1, [0, 0, 0, 0]);
   assertEquals(worker.dealt, [1, 0, 0, 0]);
   worker.ready[2] = 3;
@@ -142,7 +142,7 @@ Deno.test("a single slot serves all partitions in turn when all have messages", 
   assertEquals(least > 30 && most <= least + 10, true, `${worker.done}`);
 });
 
-Deno.test("jobs that take for ever keep no other slot from those that need one", () => {
+Deno.test("a job that never ends does not block other slots from moving", () => {
   const worker = new Simulation(2, [1_000, 1_000, 5]);
   // The job of the first partition never ends.
   for (let i = 0; i < 100; i++) {
@@ -153,7 +153,7 @@ Deno.test("jobs that take for ever keep no other slot from those that need one",
   assertEquals([worker.held[0], worker.done[2]], [1, 5]);
 });
 
-Deno.test("slots are never more than there are, none is lost, and each partition has its turn", () => {
+Deno.test("slots are neither created nor lost, and each partition gets its turn", () => {
   const step = fc.oneof(
     fc.record({ publish: fc.nat(7), count: fc.integer({ min: 1, max: 40 }) }),
     fc.record({ finish: fc.nat(7) }),

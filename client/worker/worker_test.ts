@@ -27,7 +27,9 @@ const noStats = {
   repeated: 0,
 };
 
-/** A worker of queue "orders" at a fake broker, which delivers when the test says so. */
+/**
+ * Starts a worker for queue "orders" on a fake broker, which delivers only when the test calls it.
+ */
 async function startWorker(handler: JobHandler, options: WorkOptions = {}, partitions = 1) {
   const { network, server, client, queue } = await startClient({ partitions });
   const stop = new AbortController();
@@ -53,7 +55,7 @@ async function startWorker(handler: JobHandler, options: WorkOptions = {}, parti
   return { network, clock, server, client, queue, deliver, settled, end, outcome, stop };
 }
 
-/** A handler whose jobs end when the test says so. */
+/** A handler whose jobs the test completes. */
 function heldJobs() {
   const jobs: { job: Delivery; signal: AbortSignal; done(): void; fail(error: unknown): void }[] =
     [];
@@ -62,7 +64,7 @@ function heldJobs() {
   return { jobs, handler };
 }
 
-Deno.test("a handler that returns has its message acked, one that throws has failed, and some fail for good", async () => {
+Deno.test("a handler that returns acks, one that throws nacks, and an unrecoverable error rejects", async () => {
   const failures: [string | undefined, number][] = [];
   const { server, client, deliver, settled, end } = await startWorker((job) => {
     if (job.offset === 1) throw new Error("no such user");
@@ -88,7 +90,7 @@ Deno.test("a handler that returns has its message acked, one that throws has fai
   await client.close();
 });
 
-Deno.test("what a handler has settled itself stays so, whatever comes of it then", async () => {
+Deno.test("a settle by the handler stands, however the handler ends", async () => {
   const { client, deliver, settled, end } = await startWorker(async (job) => {
     if (job.offset === 0) await job.reject("by hand");
     if (job.offset === 1) void job.nack({ reason: "later" });
@@ -107,7 +109,7 @@ Deno.test("what a handler has settled itself stays so, whatever comes of it then
   await client.close();
 });
 
-Deno.test("the signal of a job fires when its time is over, and what it throws then tells that", async () => {
+Deno.test("a job's signal aborts on timeout, and its failure reason reports the timeout", async () => {
   const { clock, client, deliver, settled, end } = await startWorker(
     (_job, signal) =>
       new Promise((_resolve, reject) => {
@@ -126,7 +128,7 @@ Deno.test("the signal of a job fires when its time is over, and what it throws t
   await client.close();
 });
 
-Deno.test("a job that ignores its signal holds up the next one only for a while", async () => {
+Deno.test("a job that ignores its signal delays the next one only for a limited time", async () => {
   const { jobs, handler } = heldJobs();
   const { clock, client, deliver, settled, end } = await startWorker(handler, { timeoutMs: 1_000 });
   await deliver(0);
@@ -145,7 +147,7 @@ Deno.test("a job that ignores its signal holds up the next one only for a while"
   await client.close();
 });
 
-Deno.test("the signal of a job fires when its lease is lost, and its message is left alone", async () => {
+Deno.test("a job's signal aborts when its lease is lost, and its message is not settled", async () => {
   const { jobs, handler } = heldJobs();
   const { clock, server, client, deliver, settled, end } = await startWorker(handler);
   await deliver(0);
@@ -178,7 +180,7 @@ Deno.test("leases are extended for as long as a job runs", async () => {
   await client.close();
 });
 
-Deno.test("after an abort the jobs at hand finish, and those that do not in time are given back", async () => {
+Deno.test("after an abort, running jobs finish, and those that exceed the grace period are released", async () => {
   const { jobs, handler } = heldJobs();
   const options = { concurrency: 3, graceMs: 2_000 };
   const { clock, server, client, deliver, settled, outcome, stop } = await startWorker(
@@ -204,7 +206,7 @@ Deno.test("after an abort the jobs at hand finish, and those that do not in time
   await client.close();
 });
 
-Deno.test("an ack goes on through an outage that lasts longer than any time-out", async () => {
+Deno.test("an ack is retried through an outage that exceeds every timeout", async () => {
   const { jobs, handler } = heldJobs();
   const { clock, server, client, deliver, settled, end } = await startWorker(handler);
   await deliver(0);
@@ -219,7 +221,7 @@ Deno.test("an ack goes on through an outage that lasts longer than any time-out"
   await client.close();
 });
 
-Deno.test("a worker makes its queue, unless it is told not to, and waits for the cluster", async () => {
+Deno.test("a worker creates its queue unless create is false, and waits for the cluster", async () => {
   const network = new FakeNetwork(1);
   const client = await network.connect({ requestTimeoutMs: 1_000 });
   const missing = client.queue("missing").work(() => {}, { create: false });
@@ -251,7 +253,7 @@ Deno.test("a worker ends with the error if it lacks a permission, and with its c
   await assertRejects(() => queue.work(() => {}), FlowMQError, "closed");
 });
 
-Deno.test("a worker ends when nothing is ready if it is to, and a handler can end it at any job", async () => {
+Deno.test("a draining worker ends when nothing is ready, and a handler can stop the worker at any job", async () => {
   const { clock, server, client, queue, deliver, outcome } = await startWorker(() => {}, {
     drain: true,
   });
@@ -279,7 +281,7 @@ Deno.test("a worker ends when nothing is ready if it is to, and a handler can en
   await client.close();
 });
 
-Deno.test("options of a worker that cannot be are refused", async () => {
+Deno.test("invalid worker options are rejected", async () => {
   const { client, queue } = await startClient();
   const cannot = (options: object, text: string) =>
     assertRejects(() => queue.work(() => {}, options), Error, text);
@@ -297,14 +299,14 @@ Deno.test("options of a worker that cannot be are refused", async () => {
   await client.close();
 });
 
-Deno.test("a worker for one job at a time holds one message, wherever messages are", async () => {
+Deno.test("a worker with concurrency 1 leases one message, whichever partitions have messages", async () => {
   const { jobs, handler } = heldJobs();
   const { clock, server, client, end } = await startWorker(handler, {}, 4);
   const attached = () =>
     server.requestsOf("attachConsumer").map(({ partitionId, prefetch }) => [partitionId, prefetch]);
   assertEquals(attached().length, 1);
   const [[first]] = attached() as [[number, number]];
-  // The fake broker answers each question: first that nothing is there, then that a partition has messages.
+  // The fake broker's polls first report no messages, then one partition with messages.
   const other = [100, 101, 102, 103].find((id) => id !== first)!;
   let full: number[] = [];
   server.behaviour.other = ({ request }) => {
@@ -325,7 +327,7 @@ Deno.test("a worker for one job at a time holds one message, wherever messages a
   await client.close();
 });
 
-Deno.test("where older nodes cannot tell which partitions have messages, each has its turn", async () => {
+Deno.test("with older nodes that cannot report non-empty partitions, each partition gets a turn", async () => {
   const { clock, server, client, end } = await startWorker(() => {}, {}, 3);
   server.behaviour.other = ({ request }) =>
     request.kind === "awaitMessages"
@@ -334,7 +336,7 @@ Deno.test("where older nodes cannot tell which partitions have messages, each ha
   await clock.advance(10_000);
   const attached = server.requestsOf("attachConsumer").map(({ partitionId }) => partitionId);
   assertEquals(new Set(attached.slice(-3)).size, 3);
-  // The pause keeps a worker without work from filling the log.
+  // The delay keeps an idle worker from filling the log.
   assert(attached.length >= 6 && attached.length <= 21, `${attached}`);
   await end();
   await client.close();
