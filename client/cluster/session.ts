@@ -6,7 +6,7 @@
  *  ┌───────────────┴───────────────┐
  *  │ no id yet: openSession        │ has an id: attachSession
  *  │                               │   ├─ attaching: producers send at once
- *  │                               │   └─ sessionNotFound: members are told, no id any more
+ *  │                               │   └─ sessionNotFound: members are notified, id is reset
  *  └───────────────┬───────────────┘
  *            ready: members send                   members: producers or consumers of partitions
  *                  │  connection lost, notLeader, sessionEnded …

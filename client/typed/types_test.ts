@@ -78,11 +78,11 @@ export function untyped(client: Client, job: Job, record: Record<string, unknown
     void queue.publish(body);
   }
   void queue.publishBatch([{ body: job }, { body: "text" }]);
-  // @ts-expect-error The promise, and not its value.
+  // @ts-expect-error A promise must be awaited first.
   void queue.publish(Promise.resolve("text"));
-  // @ts-expect-error JSON has none.
+  // @ts-expect-error Not JSON-serializable.
   void queue.publish(undefined);
-  // @ts-expect-error JSON has none.
+  // @ts-expect-error Not JSON-serializable.
   void queue.publish(5n);
   same<typeof queue, Queue<unknown, MessageBody>>(true);
   const declared = client.queue<Job>("jobs");
@@ -90,7 +90,7 @@ export function untyped(client: Client, job: Job, record: Record<string, unknown
   void declared.work(({ value }) => same<typeof value, Job>(true));
   // @ts-expect-error It has no `to`.
   void declared.publish({ pages: 5 });
-  // @ts-expect-error Nobody has checked it.
+  // @ts-expect-error The value has not been validated.
   const jobs: Queue<Job> = queue;
   const read = async (delivery: Delivery) => {
     same<typeof delivery.value, unknown>(true);
@@ -114,22 +114,22 @@ export function typed(
   void jobs.publish({ to: "ada" });
   // @ts-expect-error It has no `to`.
   void jobs.publish({ pages: 5 });
-  // @ts-expect-error All in it are jobs.
+  // @ts-expect-error Every body must be a job.
   void jobs.publishBatch([{ body: { to: "ada" } }, { body: "text" }]);
-  // @ts-expect-error It is no job.
+  // @ts-expect-error Not a job.
   void jobs.prepare("text");
-  // @ts-expect-error Text is no job.
+  // @ts-expect-error A string is not a job.
   const plain: Queue = jobs;
 
   const visits = client.queue("visits", { schema: reading });
   void visits.publish({ at: "2026-05-01" });
-  // @ts-expect-error The schema takes a text.
+  // @ts-expect-error The schema expects a string.
   void visits.publish({ at: new Date() });
   const read = async () => {
     for await (const delivery of visits.consume()) {
       same<typeof delivery.value, { at: Date; count: number }>(true);
       const any: Delivery = delivery;
-      // @ts-expect-error It has other values.
+      // @ts-expect-error The value type differs.
       const job: Delivery<Job> = delivery;
       void [any, job];
     }
@@ -143,7 +143,7 @@ export function typed(
     for await (const { value } of jobs.peek()) same<typeof value, unknown>(true);
     const producer = await jobs.producer("importer");
     await producer.publish({ to: "ada" });
-    // @ts-expect-error It is no job.
+    // @ts-expect-error Not a job.
     await producer.publish("text");
   };
   void [plain, read];
