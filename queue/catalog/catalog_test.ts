@@ -36,14 +36,14 @@ function reasonOf(reply: Reply): string {
   return reply.kind === "refused" ? reply.reason : reply.kind;
 }
 
-/** What the keeper does, for everything on the list. */
+/** Completes all pending tasks, as the keeper would. */
 function doAll(catalog: Catalog): void {
   for (const { partitionId, action, revision } of catalog.tasks()) {
     catalog.done(partitionId, action, revision);
   }
 }
 
-Deno.test("Catalog.create() spreads partitions over shards and never uses an id again", () => {
+Deno.test("Catalog.create() spreads partitions over shards and never reuses an id", () => {
   const catalog = new Catalog(LIMITS);
   const settings = queueSettings({ partitions: 2, leaseMs: 500 });
   const first = queueOf(catalog.create(createQueue("a", { settings })));
@@ -108,7 +108,7 @@ Deno.test("Catalog.delete() waits for every partition, created or not", () => {
   catalog.checkInvariants();
 });
 
-Deno.test("Catalog.done() does not take a late creation for the deletion it waits for", () => {
+Deno.test("Catalog.done() does not mistake a late creation for the pending deletion", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a"));
   catalog.delete("a");
@@ -118,7 +118,7 @@ Deno.test("Catalog.done() does not take a late creation for the deletion it wait
   assertEquals(catalog.find("a"), undefined);
 });
 
-Deno.test("Catalog.create() finds an existing queue, if the settings are the same or do not matter", () => {
+Deno.test("Catalog.create() returns an existing queue if its settings match or are ignored", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a"));
   const other = queueSettings({ leaseMs: 2_000 });
@@ -138,7 +138,7 @@ Deno.test("Catalog.create() finds an existing queue, if the settings are the sam
   );
 });
 
-Deno.test("Catalog.create() refuses bad names, settings and shard counts", () => {
+Deno.test("Catalog.create() rejects invalid names, settings and shard counts", () => {
   const catalog = new Catalog(LIMITS);
   const settings = queueSettings({ partitions: 0, leaseMs: 1_000 });
   assertEquals(reasonOf(catalog.create(createQueue(""))), "queueNameInvalid");
@@ -148,7 +148,7 @@ Deno.test("Catalog.create() refuses bad names, settings and shard counts", () =>
   assertEquals(queueOf(catalog.create(createQueue("a"))).id, 1);
 });
 
-Deno.test("Catalog.create() refuses when there are too many queues or a shard is full", () => {
+Deno.test("Catalog.create() rejects a queue at the queue limit or when a shard is full", () => {
   const catalog = new Catalog(LIMITS);
   const full = catalog.create(
     createQueue("a", { settings: queueSettings({ partitions: 7, leaseMs: 500 }) }),
@@ -163,7 +163,7 @@ Deno.test("Catalog.create() refuses when there are too many queues or a shard is
   assertEquals(queueOf(catalog.create(createQueue("d"))).name, "d");
 });
 
-Deno.test("Catalog.list() sorts by name and follows every change", () => {
+Deno.test("Catalog.list() sorts by name and reflects every change", () => {
   const catalog = new Catalog(LIMITS);
   for (const name of ["b", "ä", "a"]) catalog.create(createQueue(name));
   assertEquals(catalog.list().map(({ name }) => name), ["a", "b", "ä"]);
@@ -175,7 +175,7 @@ Deno.test("Catalog.list() sorts by name and follows every change", () => {
   assertEquals(catalog.list().map(({ name }) => name), ["a", "ä"]);
 });
 
-Deno.test("Catalog.edit() changes what is named, and waits for every partition to hear of it", () => {
+Deno.test("Catalog.edit() changes the given fields, and waits for every partition to apply them", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a", { settings: queueSettings({ partitions: 2 }) }));
   doAll(catalog);
@@ -198,7 +198,7 @@ Deno.test("Catalog.edit() changes what is named, and waits for every partition t
   catalog.checkInvariants();
 });
 
-Deno.test("Catalog.edit() changes nothing where all is so already", () => {
+Deno.test("Catalog.edit() is a no-op when nothing differs", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a"));
   doAll(catalog);
@@ -208,7 +208,7 @@ Deno.test("Catalog.edit() changes nothing where all is so already", () => {
   assertEquals(catalog.isUpToDate("a"), true);
 });
 
-Deno.test("Catalog.edit() of a queue that is being made reaches partitions made before", () => {
+Deno.test("Catalog.edit() during creation updates the partitions that already exist", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a", { settings: queueSettings({ partitions: 2 }) }));
   catalog.edit(editQueue("a", { paused: true }));
@@ -222,7 +222,7 @@ Deno.test("Catalog.edit() of a queue that is being made reaches partitions made 
   assertEquals(catalog.isUpToDate("a"), true);
 });
 
-Deno.test("Catalog.edit() refuses with the reason", () => {
+Deno.test("Catalog.edit() reports why it rejects an edit", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a"));
   const reason = (change: Partial<CommandOf<"editQueue">>, name = "a") =>
@@ -234,7 +234,7 @@ Deno.test("Catalog.edit() refuses with the reason", () => {
   assertEquals(reason({ paused: true }), "queueDeleting");
 });
 
-Deno.test("Catalog.edit() takes no partition away", () => {
+Deno.test("Catalog.edit() never reduces the partition count", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a", { settings: queueSettings({ partitions: 2 }) }));
   doAll(catalog);
@@ -245,7 +245,7 @@ Deno.test("Catalog.edit() takes no partition away", () => {
   );
 });
 
-Deno.test("Catalog.edit() has partitions made before anybody hears of them", () => {
+Deno.test("Catalog.edit() creates new partitions before it makes them visible", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a"));
   doAll(catalog);
@@ -260,7 +260,7 @@ Deno.test("Catalog.edit() has partitions made before anybody hears of them", () 
     [[2, 1, 1, 3], [3, 2, 0, 3]],
   );
   catalog.done(2, "create", 0);
-  // Said again, as by a client that did not hear the answer.
+  // A retry, as after a lost response.
   assertEquals(queueOf(catalog.edit(more)).partitions.length, 1);
   assertEquals(catalog.isUpToDate("a"), false);
   catalog.done(3, "create", 0);
@@ -282,7 +282,7 @@ Deno.test("Catalog.drained() ends the growth when every old partition is drained
   assertEquals(catalog.tasks(), []);
   const more = editQueue("a", { settings: { partitions: 4 }, shardCount: 1 });
   assertEquals(reasonOf(catalog.edit(more)), "queueGrowing");
-  // One that has not heard of the growth yet, and one that is not asked.
+  // A report from before the growth, and one from a partition that need not drain.
   catalog.drained(1, 0);
   catalog.drained(3, 1);
   catalog.drained(2, 1);
@@ -299,7 +299,7 @@ Deno.test("Catalog.drained() ends the growth when every old partition is drained
   catalog.checkInvariants();
 });
 
-Deno.test("Catalog.delete() takes partitions along that are being made", () => {
+Deno.test("Catalog.delete() also deletes partitions that are being created", () => {
   const catalog = new Catalog(LIMITS);
   catalog.create(createQueue("a"));
   doAll(catalog);
@@ -315,7 +315,7 @@ Deno.test("Catalog.delete() takes partitions along that are being made", () => {
   catalog.checkInvariants();
 });
 
-Deno.test("Catalog.move() spreads queues evenly that are on their way at the same time", () => {
+Deno.test("Catalog.move() balances queues that move concurrently", () => {
   const catalog = new Catalog(resolveLimits({}));
   const names = Array.from({ length: 16 }, (_, i) => `queue-${i}`);
   for (const name of names) catalog.create(createQueue(name, { shardCount: 1 }));
@@ -327,11 +327,11 @@ Deno.test("Catalog.move() spreads queues evenly that are on their way at the sam
   });
   const loads = Array.from({ length: 8 }, (_, id) => goals.filter((goal) => goal === id).length);
   assertEquals(loads, Array(8).fill(2));
-  // Nobody has arrived yet, and nothing more has to move.
+  // No partition has arrived yet, and no further move is needed.
   for (const name of names) assertEquals(queueOf(move(name)), catalog.find(name));
 });
 
-Deno.test("Catalog.cancelMove() has partitions stay that were not closed yet, and waits for the others", () => {
+Deno.test("Catalog.cancelMove() keeps partitions that are not closed yet, and waits for the others", () => {
   const catalog = new Catalog(LIMITS);
   const settings = queueSettings({ partitions: 2 });
   catalog.create(createQueue("a", { settings, shardCount: 1 }));
@@ -344,7 +344,7 @@ Deno.test("Catalog.cancelMove() has partitions stay that were not closed yet, an
   assertEquals(tasks(), [["update", 0, 1], ["update", 0, 1]]);
   catalog.cancelMove("a");
   assertEquals(tasks(), [["update", 0, undefined], ["update", 0, undefined]]);
-  // Nobody knows yet which of them were closed before.
+  // It is not yet known which of them were already closed.
   assertEquals([places(), reasonOf(move())], [[[0, 1], [0, 1]], "queueMoving"]);
   catalog.moved({
     kind: "partitionMoved",
@@ -372,14 +372,14 @@ Deno.test("Catalog.cancelMove() has partitions stay that were not closed yet, an
   doAll(catalog);
   catalog.checkInvariants();
   assertEquals([tasks(), reasonOf(move())], [[], "queue"]);
-  // Late news of the first move.
+  // A late report about the first move.
   catalog.cancelMove("a");
   doAll(catalog);
   catalog.done(1, "cancel", 2);
   assertEquals(places(), [[0, 1], [1, undefined]]);
 });
 
-Deno.test("Catalog.restore() goes on where the snapshot was taken", () => {
+Deno.test("Catalog.restore() resumes from a snapshot", () => {
   const catalog = new Catalog(LIMITS);
   for (const name of ["a", "b", "c"]) catalog.create(createQueue(name));
   doAll(catalog);

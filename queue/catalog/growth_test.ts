@@ -1,6 +1,6 @@
 /**
- * A shard with one partition that its queue had and one that it is getting, at the bounds of the rules of
- * `docs/design/growing.md`. What happens in general is compared with the naive model.
+ * Edge cases of the rules in `docs/design/growing.md`, on a shard with one old and one new
+ * partition. The general behavior is compared with the reference model.
  */
 
 import { assertEquals } from "@std/assert";
@@ -63,7 +63,7 @@ class Bench extends TestShard {
     return outcome;
   }
 
-  /** Why a publish would be refused before it goes through the log. */
+  /** The reason why a publish would be rejected before it enters the log. */
   refusal(partitionId: number, asked: MessageDetails, partitionCount = 2): string | undefined {
     const command = this.#publishing(partitionId, asked, partitionCount);
     const reply = this.machine.earlyRefusal(command);
@@ -83,7 +83,7 @@ class Bench extends TestShard {
     };
   }
 
-  /** The offsets that the consumer of a partition holds, once it has one. */
+  /** Attaches a consumer to a partition, and returns the offsets that it holds. */
   consume(partitionId: number): number[] {
     this.apply({
       kind: "attachConsumer",
@@ -115,18 +115,18 @@ class Bench extends TestShard {
   }
 }
 
-Deno.test("a publish that knew fewer partitions is refused, and its number is free", () => {
+Deno.test("a publish with an outdated partition count is rejected without consuming its sequence number", () => {
   const bench = new Bench();
   assertEquals(bench.publish(OLD, { key: "a" }, 1), "published");
   bench.grow();
   assertEquals(bench.publish(OLD, { key: "a" }, 1), "queueGrown");
   assertEquals(bench.publish(OLD, { key: "b" }, 2), "published");
-  // One that goes to its partition whatever there is, as that of a named producer.
+  // A publish that is not routed by key, such as that of a named producer.
   assertEquals(bench.publish(OLD, { key: "a" }, 0), "published");
   assertEquals(bench.consume(OLD), [0, 1, 2]);
 });
 
-Deno.test("a publish that was stored before the queue grew is recognised when it is repeated", () => {
+Deno.test("a publish stored before the queue grew is recognized when it is retried", () => {
   const bench = new Bench();
   const again = {
     kind: "publish",
@@ -144,7 +144,7 @@ Deno.test("a publish that was stored before the queue grew is recognised when it
 });
 
 for (const order of ["fifo", "key"] as const) {
-  Deno.test(`a new partition of a queue in order ${order} holds back messages with a key until the old ones are drained`, () => {
+  Deno.test(`with order ${order}, a new partition holds back keyed messages until the old ones are drained`, () => {
     const bench = new Bench({ order, backoffFirstMs: 50 });
     bench.publish(OLD, { key: "a" }, 1);
     bench.publish(OLD, {}, 1);
@@ -164,7 +164,7 @@ for (const order of ["fifo", "key"] as const) {
     assertEquals(bench.consume(OLD), [0, 1, 2]);
     bench.settle(OLD, 0, 1);
     assertEquals(bench.drained, []);
-    // One that comes back is waited for.
+    // Draining waits for a requeued message.
     bench.settle(OLD, 1, 0);
     assertEquals(bench.drained, []);
     bench.pass(100);
@@ -177,7 +177,7 @@ for (const order of ["fifo", "key"] as const) {
       offsets: [0],
       deliveryCounts: [2],
     });
-    // What came later is not waited for.
+    // Draining does not wait for later messages.
     assertEquals(bench.machine.partition(OLD)?.stats().leased, 1);
     bench.restart();
     assertEquals(bench.drained, [OLD]);
@@ -187,7 +187,7 @@ for (const order of ["fifo", "key"] as const) {
   });
 }
 
-Deno.test("messages with a delay of their own are waited for only where they are unique", () => {
+Deno.test("draining waits for delayed messages only if they have a deduplication key", () => {
   for (
     const [asked, drained] of [
       [{ key: "a", delayMs: 5_000 }, [OLD]],
@@ -201,7 +201,7 @@ Deno.test("messages with a delay of their own are waited for only where they are
   }
 });
 
-Deno.test("a new partition takes unique messages when the old ones are drained", () => {
+Deno.test("a new partition accepts deduplicated messages once the old ones are drained", () => {
   const bench = new Bench();
   bench.publish(OLD, { unique: "u" }, 1);
   bench.grow();
@@ -214,28 +214,28 @@ Deno.test("a new partition takes unique messages when the old ones are drained",
   assertEquals(bench.publish(NEW, { unique: "u" }), "published");
 });
 
-Deno.test("what a queue that grows does not take yet is refused before it goes through the log", () => {
+Deno.test("a growing queue rejects messages that it cannot accept yet before they enter the log", () => {
   const bench = new Bench();
   bench.grow();
   assertEquals(bench.refusal(NEW, { unique: "u" }), "queueGrowing");
   assertEquals(bench.refusal(NEW, { key: "k" }), undefined);
-  // By this the log tells that nothing behind it can be stored.
+  // This rejection must go through the log, which ensures that no later batch is stored.
   assertEquals(bench.refusal(OLD, { key: "k" }, 1), undefined);
   bench.end();
   assertEquals(bench.refusal(NEW, { unique: "u" }), undefined);
 });
 
-Deno.test("a queue that grows drops nothing for that", () => {
+Deno.test("growth does not cause a queue to drop messages", () => {
   const bench = new Bench({ maxMessages: 4, overflow: "dropOldest" });
   for (let i = 0; i < 4; i++) bench.publish(OLD, {}, 1);
   bench.grow();
   assertEquals(bench.machine.partition(OLD)?.stats().ready, 4);
-  // Once it is over each has its share.
+  // After the growth, each partition has its share of the limit.
   bench.end();
   assertEquals(bench.machine.partition(OLD)?.stats().ready, 2);
 });
 
-Deno.test("consumers of the old partitions are told", () => {
+Deno.test("consumers of the old partitions are notified", () => {
   const bench = new Bench();
   bench.consume(OLD);
   bench.grow();

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { PartitionCounts } from "./partition_counts.ts";
 
-Deno.test("a partition that moves counts in both shards, and stays in the one that it moves to", () => {
+Deno.test("a moving partition counts in both shards, and as staying only in its target", () => {
   const counts = new PartitionCounts(10);
   const both = () => [0, 1].map((shard) => [counts.of(shard), counts.stayingIn(shard)]);
   const partition = { id: 1, number: 0, shard: 0 };

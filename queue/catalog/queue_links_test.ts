@@ -5,7 +5,7 @@ import { resolveLimits } from "../format/limits.ts";
 import type { Reply } from "../format/replies.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 
-/** A catalog, and what is asked of it. */
+/** A catalog, with shorthands for its commands. */
 class Rig {
   readonly shard = { level: FEATURES.deadLetterChains - 1 };
   catalog = new Catalog(resolveLimits({}), this.shard);
@@ -33,7 +33,7 @@ function problemOf(reply: Reply): string {
   return reply.kind === "refused" ? reply.message : reply.kind;
 }
 
-Deno.test("a queue that is to take dead letters is made, or is for dead letters from then on", () => {
+Deno.test("a queue named as a dead-letter queue is created, or marked as one", () => {
   const rig = new Rig();
   rig.create("mail", { deadLetterQueue: "morgue" });
   assertEquals(rig.isForDead("morgue"), true);
@@ -49,12 +49,12 @@ Deno.test("a queue that is to take dead letters is made, or is for dead letters 
     true,
     "its partitions are told",
   );
-  // A program that declares its queues at each start does not know of that.
+  // An application that declares its queues at every start does not set that flag.
   assertEquals(rig.create("old").kind, "queue");
   assertEquals(rig.create("morgue").kind, "queue");
 });
 
-Deno.test("a queue for dead letters that was deleted is one again, whoever makes it", () => {
+Deno.test("a deleted dead-letter queue is marked again when it is recreated", () => {
   const rig = new Rig();
   rig.create("mail", { deadLetterQueue: "morgue" });
   rig.catalog.delete("morgue");
@@ -95,7 +95,7 @@ Deno.test("dead-letter chains are rejected until all nodes support them", () => 
   assertEquals(rig.edit("morgue", { forDeadLetters: false }).kind, "queue");
 });
 
-Deno.test("a queue that feeds others learns how many partitions these have, whatever becomes of them", () => {
+Deno.test("a queue tracks the partition counts of its fan-out targets through every change", () => {
   const rig = new Rig();
   const known = () => {
     const task = rig.catalog.tasks().find(({ queueName }) => queueName === "orders");
@@ -123,7 +123,7 @@ Deno.test("a queue that feeds others learns how many partitions these have, what
   rig.catalog.checkInvariants();
 });
 
-Deno.test("copies do not go round in circles, also not as dead letters", () => {
+Deno.test("fan-out cannot form a loop, even through dead letters", () => {
   const rig = new Rig();
   const to = (queue: string) => ({ feeds: [{ queue }] });
   assertMatch(problemOf(rig.create("a", to("a"))), /"a" cannot send messages to queue "a"/);
@@ -133,11 +133,11 @@ Deno.test("copies do not go round in circles, also not as dead letters", () => {
   assertMatch(problemOf(rig.create("c.dead", to("b"))), /come back/);
   assertMatch(problemOf(rig.edit("b", { deadLetterQueue: "a" })), /come back/);
   assertEquals(rig.create("a.dead", to("alarms")).kind, "queue");
-  // Both go the same way in the end, which is no circle.
+  // Two paths to the same queue are not a loop.
   assertEquals(rig.edit("a", { feeds: [{ queue: "b" }, { queue: "c" }] }).kind, "queue");
 });
 
-Deno.test("a queue with its own dead-letter queue passes dead letters on, in any order of setup", () => {
+Deno.test("a queue with its own dead-letter queue forwards dead letters, in any order of setup", () => {
   const rig = new Rig();
   rig.shard.level = FEATURES.deadLetterChains;
   const marked = () => ["a", "b", "c", "d"].filter((name) => rig.isForDead(name));
@@ -154,7 +154,7 @@ Deno.test("a queue with its own dead-letter queue passes dead letters on, in any
   assertMatch(problemOf(rig.edit("a", { deadLetterQueue: "a" })), /cannot take its own/);
 });
 
-Deno.test("dead letters may form a retry loop, but no loop may contain a feed", () => {
+Deno.test("dead letters may form a retry loop, but no loop may contain fan-out", () => {
   const rig = new Rig();
   rig.shard.level = FEATURES.deadLetterChains;
   const to = (queue: string) => ({ feeds: [{ queue }] });

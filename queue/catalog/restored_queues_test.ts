@@ -3,7 +3,7 @@ import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
-/** Shard 0, and what its keeper finds to do. */
+/** Shard 0, and the tasks for its keeper. */
 class Catalog extends TestShard {
   constructor(level = FEATURE_LEVEL) {
     super();
@@ -37,11 +37,11 @@ class Catalog extends TestShard {
   }
 }
 
-Deno.test("a queue that is restored is there for nobody before all are, at level 2", () => {
+Deno.test("at level 2, a restored queue is unusable until the whole restore ends", () => {
   const catalog = new Catalog(2);
   assertEquals(catalog.restore("orders", { partitions: 2, deadLetterQueue: "dead" }), "queue");
   assertEquals(catalog.restore("mails"), "queue");
-  // The answer was lost.
+  // A retry after a lost response.
   assertEquals(catalog.restore("orders", { partitions: 2 }), "queue");
   const edit = { kind: "editQueue", name: "orders", settings: { leaseMs: 500 } } as const;
   assertEquals(catalog.outcome(edit), "queue");
@@ -56,12 +56,12 @@ Deno.test("a queue that is restored is there for nobody before all are, at level
     "ready",
     "creating",
   ]);
-  // Partitions learn what has changed meanwhile. The queue for dead letters was not in the backup.
+  // The partitions get the interim changes. The dead-letter queue was not in the backup.
   assertEquals(catalog.tasks, ["update 1", "update 2", "update 3", "create 4"]);
   assertEquals(catalog.machine.catalog!.find("orders")!.settings.leaseMs, 500);
 });
 
-Deno.test("a queue that is there is not restored, and one that is can be removed", () => {
+Deno.test("a restore rejects an existing queue, and a queue being restored can be deleted", () => {
   const catalog = new Catalog();
   const settings = queueSettings();
   const create = { kind: "createQueue", settings, shardCount: 2, acceptExisting: true } as const;
@@ -82,7 +82,7 @@ Deno.test("a queue that is there is not restored, and one that is can be removed
   );
 });
 
-Deno.test("a queue that was getting more partitions goes on with that when it is restored", () => {
+Deno.test("a queue that was growing resumes its growth when it is restored", () => {
   const catalog = new Catalog();
   assertEquals(catalog.restore("orders", { partitions: 3 }, 2), "queue");
   const drain = (partitionId: number) => {

@@ -6,7 +6,7 @@ Deno.test("resolveLimits() fills in the defaults", () => {
   assertEquals(resolveLimits({ sessions: 5 }), { ...DEFAULT_LIMITS, sessions: 5 });
 });
 
-Deno.test("resolveLimits() throws on a limit that is no positive integer", () => {
+Deno.test("resolveLimits() throws on a limit that is not a positive integer", () => {
   for (const sessions of [0, -1, 1.5, NaN, Infinity]) {
     assertThrows(
       () => resolveLimits({ sessions }),

@@ -11,7 +11,7 @@ function snapshotOf(machine: ShardMachine): SnapshotPart[] {
   return structuredClone([...machine.capture().parts()]);
 }
 
-Deno.test("ShardMachine.stateHash() tells different states apart and survives a restart", () => {
+Deno.test("ShardMachine.stateHash() distinguishes states and survives a restart", () => {
   const shard = new JobsShard();
   const seen = new Set([shard.machine.stateHash()]);
   const look = () => {
@@ -41,7 +41,7 @@ Deno.test("ShardMachine.stateHash() tells different states apart and survives a 
   assertNotEquals(other.machine.stateHash(), shard.machine.stateHash());
 });
 
-Deno.test("ShardMachine.capture() does not change with the machine", () => {
+Deno.test("ShardMachine.capture() is unaffected by later commands", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -71,7 +71,7 @@ Deno.test("ShardMachine.restore() throws on another version and on another shard
   );
 });
 
-Deno.test("a shard of level 0 writes what version 0.1.0 reads, and a higher level comes back", () => {
+Deno.test("a shard at level 0 writes snapshots that 0.1.0 reads, and a higher level is restored", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const [old] = snapshotOf(shard.machine);
@@ -85,7 +85,7 @@ Deno.test("a shard of level 0 writes what version 0.1.0 reads, and a higher leve
   assertThrows(() => ShardMachine.restore({ shard: 0 }, [later, ...rest]), RangeError, "level");
 });
 
-Deno.test("ShardMachine.restore() throws on parts that are missing or out of place", () => {
+Deno.test("ShardMachine.restore() throws on missing or misplaced parts", () => {
   const shard = new JobsShard();
   shard.partition(1);
   shard.publish(shard.session(), 0, 2);
@@ -99,7 +99,7 @@ Deno.test("ShardMachine.restore() throws on parts that are missing or out of pla
   assertThrows(() => ShardMachine.restore({ shard: 0 }, [parts[0]!, ...parts]), RangeError);
 });
 
-Deno.test("ShardMachine.restore() stops the process on a snapshot that contradicts itself", () => {
+Deno.test("ShardMachine.restore() fails an invariant on an inconsistent snapshot", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -123,7 +123,7 @@ Deno.test("ShardMachine.restore() stops the process on a snapshot that contradic
   }
 });
 
-Deno.test("ShardMachine makes parts of bounded size, and goes on from many as it would have", () => {
+Deno.test("ShardMachine generates parts of bounded size, and restores the same state from many", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const sessions = Array.from({ length: 300 }, () => shard.session());
@@ -135,7 +135,7 @@ Deno.test("ShardMachine makes parts of bounded size, and goes on from many as it
   for (let baseSequence = 0; baseSequence < 40_000; baseSequence++) {
     apply({ ...publish, baseSequence, count: 1 });
   }
-  // What the first ones held has nowhere to go: the others have no credit left.
+  // The messages of the closed sessions stay ready, because the others have no credit left.
   for (const other of sessions.slice(1, 150)) apply({ kind: "closeSession", sessionId: other });
   const parts = snapshotOf(shard.machine);
   const kinds = Object.entries(Object.groupBy(parts, ({ kind }) => kind));

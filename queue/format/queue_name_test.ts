@@ -10,7 +10,7 @@ Deno.test("queueNameProblem() counts bytes of UTF-8, not characters", () => {
   }
 });
 
-Deno.test("queueNameProblem() refuses control characters, half characters and other types", () => {
+Deno.test("queueNameProblem() rejects control characters, lone surrogates and non-strings", () => {
   for (const name of ["a\n", "\u0000", "tab\there", "\u007f", "\u0085", "\u009f"]) {
     assertStringIncludes(queueNameProblem(name)!, "control characters", name);
   }

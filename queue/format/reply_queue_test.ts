@@ -10,20 +10,20 @@ import {
 const secret = "0f1e2d3c4b5a69788796a5b4c3d2e1f0";
 
 Deno.test("a reply queue belongs to the user in its name, and to no other", () => {
-  // Users may have dots in their names, and names that are long.
+  // User names may contain dots, and may be long.
   const users = ["a", "a.b", "b", "b.dead", secret, "ü".repeat(100), "漢".repeat(100)];
   for (const user of users) {
     const name = replyQueueOf(secret, user);
     assertEquals([queueNameProblem(name), isReplyQueue(name)], [undefined, true]);
     assertEquals(users.filter((other) => isReplyQueueOf(other, name)), [user]);
-    // Missing queues of that kind are made.
+    // Missing dead-letter queues are created automatically.
     assertEquals(isDeadLetterQueue(name), false);
   }
   const ofNobody = replyQueueOf(secret);
   assertEquals([isReplyQueue(ofNobody), isReplyQueueOf("a", ofNobody)], [true, false]);
 });
 
-Deno.test("other queues are no reply queues, however close their names are", () => {
+Deno.test("queues with similar names are not reply queues", () => {
   const names = [
     "replies",
     "flowmq.replies.",
@@ -36,7 +36,7 @@ Deno.test("other queues are no reply queues, however close their names are", () 
   assertEquals(names.filter((name) => isReplyQueue(name) || isReplyQueueOf("", name)), []);
 });
 
-Deno.test("whoever may make reply queues cannot keep them for long, nor choose what they do", () => {
+Deno.test("a reply queue must expire soon, and cannot have arbitrary settings", () => {
   const others = { maxDeliveries: 0 };
   assertEquals(areReplyQueueSettings({ ...others, removeUnusedMs: 300_000 }), true);
   const fed = { ...others, removeUnusedMs: 1_000, deadLetterQueue: "orders" };

@@ -19,7 +19,7 @@ import { TestShard } from "../_model/test_shard.ts";
 const message = { headers: { type: "report" }, body: new Uint8Array([1, 2, 3]) };
 const everySecond = { everyMs: 1_000 };
 
-/** A machine with the partitions 1 and 2, and the log it is fed with. */
+/** A machine with partitions 1 and 2. */
 class Shard extends TestShard {
   constructor(limits: Partial<MachineLimits> = {}) {
     super(limits);
@@ -35,7 +35,7 @@ class Shard extends TestShard {
     }
   }
 
-  /** Makes a schedule. @returns Its number. */
+  /** Creates a schedule, and returns its number. */
   add(id: string, nextMs: number, partitionId = 1): number {
     const reply = this.apply(addCommand(id, nextMs, partitionId));
     if (reply.kind !== "schedule") throw new Error(`Expected a schedule: ${reply.kind}`);
@@ -55,7 +55,7 @@ function addCommand(id: string, nextMs: number, partitionId = 1): Command {
   return { kind: "addSchedule", partitionId, id, timing: everySecond, message, nextMs };
 }
 
-Deno.test("a schedule is fired once for a due time, however often that is proposed", () => {
+Deno.test("a schedule fires once per due time, however often that is proposed", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   shard.nowMs = 11_000;
@@ -66,7 +66,7 @@ Deno.test("a schedule is fired once for a due time, however often that is propos
   assertEquals(shard.machine.schedules.firstDueMs, 12_000);
 });
 
-Deno.test("a schedule is not fired before its time, by the time of the log", () => {
+Deno.test("a schedule does not fire before it is due in log time", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   shard.nowMs = 10_999;
@@ -75,7 +75,7 @@ Deno.test("a schedule is not fired before its time, by the time of the log", () 
   assertEquals(shard.machine.partition(1)?.stats().published, 0);
 });
 
-Deno.test("firing the newest of several due times passes the others over", () => {
+Deno.test("firing the latest of several due times skips the others", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   shard.nowMs = 14_200;
@@ -84,7 +84,7 @@ Deno.test("firing the newest of several due times passes the others over", () =>
   assertEquals(shard.machine.partition(1)?.stats().published, 1);
 });
 
-Deno.test("a schedule whose last due time was fired stays, and is never due again", () => {
+Deno.test("a schedule remains after its last due time, and is never due again", () => {
   const shard = new Shard();
   const number = shard.add("once", 11_000);
   shard.nowMs = 11_000;
@@ -95,7 +95,7 @@ Deno.test("a schedule whose last due time was fired stays, and is never due agai
   assertEquals(shard.find("once")?.fired, 1);
 });
 
-Deno.test("a message of a schedule is delivered and kept like any other", () => {
+Deno.test("a scheduled message is delivered and retained like any other", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   const reply = shard.apply({ kind: "openSession", timeoutMs: 5_000, clientName: "test" });
@@ -116,7 +116,7 @@ Deno.test("a message of a schedule is delivered and kept like any other", () => 
   assertEquals(shard.machine.lowestLiveEntryIndex(), undefined);
 });
 
-Deno.test("a message of a schedule lives as long, and goes before others, as it asks for", () => {
+Deno.test("a scheduled message has the schedule's TTL and priority", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   shard.nowMs = 11_000;
@@ -131,7 +131,7 @@ Deno.test("a message of a schedule lives as long, and goes before others, as it 
   assertEquals(shard.machine.partition(1)?.stats().expired, 1);
 });
 
-Deno.test("making a schedule again is fine where it does the same, refused where it does not", () => {
+Deno.test("recreating a schedule succeeds if it is identical, and is rejected otherwise", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   const again = shard.apply(addCommand("beat", 11_700));
@@ -150,7 +150,7 @@ Deno.test("making a schedule again is fine where it does the same, refused where
   assertEquals(shard.outcome(addCommand("beat", 11_000, 2)), "schedule");
 });
 
-Deno.test("a schedule that rests is not fired, and goes on with a due time after now", () => {
+Deno.test("a paused schedule does not fire, and resumes with a future due time", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   assertEquals(shard.outcome({ kind: "pauseSchedule", partitionId: 1, id: "beat" }), "schedule");
@@ -164,12 +164,12 @@ Deno.test("a schedule that rests is not fired, and goes on with a due time after
     "scheduleNotFound",
   );
   assertEquals(shard.outcome({ ...resume, number, nextMs: 16_500 }), "schedule");
-  // Once it goes on, to say so again changes nothing.
+  // Resuming it again has no effect.
   assertEquals(shard.outcome({ ...resume, number, nextMs: 99_000 }), "schedule");
   assertEquals(shard.machine.schedules.firstDueMs, 16_500);
 });
 
-Deno.test("when the calendar goes back, schedules wait to be planned anew", () => {
+Deno.test("schedules wait to be rescheduled when the wall clock is set back", () => {
   const shard = new Shard();
   const [beat, rests] = [shard.add("beat", 11_000), shard.add("rests", 11_000)];
   shard.apply({ kind: "raiseLevel", level: 2 });
@@ -185,7 +185,7 @@ Deno.test("when the calendar goes back, schedules wait to be planned anew", () =
   assertEquals(shard.fire(beat, 1_011_000, 1_012_000), "invalidArgument");
   const plan = (fromMs: number, aheadMs: number, nextMs: number) =>
     shard.outcome({ kind: "planSchedule", partitionId: 1, number: beat, fromMs, aheadMs, nextMs });
-  // Somebody may have planned it in the meantime, and the calendar may have been set once more.
+  // It may have been rescheduled meanwhile, or the wall clock may have been set again.
   assertEquals(plan(1_011_001, 5, 12_000), "invalidArgument");
   assertEquals(plan(1_011_000, 1_000_000, 12_000), "invalidArgument");
   assertEquals(plan(1_011_000, 5, 12_000), "schedule");
@@ -197,7 +197,7 @@ Deno.test("when the calendar goes back, schedules wait to be planned anew", () =
   for (const number of [beat, rests]) assertEquals(shard.fire(number, 12_000, 13_000), "published");
 });
 
-Deno.test("a schedule that stands still for a wrong date since an earlier version goes on", () => {
+Deno.test("a schedule that an earlier version stalled on a wrong date resumes", () => {
   const shard = new Shard();
   shard.apply({ kind: "raiseLevel", level: 1 });
   const [number] = [shard.add("beat", 11_000), shard.add("right", 11_000)];
@@ -209,7 +209,7 @@ Deno.test("a schedule that stands still for a wrong date since an earlier versio
   assertEquals([...shard.machine.schedules.dueBy(10_000)].map(({ id }) => id), ["beat"]);
 });
 
-Deno.test("a late word of a schedule that was replaced does not fire the new one", () => {
+Deno.test("a late command for a replaced schedule does not fire the new one", () => {
   const shard = new Shard();
   const old = shard.add("beat", 11_000);
   assertEquals(shard.outcome({ kind: "removeSchedule", partitionId: 1, id: "beat" }), "ok");
@@ -221,7 +221,7 @@ Deno.test("a late word of a schedule that was replaced does not fire the new one
   assertEquals(shard.fire(number, 11_000, 12_000), "published");
 });
 
-Deno.test("schedules go with their queue, and can be made in one that lives only", () => {
+Deno.test("schedules are deleted with their queue, and require an existing one", () => {
   const shard = new Shard();
   const number = shard.add("beat", 11_000);
   shard.add("other", 12_000, 2);
@@ -234,7 +234,7 @@ Deno.test("schedules go with their queue, and can be made in one that lives only
   assertEquals(shard.outcome({ kind: "removeSchedule", ...name }), "partitionNotFound");
 });
 
-Deno.test("schedules have limits, which are told", () => {
+Deno.test("schedule limits are enforced and reported", () => {
   const shard = new Shard({ schedulesPerPartition: 2, schedulesPerShard: 3 });
   shard.add("a", 11_000);
   shard.add("b", 11_000);
@@ -245,7 +245,7 @@ Deno.test("schedules have limits, which are told", () => {
   assertEquals(shard.outcome(addCommand("d", 11_000, 2)), "schedule");
 });
 
-Deno.test("a schedule with a field out of range is refused", () => {
+Deno.test("a schedule with a field out of range is rejected", () => {
   const shard = new Shard();
   const fields: Record<string, unknown>[] = [
     { id: "" },
@@ -265,7 +265,7 @@ Deno.test("a schedule with a field out of range is refused", () => {
   }
 });
 
-Deno.test("whatever happens to schedules, each due time is fired once, in order, and restarts change nothing", () => {
+Deno.test("under random commands and restarts, each due time fires once, in order", () => {
   const id = constantFrom("a", "b");
   const step = oneof(
     record({ what: constant("add" as const), id, delay: integer({ min: 1, max: 3_000 }) }),

@@ -15,7 +15,7 @@ import {
 import { SETTING_DESCRIPTIONS } from "./setting_descriptions.ts";
 import { oneOf, onOrOff, perSecond, wholeNumber } from "./setting_kinds.ts";
 
-Deno.test("queueSettings() fills in defaults that are fine, and leaves out what is no setting", () => {
+Deno.test("queueSettings() fills in valid defaults, and drops unknown fields", () => {
   const defaults = queueSettings();
   assertEquals(queueSettingsProblem(defaults), undefined);
   assertEquals(Object.keys(defaults), Object.keys(QUEUE_SETTINGS));
@@ -23,7 +23,7 @@ Deno.test("queueSettings() fills in defaults that are fine, and leaves out what 
   assertEquals(queueSettings(given), { ...defaults, leaseMs: 500 });
 });
 
-Deno.test("The default of a setting never changes, as snapshots leave it out", () => {
+Deno.test("The default of a setting never changes, because snapshots omit it", () => {
   assertEquals(
     Object.values(queueSettings()).join(" "),
     "1 30000 0 reject 10 100 60000 2 20 0 false 0 0 fifo 0 0 false 0 0 0  false  false 0 " +
@@ -34,7 +34,7 @@ Deno.test("The default of a setting never changes, as snapshots leave it out", (
   assertEquals(queueSettings(unusualSettings(settings)), settings);
 });
 
-Deno.test("queueSettingsProblem() has bounds for every field, and knows every name", () => {
+Deno.test("queueSettingsProblem() checks the bounds of every field, and rejects unknown names", () => {
   const day = 24 * 60 * 60 * 1_000;
   for (const partitions of [1, 1_024]) {
     assertEquals(queueSettingsProblem({ partitions }), undefined);
@@ -53,7 +53,7 @@ Deno.test("queueSettingsProblem() has bounds for every field, and knows every na
   }
   const given = { partitions: 1, colour: "red" };
   assertEquals(queueSettingsProblem(given), 'A queue has no setting "colour"');
-  // As a client may send it: it cannot be made a text.
+  // A client can send an object that cannot be converted to a string.
   const strange = { leaseMs: { toString: 1 } as unknown as number };
   assertStringIncludes(queueSettingsProblem(strange)!, "current value is an object");
 });
@@ -71,7 +71,7 @@ Deno.test("settingsDifferences() compares every field", () => {
   );
 });
 
-Deno.test("levelOfSettings() tells since when a queue can have its settings", () => {
+Deno.test("levelOfSettings() returns the feature level that settings require", () => {
   assertEquals(levelOfSettings(queueSettings()), 0);
   assertEquals(levelOfSettings({ keyRatePerSecond: 5, leaseMs: 500 }), 0);
   assertEquals(levelOfSettings({ keyRatePerSecond: 0.5 }), 2);
@@ -79,14 +79,14 @@ Deno.test("levelOfSettings() tells since when a queue can have its settings", ()
   assertEquals(levelOfSettings({ feeds: [{ queue: "mails" }] }), 2);
 });
 
-Deno.test("Settings that are lists are the same when they say the same", () => {
+Deno.test("List settings are compared by value", () => {
   const feeds = () => [{ queue: "mails", key: "eu-*" }];
   assert(isSameSetting<"feeds">(feeds(), feeds()));
   assert(!isSameSetting<"feeds">(feeds(), [{ queue: "mails" }]));
   assertEquals(unusualSettings(queueSettings({ feeds: feeds() })), { feeds: feeds() });
 });
 
-Deno.test("Tags are the same in any order, and each replica has them in the same one", () => {
+Deno.test("Tags are equal in any order, and are stored in a canonical one", () => {
   const tags = { size: "xl", colour: "red", "10": "a", "9": "b" };
   const others = { "9": "b", "10": "a", colour: "red", size: "xl" };
   assertEquals(
@@ -104,7 +104,7 @@ Deno.test("Tags are the same in any order, and each replica has them in the same
   assertEquals(levelOfSettings({ tags: {} }), 0);
 });
 
-Deno.test("Single tags are changed beside the others, which is no setting of its own", () => {
+Deno.test("changeTags updates individual tags, and is not stored as a setting", () => {
   const settings = queueSettings({ tags: { size: "xl", colour: "red" } });
   const changed = { ...settings, changeTags: { size: null, team: "mail" } };
   const tags = { colour: "red", team: "mail" };
@@ -120,7 +120,7 @@ Deno.test("Single tags are changed beside the others, which is no setting of its
   assertStringIncludes(problemOf([])!, "each with a text or null");
 });
 
-Deno.test("Tags are names with texts, and have room for all that SQS knows of a queue", () => {
+Deno.test("Tags are name-value strings, with capacity for all attributes of an SQS queue", () => {
   const texts = Array.from({ length: 50 }, (_, i) => [`${i}`.padStart(128, "n"), "v".repeat(256)]);
   const tags = { ...Object.fromEntries(texts), "sqs:Policy": "p".repeat(8_192) };
   assertEquals(queueSettingsProblem({ tags }), undefined);
@@ -136,7 +136,7 @@ Deno.test("Tags are names with texts, and have room for all that SQS knows of a 
   );
 });
 
-Deno.test("Settings are whole numbers, words, or on or off", () => {
+Deno.test("Settings are integers, enums or booleans", () => {
   const size = wholeNumber({ default: 0, min: 0, max: 9 });
   const word = oneOf("fifo", "key");
   const rate = perSecond(10);
@@ -158,7 +158,7 @@ Deno.test("Settings are whole numbers, words, or on or off", () => {
   }
 });
 
-Deno.test("a feed that is only a queue name is rejected with the form that it needs", () => {
+Deno.test("a fan-out target given as a plain name is rejected with the expected form", () => {
   assertStringIncludes(queueSettingsProblem({ feeds: ["a"] as never })!, '{ queue: "a" }');
 });
 

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { hashKey, NO_KEY } from "./key_hash.ts";
 
-Deno.test("hashKey() gives each of many keys that look alike a whole number of its own", () => {
+Deno.test("hashKey() gives many similar keys distinct integers", () => {
   const hashes = new Set([NO_KEY]);
   const keys = Array.from({ length: 100_000 }, (_, at) => `tenant-${at}`);
   keys.push("", "\0", "\0\0", "a", "b", "ab", "ba", "\u{1f511}", "\ud83d", "\udd11");
@@ -13,7 +13,7 @@ Deno.test("hashKey() gives each of many keys that look alike a whole number of i
   assertEquals(hashes.size, keys.length + 1);
 });
 
-Deno.test("hashKey() gives what it always gave, as it is in snapshots", () => {
+Deno.test("hashKey() is stable, because snapshots contain its results", () => {
   assertEquals([hashKey(""), hashKey("tenant-1"), hashKey("ключ")], [
     7700696121685745,
     5646417717389555,

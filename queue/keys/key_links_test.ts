@@ -4,7 +4,7 @@ import { KeyLinks } from "./key_links.ts";
 import { KeyTable } from "./key_table.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
-Deno.test("KeyLinks.first() is the first by rank, then by offset, whatever came and went", () => {
+Deno.test("KeyLinks.first() orders by rank, then by offset, after any adds and removals", () => {
   const step = fc.record({
     hash: fc.integer({ min: 1, max: 3 }),
     offset: fc.integer({ min: 0, max: 60 }),
@@ -41,7 +41,7 @@ Deno.test("KeyLinks.first() is the first by rank, then by offset, whatever came 
   }));
 });
 
-Deno.test("KeyTable.tidy() keeps what is in use, and what has used up some of its rate", () => {
+Deno.test("KeyTable.tidy() keeps keys that have messages or rate usage", () => {
   const keys = new KeyTable();
   const [used, queued, rated, idle] = [1, 2, 3, 4].map((hash) => keys.at(hash)) as [
     number,
@@ -61,12 +61,12 @@ Deno.test("KeyTable.tidy() keeps what is in use, and what has used up some of it
   keys.checkInvariants();
 });
 
-Deno.test("KeyTable.at() makes room by what is only remembered: a table of rates does not grow", () => {
+Deno.test("KeyTable.at() frees keys with expired rate usage, so the table does not grow", () => {
   const keys = new KeyTable();
   for (let hash = 1; hash <= 100_000; hash++) {
     keys.nowMs = hash;
     const key = keys.at(hash);
-    // In a table of a rate, a key is remembered for a second.
+    // With a rate limit, a key is kept for a second.
     keys.restedAtMs[key] = hash + 1_000;
   }
   assertEquals(keys.size < 4_000, true, `${keys.size} keys are remembered`);

@@ -7,7 +7,7 @@ import { TestShard } from "../_model/test_shard.ts";
 
 const token = (digit: string) => ({ hash: digit.repeat(64), createdAtMs: 7 });
 
-/** A shard at the feature level that knows of users. */
+/** A shard at the feature level that supports users. */
 class Shard extends TestShard {
   constructor(limits: Partial<MachineLimits> = {}, shard = 0) {
     super(limits, shard);
@@ -40,13 +40,13 @@ class Shard extends TestShard {
     return this.machine.access.find(name);
   }
 
-  /** Who has to log in again after the last command. */
+  /** The users that the last command disconnected. */
   get ended(): (string | undefined)[] {
     return this.machine.effects.loginsEnded.map(({ user }) => user);
   }
 }
 
-Deno.test("a user is made and changed, and a repeated request changes nothing", () => {
+Deno.test("a user is created and updated, and a retry has no effect", () => {
   const shard = new Shard();
   for (let i = 0; i < 2; i++) {
     assertEquals(shard.make("ann", ["publish", "admin", "publish"], "a"), "user");
@@ -67,7 +67,7 @@ Deno.test("a user is made and changed, and a repeated request changes nothing", 
   assertEquals(shard.make("bob", ["write"], "c"), "invalidArgument");
 });
 
-Deno.test("a token is removed by as many digits as tell it from the others", () => {
+Deno.test("a token is removed by a unique prefix of its hash", () => {
   const shard = new Shard();
   shard.make("ann", ["admin"], "a");
   const addToken = { hash: "ab".repeat(32), createdAtMs: 0 };
@@ -79,7 +79,7 @@ Deno.test("a token is removed by as many digits as tell it from the others", () 
   assertEquals(shard.find("ann")?.tokens.length, 1);
 });
 
-Deno.test("somebody can always log in who may change users, until the last user goes", () => {
+Deno.test("an admin can always authenticate, until the last user is removed", () => {
   const shard = new Shard();
   assertEquals(shard.make("bob", ["publish"], "b"), "invalidArgument");
   assertEquals(shard.set("ann", { create: true, allow: ["admin"] }), "invalidArgument");
@@ -90,7 +90,7 @@ Deno.test("somebody can always log in who may change users, until the last user 
   assertEquals(shard.set("ann", { removeToken: "a" }), "invalidArgument");
   assertEquals(shard.remove("bob"), "ok");
   assertEquals([shard.remove("ann"), shard.machine.access.isOpen], ["ok", true]);
-  // A token that ends is worth nothing from then on.
+  // An expired token does not count.
   shard.set("ann", {
     create: true,
     allow: ["admin"],
@@ -101,7 +101,7 @@ Deno.test("somebody can always log in who may change users, until the last user 
   assertEquals(shard.remove("bob"), "invalidArgument");
 });
 
-Deno.test("there are no users before all nodes know of them, and no more than the limit", () => {
+Deno.test("users require support on all nodes, and are limited in number", () => {
   const old = new TestShard();
   const admin = { create: true, allow: ["admin"], addToken: token("a") };
   const early = old.apply({ kind: "setUser", name: "ann", ...admin });
@@ -115,7 +115,7 @@ Deno.test("there are no users before all nodes know of them, and no more than th
   assertEquals(shard.copy({ since: 0, revision: 9, users: [] }), -1);
 });
 
-Deno.test("a named producer belongs to its user, as long as there is that user", () => {
+Deno.test("a producer name belongs to its user for as long as that user exists", () => {
   const shard = new Shard();
   assertEquals(shard.open(undefined, "importer"), "sessionOpened");
   shard.make("ann", ["admin"], "a");
@@ -134,7 +134,7 @@ Deno.test("a named producer belongs to its user, as long as there is that user",
   assertEquals(shard.open("ann", "importer"), "sessionOpened");
 });
 
-Deno.test("a copy has the users of its revision, whatever is lost, repeated or late", () => {
+Deno.test("a copy has the users of its revision, despite lost, duplicated and late updates", () => {
   const step = record({
     what: constantFrom("set", "set", "remove", "send", "send", "again", "restart"),
     name: constantFrom("bob", "cid", "dora"),
@@ -153,7 +153,7 @@ Deno.test("a copy has the users of its revision, whatever is lost, repeated or l
         const revision = copy.copy(changes);
         const users = history.get(revision)!;
         assertEquals(copy.machine.access.list(), users);
-        // Whoever is gone or has lost a token has to log in again.
+        // Users who were removed or lost a token must authenticate again.
         for (const { name, tokens } of before) {
           const now = users.find((user) => user.name === name)?.tokens.map(({ hash }) => hash);
           const isLess = !tokens.every(({ hash }) => now?.includes(hash));
@@ -181,7 +181,7 @@ Deno.test("a copy has the users of its revision, whatever is lost, repeated or l
   );
 });
 
-Deno.test("shard 0 keeps the secret of a key for SQS, as long as its user has it, and tells nobody", () => {
+Deno.test("shard 0 keeps the secret of an SQS key while its user has it, and never returns it", () => {
   const shard = new Shard();
   shard.apply({ kind: "raiseLevel", level: 2 });
   shard.make("ann", ["admin"], "a");
@@ -210,7 +210,7 @@ Deno.test("shard 0 keeps the secret of a key for SQS, as long as its user has it
   assertEquals(keyOf(shard), undefined);
 });
 
-Deno.test("users of a backup come back where they are missing, as long as an admin can log in", () => {
+Deno.test("missing users are restored from a backup, provided that an admin can authenticate", () => {
   const shard = new Shard();
   const ann = { name: "ann", allow: ["admin"], tokens: [token("a")] };
   const shop = { name: "shop", allow: ["publish"], tokens: [token("b")] };
@@ -220,7 +220,7 @@ Deno.test("users of a backup come back where they are missing, as long as an adm
   assertEquals([restore(shop), restore()], ["invalidArgument", "ok"]);
   assertEquals([restore(ann, shop), shard.ended], ["ok", [undefined]]);
   assertEquals(shard.find("ann"), ann);
-  // Whoever is there stays as they are, and a token belongs to one user.
+  // Existing users are unchanged, and a token belongs to one user.
   const bob = { name: "bob", allow: ["join=1"], tokens: [token("a"), token("c")] };
   assertEquals(restore({ ...ann, allow: [] }, bob), "ok");
   assertEquals([shard.find("ann"), shard.find("bob")], [ann, { ...bob, tokens: [token("c")] }]);

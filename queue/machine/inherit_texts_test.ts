@@ -1,4 +1,4 @@
-/** Texts that are unique for a time, while their queue is getting more partitions. */
+/** Deduplication windows while partitions are added to a queue. */
 import { assertEquals } from "@std/assert";
 import type { Command } from "../format/commands.ts";
 import { queueSettings } from "../format/settings.ts";
@@ -20,7 +20,7 @@ class Newcomer extends TestShard {
     return growingFrom === undefined ? identity : { ...identity, growingFrom };
   }
 
-  /** Publishes a message with a text, or tells why not. */
+  /** Publishes a message with a deduplication key, and returns the result or the rejection. */
   publish(unique: string, uniqueForMs?: number): unknown {
     const time = uniqueForMs === undefined ? {} : { uniqueForMs };
     const details = { hasOptions: true, at: () => ({ unique, ...time }) };
@@ -50,10 +50,10 @@ class Newcomer extends TestShard {
   }
 }
 
-Deno.test("a new partition takes messages that are unique for a time when it knows the texts of all old ones", () => {
+Deno.test("a new partition accepts messages with a deduplication window once it has the entries of all old ones", () => {
   const shard = new Newcomer();
   assertEquals(shard.publish("free", 1_000), "queueGrowing");
-  // The logs of the old partitions have another time.
+  // The old partitions have a different log time.
   shard.inherit(1, "b", 150);
   shard.inherit(0, "a", 1_100, false);
   shard.restart();
@@ -73,12 +73,12 @@ Deno.test("a new partition takes messages that are unique for a time when it kno
   assertEquals(shard.publish("c", 1_000), "stored");
 });
 
-Deno.test("a text that comes once more, or late, prolongs nothing", () => {
+Deno.test("a duplicated or late entry does not extend a deduplication window", () => {
   const shard = new Newcomer();
   shard.apply({ kind: "raiseLevel", level: 3 });
   shard.inherit(0, "a", 200, false);
   shard.pass(50);
-  // A new leader begins from the start.
+  // A new leader starts over.
   shard.inherit(0, "a", 200);
   shard.inherit(1, "b", 200);
   shard.pass(50);

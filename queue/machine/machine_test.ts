@@ -9,7 +9,7 @@ import { hashAll } from "./state_hash.ts";
 import { JobsShard, LEASE_MS } from "../_model/jobs_shard.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
-Deno.test("ShardMachine delivers across sessions in turns and says where the messages are", () => {
+Deno.test("ShardMachine delivers round-robin across sessions, with each message's log location", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const [one, two] = [shard.session(), shard.session()];
@@ -25,7 +25,7 @@ Deno.test("ShardMachine delivers across sessions in turns and says where the mes
   assertEquals(deliveries.partitionId.slice(0, 2), [1, 1]);
 });
 
-Deno.test("ShardMachine.apply() gives a repeated publish the whole first receipt", () => {
+Deno.test("ShardMachine.apply() returns the original receipt for a retried publish", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -36,7 +36,7 @@ Deno.test("ShardMachine.apply() gives a repeated publish the whole first receipt
   assertEquals(shard.machine.partition(1)?.stats().published, 4);
 });
 
-Deno.test("ShardMachine.apply() refuses a gap, and a repeat older than the window", () => {
+Deno.test("ShardMachine.apply() rejects a sequence gap, and a retry older than the window", () => {
   const shard = new JobsShard({ windowBatches: 2 });
   shard.partition(1);
   const session = shard.session();
@@ -52,7 +52,7 @@ Deno.test("ShardMachine.apply() refuses a gap, and a repeat older than the windo
   assertEquals(reason(4, 1), "published");
 });
 
-Deno.test("ShardMachine.apply() lets a refused batch use up its sequence numbers", () => {
+Deno.test("ShardMachine.apply() consumes the sequence numbers of a rejected batch", () => {
   const shard = new JobsShard();
   const session = shard.session();
   const publish = (base: number) => {
@@ -66,7 +66,7 @@ Deno.test("ShardMachine.apply() lets a refused batch use up its sequence numbers
   assertEquals(publish(2), "published");
 });
 
-Deno.test("ShardMachine.apply() returns leases that ran out before it carries out the command", () => {
+Deno.test("ShardMachine.apply() releases expired leases before it executes the command", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -79,7 +79,7 @@ Deno.test("ShardMachine.apply() returns leases that ran out before it carries ou
   assertEquals(shard.delivered(), `${session}:0x2`);
 });
 
-Deno.test("ShardMachine.apply() never lets time move back", () => {
+Deno.test("ShardMachine.apply() never lets time go backward", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -91,7 +91,7 @@ Deno.test("ShardMachine.apply() never lets time move back", () => {
   assertEquals(shard.machine.nextDeadlineMs(), 10_000 + LEASE_MS);
 });
 
-Deno.test("ShardMachine keeps leases over a lost connection, and hands out nothing meanwhile", () => {
+Deno.test("ShardMachine keeps leases across a lost connection, and delivers nothing meanwhile", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -107,7 +107,7 @@ Deno.test("ShardMachine keeps leases over a lost connection, and hands out nothi
   assertEquals(shard.machine.partition(1)!.leases(session, 1).map(({ offset }) => offset), [0, 1]);
 });
 
-Deno.test("ShardMachine ends a session that stays away, and keeps its window for a while", () => {
+Deno.test("ShardMachine ends a session that times out, and retains its producer window", () => {
   const shard = new JobsShard({ producerRetentionMs: 20_000 });
   shard.partition(1, 60_000);
   const [gone, other] = [shard.session(1_000), shard.session()];
@@ -129,7 +129,7 @@ Deno.test("ShardMachine ends a session that stays away, and keeps its window for
   assertEquals(shard.machine.session(gone)?.state, "attached");
 });
 
-Deno.test("ShardMachine forgets an ended session when its retention is over", () => {
+Deno.test("ShardMachine deletes an ended session after its retention period", () => {
   const shard = new JobsShard({ producerRetentionMs: 20_000 });
   shard.partition(1);
   const session = shard.session(1_000);
@@ -146,7 +146,7 @@ Deno.test("ShardMachine forgets an ended session when its retention is over", ()
   assertEquals(shard.outcome({ kind: "attachSession", sessionId: session }), "sessionNotFound");
 });
 
-Deno.test("ShardMachine gives sessions and leases their full time when a new leader begins", () => {
+Deno.test("ShardMachine restarts session timeouts and leases under a new leader", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const [away, present] = [shard.session(1_000), shard.session()];
@@ -165,7 +165,7 @@ Deno.test("ShardMachine gives sessions and leases their full time when a new lea
   assertEquals(ack, { kind: "settled", statuses: new Uint8Array([0]) });
 });
 
-Deno.test("ShardMachine hands back at once what a closed session or a detached consumer held", () => {
+Deno.test("ShardMachine immediately releases the messages of a closed session or detached consumer", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const [one, two] = [shard.session(), shard.session()];
@@ -182,7 +182,7 @@ Deno.test("ShardMachine hands back at once what a closed session or a detached c
   assertEquals(shard.delivered(), `${three}:0x3`);
 });
 
-Deno.test("ShardMachine changes a consumer that is attached again", () => {
+Deno.test("ShardMachine updates a consumer that is reattached", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -222,7 +222,7 @@ Deno.test("ShardMachine serves a consumer of several partitions in each of them"
   assertEquals(shard.machine.session(session)?.producers, 2);
 });
 
-Deno.test("ShardMachine says drained when there is nothing, at once or after the last message", () => {
+Deno.test("ShardMachine reports drained immediately if empty, or after the last message", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -240,7 +240,7 @@ Deno.test("ShardMachine says drained when there is nothing, at once or after the
   assertEquals(shard.machine.effects.drained, drained);
 });
 
-Deno.test("ShardMachine deletes a partition with leases out, consumers attached and windows", () => {
+Deno.test("ShardMachine deletes a partition that has leases, consumers and producer windows", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -283,7 +283,7 @@ Deno.test("ShardMachine deletes a partition that just became due", () => {
   assertEquals(shard.delivered(), "");
 });
 
-Deno.test("ShardMachine.apply() has an answer to everything about things that are not there", () => {
+Deno.test("ShardMachine.apply() responds to every command about a missing object", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -308,7 +308,7 @@ Deno.test("ShardMachine.apply() has an answer to everything about things that ar
   assertEquals(shard.machine.partition(9), undefined);
 });
 
-Deno.test("ShardMachine.apply() refuses numbers out of range", () => {
+Deno.test("ShardMachine.apply() rejects numbers out of range", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -343,7 +343,7 @@ Deno.test("ShardMachine.apply() refuses numbers out of range", () => {
   assertEquals(shard.machine.partition(1)!.consumers(), []);
 });
 
-Deno.test("ShardMachine.apply() refuses what would go over a limit, and has room again later", () => {
+Deno.test("ShardMachine.apply() rejects commands at a limit, and accepts them once capacity is freed", () => {
   const shard = new JobsShard({
     sessions: 2,
     consumersPerPartition: 1,
@@ -371,7 +371,7 @@ Deno.test("ShardMachine.apply() refuses what would go over a limit, and has room
   assertEquals(shard.outcome(open), "sessionOpened");
 });
 
-Deno.test("ShardMachine runs a queue through its life with a keeper beside it", () => {
+Deno.test("ShardMachine takes a queue through its lifecycle with a keeper", () => {
   const shard = new JobsShard();
   const create = (acceptExisting: boolean): Command => ({
     kind: "createQueue",
@@ -445,7 +445,7 @@ Deno.test("ShardMachine keeps a catalog in shard 0 only", () => {
   assertEquals("catalog" in shard.machine.capture().parts().next().value!, false);
 });
 
-Deno.test("ShardMachine.nextDeadlineMs() follows leases and sessions, whichever is first", () => {
+Deno.test("ShardMachine.nextDeadlineMs() returns the earliest lease or session deadline", () => {
   const shard = new JobsShard();
   assertEquals(shard.machine.nextDeadlineMs(), undefined);
   shard.partition(1, 1_000);
@@ -465,7 +465,7 @@ Deno.test("ShardMachine.nextDeadlineMs() follows leases and sessions, whichever 
   assertEquals(shard.machine.nextDeadlineMs(), 610_500);
 });
 
-Deno.test("ShardMachine.effects begins anew with every command, also after very many deliveries", () => {
+Deno.test("ShardMachine.effects is reset by every command, even after very many deliveries", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -480,20 +480,20 @@ Deno.test("ShardMachine.effects begins anew with every command, also after very 
   assertEquals(shard.delivered(), `${session}:0x3`);
 });
 
-Deno.test("ShardMachine.apply() stops the process when the log goes backwards", () => {
+Deno.test("ShardMachine.apply() fails an invariant when the log goes backward", () => {
   const shard = new JobsShard();
   shard.partition(1);
   shard.index--;
   assertThrows(() => shard.apply({ kind: "tick" }), InvariantError);
 });
 
-Deno.test("ShardMachine throws on a shard number that is none", () => {
+Deno.test("ShardMachine throws on an invalid shard number", () => {
   for (const shard of [-1, 0.5, 65_536]) {
     assertThrows(() => new ShardMachine({ shard }), RangeError, `current value is ${shard}`);
   }
 });
 
-Deno.test("ShardMachine takes no notice of the end of a connection that the session has replaced", () => {
+Deno.test("ShardMachine ignores the loss of a connection that the session has replaced", () => {
   const shard = new JobsShard();
   shard.partition(1);
   const session = shard.session();
@@ -509,7 +509,7 @@ Deno.test("ShardMachine takes no notice of the end of a connection that the sess
   assertEquals(shard.machine.session(session)?.state, "detached");
 });
 
-Deno.test("a full queue refuses without using the producer's numbers, and knows what it has", () => {
+Deno.test("a full queue rejects a publish without consuming sequence numbers, and still recognizes retries", () => {
   const shard = new JobsShard();
   shard.apply({
     kind: "createPartition",
@@ -541,7 +541,7 @@ Deno.test("a full queue refuses without using the producer's numbers, and knows 
   assertEquals(shard.outcome(batch(6, 1)), "published");
 });
 
-Deno.test("ShardMachine forgets gaps at the same entry wherever it was restored, and not in a capture", () => {
+Deno.test("ShardMachine compacts gaps at the same entry after any restore, without affecting a capture", () => {
   const settings = queueSettings({ maxBytes: 1_000_000, historyMs: 5_000 });
   const run = (restartEvery: number) => {
     const shard = new JobsShard();
@@ -551,7 +551,7 @@ Deno.test("ShardMachine forgets gaps at the same entry wherever it was restored,
     shard.attach(session, { prefetch: 100 });
     const hashes: string[] = [];
     for (let round = 0; round < 60; round++) {
-      // One of each batch is delayed for long.
+      // One message of each batch has a long delay.
       const at = (position: number): MessageDetails =>
         position === 0 ? { delayMs: 1_000_000 } : { ttlMs: 5_000 + position };
       const baseSequence = round * 50;
@@ -581,7 +581,7 @@ Deno.test("ShardMachine forgets gaps at the same entry wherever it was restored,
   assert(expiries < 2_000, `${expiries} records for 60 messages`);
 });
 
-Deno.test("a named producer comes back also where there is no room for another session", () => {
+Deno.test("a named producer can return even at the session limit", () => {
   const shard = new TestShard({ sessions: 2 });
   const open = (producer: string) =>
     shard.apply({ kind: "openSession", timeoutMs: 1_000, clientName: "", producer });

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { Reply } from "../format/replies.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
-/** Shard 0 of a cluster with nodes 1 and 2 and two shards, where all nodes understand everything. */
+/** Shard 0 of a fully upgraded cluster with nodes 1 and 2 and two shards. */
 class FirstShard extends TestShard {
   constructor(level = 2) {
     super();
@@ -19,19 +19,19 @@ class FirstShard extends TestShard {
     return this.outcome({ kind: "removeNode", node });
   }
 
-  /** All shards but some follow the newest revision. */
+  /** Reports that the given shards have applied the latest revision. */
   follow(...shards: number[]): void {
     const { revision } = this.machine.members!;
     for (const shard of shards) this.apply({ kind: "followMembers", shard, revision });
   }
 
-  /** Each node, with what becomes of it. */
+  /** Each node, with its membership state. */
   get nodes(): string[] {
     return this.machine.members!.nodes.map(({ id, change }) => `${id} ${change ?? "member"}`);
   }
 }
 
-Deno.test("a node joins under a new number, and is a member when all shards have it", () => {
+Deno.test("a node joins with a new id, and is a member once all shards have added it", () => {
   const shard = new FirstShard();
   const peerAddress = "c:7500";
   const node = { id: 3, peerAddress, incarnation: "c", change: "joining", since: 2 } as const;
@@ -45,7 +45,7 @@ Deno.test("a node joins under a new number, and is a member when all shards have
   assertEquals(shard.nodes.at(-1), "3 member");
 });
 
-Deno.test("a node leaves when all shards have let it go, and its number is never given again", () => {
+Deno.test("a node leaves once all shards have removed it, and its id is never reused", () => {
   const shard = new FirstShard();
   shard.add("c");
   shard.follow(0, 1);
@@ -58,12 +58,12 @@ Deno.test("a node leaves when all shards have let it go, and its number is never
   assertEquals(shard.nodes.at(-1), "4 joining");
 });
 
-Deno.test("the last node stays", () => {
+Deno.test("the last node cannot be removed", () => {
   const shard = new FirstShard();
   assertEquals([shard.remove(1), shard.remove(2)], ["ok", "invalidArgument"]);
 });
 
-Deno.test("two nodes cannot have one address, and a node may get another one", () => {
+Deno.test("two nodes cannot share an address, and a node can change its address", () => {
   const shard = new FirstShard();
   const outcome = (peerAddress: string) =>
     shard.outcome({ kind: "addNode", peerAddress, incarnation: peerAddress });
@@ -85,7 +85,7 @@ Deno.test("a drained node stays a member", () => {
   assertEquals(drained(), [false, false]);
 });
 
-Deno.test("shards follow when a node is drained, as leaders have to move", () => {
+Deno.test("draining a node increments the revision, because leadership must move", () => {
   const shard = new FirstShard();
   const revisions = [true, true, false].map((isDrained) => {
     shard.apply({ kind: "drainNode", node: 2, isDrained });
@@ -94,7 +94,7 @@ Deno.test("shards follow when a node is drained, as leaders have to move", () =>
   assertEquals(revisions, [2, 2, 3]);
 });
 
-Deno.test("a leader that goes by an old list of nodes is refused", () => {
+Deno.test("a leader with a stale member list is rejected", () => {
   const shard = new FirstShard();
   shard.remove(2);
   const follow = (revision: number) => shard.outcome({ kind: "followMembers", shard: 1, revision });
@@ -102,7 +102,7 @@ Deno.test("a leader that goes by an old list of nodes is refused", () => {
   assertEquals(shard.machine.members!.followed, [1, 2]);
 });
 
-Deno.test("nodes join and shards are added one after the other", () => {
+Deno.test("nodes cannot join while shards are added, and vice versa", () => {
   const shard = new FirstShard();
   shard.add("c");
   const addShards = () => shard.outcome({ kind: "addShards", from: 2, to: 3 });
@@ -113,7 +113,7 @@ Deno.test("nodes join and shards are added one after the other", () => {
     "nodeAdded",
     "refused",
   ]);
-  // A node may leave meanwhile, as it may be dead. It is gone when the new shard has let it go, too.
+  // A node may leave meanwhile, because it may be down. The new shard must remove it too.
   shard.remove(3);
   shard.follow(0, 1);
   assertEquals(shard.nodes.at(-1), "3 leaving");
@@ -121,7 +121,7 @@ Deno.test("nodes join and shards are added one after the other", () => {
   assertEquals(shard.nodes, ["1 member", "2 member"]);
 });
 
-Deno.test("a change is over only when new shards have followed it, too", () => {
+Deno.test("a membership change completes only when new shards have applied it too", () => {
   const shard = new FirstShard();
   shard.apply({ kind: "addShards", from: 2, to: 3 });
   shard.apply({ kind: "shardsAdded", count: 3 });
@@ -132,13 +132,13 @@ Deno.test("a change is over only when new shards have followed it, too", () => {
   assertEquals(shard.nodes.at(-1), "3 member");
 });
 
-Deno.test("there is no list before all nodes understand it", () => {
+Deno.test("there is no member list until all nodes support it", () => {
   const shard = new FirstShard(1);
   assertEquals(shard.machine.members, undefined);
   assertEquals(shard.remove(1), "overloaded");
 });
 
-Deno.test("a user with the permission to join lets in so many nodes, each as often as it asks", () => {
+Deno.test("a join permission admits that many nodes, and retries do not count", () => {
   const shard = new FirstShard();
   const addToken = { hash: "a".repeat(64), createdAtMs: 0 };
   shard.apply({ kind: "setUser", name: "ann", create: true, allow: ["admin"], addToken });

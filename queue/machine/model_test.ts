@@ -1,11 +1,11 @@
 /**
- * The machine against the naive model: the same random commands, and after each one the same reply,
- * the same effects, and the same answers to every question.
+ * Compares the machine with the reference model. Both get the same random commands, and after each
+ * must have the same response, effects and query results.
  *
- * The steps are made in `random_steps.ts`, and become commands in `step_commands.ts`.
+ * `random_steps.ts` generates the steps, and `step_commands.ts` turns them into commands.
  *
- * `FLOWMQ_MODEL_RUNS` sets how many sequences are tried; a failure prints the shortest one found, and
- * the seed that finds it again.
+ * `FLOWMQ_MODEL_RUNS` sets the number of sequences. A failure prints the shortest one found, and
+ * the seed that reproduces it.
  */
 
 import { assertEquals } from "@std/assert";
@@ -92,7 +92,10 @@ class Pair {
     this.#clockMs = Math.max(this.#clockMs, this.model.nowMs - 50);
   }
 
-  /** Partitions that a queue gets while it grows are new: what they hold back was not published before. */
+  /**
+   * Whether a command would mark an existing partition as newly added. A new partition has no
+   * earlier messages to hold back.
+   */
   #isLateNewcomer(command: Command): boolean {
     if (command.kind !== "createPartition" && command.kind !== "updatePartition") return false;
     const partition = this.model.partitions.find(({ id }) => id === command.partitionId);
@@ -146,7 +149,7 @@ class Pair {
     assertSame(machine.catalog?.tasks(), model.catalog.tasks(), "tasks");
   }
 
-  /** Some messages from somewhere on, or all that a page at a time finds: in each state, or of a key. */
+  /** Compares a page from some offset, or a full paged scan: in each state, or for a key. */
   #compareViews(partition: PartitionModel): void {
     const { machine, model: { nowMs } } = this;
     const state = ([undefined, "ready", "leased", "delayed"] as const)[this.#index % 4];
@@ -170,7 +173,7 @@ class Pair {
     assertSame(found, views, "what there is to see of messages");
   }
 
-  /** All of what is held, and what happened to one message: another one each time. */
+  /** Compares the history statistics, and the events of a different message each time. */
   #compareHistory({ id, history, messages }: PartitionModel): void {
     const { machine, model: { nowMs, clientNames } } = this;
     const report = history.report(nowMs, clientNames);
@@ -195,27 +198,27 @@ class Pair {
     assertSame(found, expected, "what happened to a message");
   }
 
-  /** As if the other shard were this one too. */
+  /** Performs a keeper task, treating the other shard as this one. */
   #keep(pickItem: number): void {
     const items = this.model.catalog.tasks();
     const item = items[pickItem % items.length];
     if (item === undefined) return;
-    // A partition that lives here will not come here after all.
+    // This shard already hosts the partition, so skip the cancellation for the target.
     if (item.action !== "cancel") this.apply(taskCommand(item));
     const { partitionId, action, revision, movingTo, shard } = item;
     const where = movingTo === undefined ? {} : { shard };
     this.apply({ kind: "partitionDone", partitionId, action, revision, ...where });
   }
 
-  /** A partition moves to another shard, and back. Time stands still meanwhile. */
+  /** Moves a partition to another shard and back, without advancing time. */
   #move(pickPartition: number): void {
     const { model } = this;
     for (let i = 0; i === 0 || i < 30 && this.#isBehind; i++) this.apply({ kind: "tick" });
     const partition = model.partitions[pickPartition % model.partitions.length];
     if (partition === undefined || model.level === 0 || this.#isBehind) return;
-    // A suspect that is taken back on the way would die there, if its time to live is over.
+    // A poison candidate released during the move would end in the other shard if it has expired.
     if (partition.messages.some((one) => one.isPending && one.expiresAtMs <= model.nowMs)) return;
-    // The other shard has an outbox of its own, which the model does not know.
+    // The model does not track the other shard's outbox.
     if (partition.copies.lanes.length > 0) return;
     const { id: partitionId } = partition;
     const other = new OtherShard(model.nowMs, model.calendarAheadMs);
@@ -240,12 +243,12 @@ class Pair {
     this.#compareAnswers();
   }
 
-  /** Whether more is due than one command may do. */
+  /** Whether more is due than one command may process. */
   get #isBehind(): boolean {
     return (this.model.nextDeadlineMs() ?? Infinity) <= this.model.nowMs;
   }
 
-  /** Applies a command that the model does not know. */
+  /** Applies a command that the model does not implement. */
   applyAlone(command: Command): { reply: Reply; index: number; term: number } {
     const index = ++this.#index;
     const term = termAt(index);
@@ -264,23 +267,23 @@ class Pair {
     this.machine = restored;
   }
 
-  /** Another node goes on from a snapshot. */
+  /** Another node resumes from a snapshot. */
   #failover(): void {
     this.#restart();
     this.#compareAnswers();
   }
 
-  /** Holds on to the state of this moment while the machine goes on. */
+  /** Captures the current state while the machine keeps running. */
   #capture(): void {
     const capture = this.machine.capture();
     this.captures.push({ capture, stateHash: this.machine.stateHash() });
   }
 }
 
-/** Where partitions come to in between. Its log and its time have nothing in common with those at home. */
+/** The intermediate shard of a move. Its log and time are unrelated to those of the home shard. */
 class OtherShard implements Port {
   readonly machine = new ShardMachine({ shard: 1, limits: LIMITS });
-  /** Histories pass in steps of a second, and unique texts are dropped in steps of ten. */
+  /** Histories expire in steps of one second, and deduplication windows in steps of ten. */
   readonly #nowMs: number;
   #index = 0;
 
@@ -302,7 +305,7 @@ class OtherShard implements Port {
 
 const LATER_MS = 80_000;
 
-/** The shard of the pair, which notes by which entries a partition comes back. */
+/** The pair's shard, which records the entries that carry a partition back. */
 class HomeShard implements Port {
   readonly places: { firstOffset: number; entryIndex: number; term: number }[] = [];
   happenedAt = 0;
@@ -335,7 +338,7 @@ function termAt(index: number): number {
   return 1 + Math.floor(index / 10);
 }
 
-/** In the order of their ids. */
+/** Sorted by id. */
 function transfersOf(machine: ShardMachine): Transfer[] {
   return [...machine.outbox.lanes].flatMap(({ transfers }) => [...transfers.values()])
     .sort((a, b) => a.id - b.id);
@@ -373,14 +376,14 @@ function plainEffects(effects: Effects): ModelEffects {
   return plain;
 }
 
-/** Much faster than `assertEquals` where the two are the same, which is nearly always. */
+/** Much faster than `assertEquals` for equal values, which is the usual case. */
 function assertSame(actual: unknown, expected: unknown, what: string): void {
   if (JSON.stringify(actual) !== JSON.stringify(expected)) {
     assertEquals(actual, expected, `The machine and the model differ in ${what}`);
   }
 }
 
-/** Tries so many sequences of random steps. */
+/** Runs `numRuns` sequences of random steps. */
 function compare(settings: fc.Arbitrary<QueueSettings>, step: fc.Arbitrary<Step>, numRuns: number) {
   fc.assert(
     fc.property(
@@ -403,10 +406,10 @@ function compare(settings: fc.Arbitrary<QueueSettings>, step: fc.Arbitrary<Step>
   );
 }
 
-Deno.test("ShardMachine.apply() does what the naive model does", () => {
+Deno.test("ShardMachine.apply() matches the reference model", () => {
   compare(settings, anyStep, RUNS);
 });
 
-Deno.test("ShardMachine.apply() does what the naive model does with runs of keys", () => {
+Deno.test("ShardMachine.apply() matches the reference model with key runs", () => {
   compare(orderedSettings, keyRunStep, Math.ceil(RUNS / 10));
 });

@@ -40,7 +40,7 @@ class Shard {
     return this.apply({ kind: "startRedrive", partitionId: 1, id, ...options });
   }
 
-  /** Has letters go back to partition 0 of `mail`. */
+  /** Moves dead letters to partition 0 of `mail`. */
   move(id: string, fromOffset: number, nextOffset: number, ...offsets: number[]): Reply {
     const letters: LettersToQueue[] = [
       { queue: "mail", offsets, partitions: offsets.map(() => 0) },
@@ -53,7 +53,7 @@ class Shard {
     return this.machine.redrives.list(1).find((one) => one.id === id)!;
   }
 
-  /** What is on its way, as `position queue`. */
+  /** The transfers in the outbox, as `position queue`. */
   get transfers(): string[] {
     return [...this.machine.outbox.lanes].flatMap(({ transfers }) =>
       Array.from(transfers.values(), ({ position, target, as }) => {
@@ -63,7 +63,7 @@ class Shard {
     );
   }
 
-  /** Goes on from a snapshot. */
+  /** Restores the machine from a snapshot. */
   restart(): void {
     const { machine } = this;
     const parts = structuredClone([...machine.capture().parts()]);
@@ -81,13 +81,13 @@ function reasonOf(reply: Reply): string {
   return reply.kind === "refused" ? reply.reason : reply.kind;
 }
 
-Deno.test("a redrive moves the letters that were there when it began, each once", () => {
+Deno.test("a redrive moves each dead letter that existed at its start exactly once", () => {
   const shard = new Shard(5);
   assertEquals(reasonOf(shard.start("a")), "redrive");
   shard.publish(2);
   assertEquals(shard.redrive("a").total, 5);
   shard.move("a", 0, 2, 0, 1);
-  // A former leader is late, and a new one has asked for the same.
+  // A former leader's command arrives late, after a new leader proposed the same.
   shard.move("a", 0, 3, 0, 1, 2);
   assertEquals(shard.transfers, ["0 mail", "1 mail"]);
   shard.restart();
@@ -102,7 +102,7 @@ Deno.test("a redrive moves the letters that were there when it began, each once"
   assertEquals(shard.redrive("a").moved, 5);
 });
 
-Deno.test("a letter that a consumer has, or that is gone, does not move", () => {
+Deno.test("a redrive skips dead letters that are leased or have ended", () => {
   const shard = new Shard(4);
   shard.apply({ kind: "receive", partitionId: 1, countMax: 1, leaseMs: 5_000 });
   shard.apply({ kind: "removeMessage", partitionId: 1, offset: 2 });
@@ -113,8 +113,8 @@ Deno.test("a letter that a consumer has, or that is gone, does not move", () => 
   assertEquals([shard.redrive("a").moved, shard.machine.stats(1)!.leased], [2, 1]);
 });
 
-Deno.test("a letter that finds no room in the outbox has another turn", () => {
-  // A small part of the outbox is for what can wait elsewhere: one message to each partition.
+Deno.test("a dead letter that does not fit in the outbox is retried", () => {
+  // Deferrable messages get a small share of the outbox: here, one per partition.
   const shard = new Shard(3, 10);
   shard.start("a");
   shard.move("a", 0, 3, 0, 1, 2);
@@ -126,7 +126,7 @@ Deno.test("a letter that finds no room in the outbox has another turn", () => {
   assertEquals([shard.transfers, shard.redrive("a").moved], [["1 mail"], 2]);
 });
 
-Deno.test("a redrive keeps to its rate, also under the next leader", () => {
+Deno.test("a redrive respects its rate limit, even after a failover", () => {
   const shard = new Shard(10);
   shard.start("a", { ratePerSecond: 2 });
   shard.move("a", 0, 1, 0);
@@ -135,7 +135,7 @@ Deno.test("a redrive keeps to its rate, also under the next leader", () => {
   shard.nowMs = 1_499;
   shard.move("a", 1, 2, 1);
   assertEquals(shard.redrive("a").moved, 1);
-  // It makes up for a little that it is behind, and not for a long time without a leader.
+  // It catches up on a short lag, but not on a long time without a leader.
   for (const [nowMs, restsUntilMs] of [[1_550, 2_000], [9_000, 9_300]] as const) {
     shard.nowMs = nowMs;
     const { nextOffset } = shard.redrive("a");
@@ -144,7 +144,7 @@ Deno.test("a redrive keeps to its rate, also under the next leader", () => {
   }
 });
 
-Deno.test("dead letters are redriven once at a time, and a repeated request begins nothing new", () => {
+Deno.test("only one redrive runs at a time, and a retried request starts no new one", () => {
   const shard = new Shard(1);
   shard.start("a");
   assertEquals(reasonOf(shard.start("a")), "redrive");
@@ -162,7 +162,7 @@ Deno.test("dead letters are redriven once at a time, and a repeated request begi
   assertEquals([shard.redrive("b").state, shard.redrive("b").reason], ["failed", "no attic"]);
 });
 
-Deno.test("the last redrives that have ended are remembered, until the queue is gone", () => {
+Deno.test("the most recently ended redrives are kept until the queue is deleted", () => {
   const shard = new Shard(1);
   for (let i = 0; i < ENDED_REDRIVES_MAX + 3; i++) {
     shard.start(`r${i}`);
@@ -175,7 +175,7 @@ Deno.test("the last redrives that have ended are remembered, until the queue is 
   assertEquals([shard.machine.redrives.list(1), [...shard.machine.redrives.running]], [[], []]);
 });
 
-Deno.test("a redrive that makes no sense is refused", () => {
+Deno.test("an invalid redrive is rejected", () => {
   const shard = new Shard(1);
   const bad = [
     { id: "" },
@@ -198,13 +198,13 @@ Deno.test("a redrive that makes no sense is refused", () => {
   assertEquals(reasonOf(shard.move("b", 0, 1, 0)), "redriveNotFound");
 });
 
-Deno.test("a shard begins no redrive before all nodes know what that is", () => {
+Deno.test("a shard starts no redrive until all nodes support redrives", () => {
   const shard = new Shard(1, 100, 1);
   assertEquals(reasonOf(shard.start("a")), "overloaded");
   assert([...shard.machine.capture().parts()].every(({ kind }) => kind !== "redrives"));
 });
 
-Deno.test("a redrive goes along when its partition moves to another shard", () => {
+Deno.test("a redrive moves with its partition to another shard", () => {
   const shard = new Shard(4);
   shard.start("a", { ratePerSecond: 100 });
   shard.move("a", 0, 1, 0);
@@ -258,7 +258,7 @@ Deno.test("a limited redrive scans each priority once, and stops at its limit", 
   assertEquals([shard.transfers, shard.redrive("a").state], [["3 mail", "0 mail"], "done"]);
 });
 
-Deno.test("an id stays wanted until its letter is moved or skipped", () => {
+Deno.test("an id stays selected until its dead letter is moved or skipped", () => {
   const shard = new Shard(4);
   const ids = ["mail/0/0", "mail/0/1", "mail/0/2"];
   shard.start("a", { ids, awaited: true });

@@ -46,7 +46,7 @@ function shard(): TestShard {
   return shard;
 }
 
-Deno.test("Rehearsal lets a partition pass that a shard can take", () => {
+Deno.test("Rehearsal accepts a valid partition", () => {
   const real = shard();
   const command = state([partition]);
   assertEquals(new Rehearsal(real.machine, P).try(command), "fits");
@@ -54,7 +54,7 @@ Deno.test("Rehearsal lets a partition pass that a shard can take", () => {
   assertEquals(real.machine.stats(P)?.ready, 2);
 });
 
-Deno.test("Rehearsal finds what would end each replica, and what belongs to others", () => {
+Deno.test("Rehearsal detects state that would crash the replicas, or that belongs to other partitions", () => {
   const schedule = {
     partitionId: P,
     id: "daily",
@@ -83,7 +83,7 @@ Deno.test("Rehearsal finds what would end each replica, and what belongs to othe
   assertEquals(rehearsal.try(state([{ kind: "schedules", schedules: [own] }, partition])), "fits");
 });
 
-Deno.test("Rehearsal goes on with what the shard has when another node has led meanwhile", () => {
+Deno.test("Rehearsal resumes from the shard's state after another node was leader", () => {
   const real = shard();
   const rehearsal = new Rehearsal(real.machine, P);
   assertEquals(rehearsal.try(state([], 1, false)), "behind");

@@ -9,7 +9,7 @@ const everySecond = { everyMs: 1_000 };
 const message = { headers: {}, body: new Uint8Array([1]) };
 const other = { headers: {}, body: new Uint8Array([2]) };
 
-/** A shard with a queue, at 10,000 by the time of its log. */
+/** A shard with a queue, at log time 10,000. */
 class Rig {
   readonly machine = new ShardMachine({ shard: 0 });
   nowMs = 10_000;
@@ -28,7 +28,7 @@ class Rig {
     return reply;
   }
 
-  /** Declares the schedule as a program does at its start. */
+  /** Declares the schedule, as an application does at startup. */
   declare(message: ScheduledMessage, nextMs: number, timing: ScheduleTiming = everySecond): string {
     const schedule = { partitionId: 1, id: "x", timing, message, nextMs };
     const reply = this.apply({ kind: "addSchedule", ...schedule, replace: true });
@@ -48,14 +48,14 @@ class Rig {
     return this.machine.schedules.find(1, "x")!;
   }
 
-  /** Its next due time, the newest one that was fired, and how many there were. */
+  /** Its next due time, its last fired due time, and its run count. */
   get times(): readonly number[] {
     const { nextMs, lastMs, fired } = this.schedule;
     return [nextMs, lastMs, fired];
   }
 }
 
-Deno.test("a schedule that is declared again is left as it is, or keeps what does not change", () => {
+Deno.test("redeclaring a schedule leaves it unchanged, or keeps the values that do not change", () => {
   const rig = new Rig();
   assertEquals(rig.declare(message, 11_000), "made");
   rig.nowMs = 11_300;
@@ -70,7 +70,7 @@ Deno.test("a schedule that is declared again is left as it is, or keeps what doe
   assertEquals([rig.times, rig.schedule.paused], [[13_500, 11_000, 1], true]);
 });
 
-Deno.test("what was proposed for a schedule as it was before is refused, and nothing is fired twice", () => {
+Deno.test("commands for a replaced schedule are rejected, and nothing fires twice", () => {
   const rig = new Rig();
   rig.declare(message, 11_000);
   rig.nowMs = 11_001;
@@ -78,7 +78,7 @@ Deno.test("what was proposed for a schedule as it was before is refused, and not
   rig.declare(other, 12_001);
   assertEquals(rig.fire(11_000, undefined, before), "scheduleNotFound");
   assertEquals(rig.fire(11_000), "published");
-  // The next due time was worked out just before that.
+  // The next due time was computed just before that run.
   const cron = { cron: "* * * * * *", timeZone: "UTC" };
   rig.declare(other, 11_000, cron);
   assertEquals([rig.fire(11_000), rig.machine.schedules.firstDueMs], ["invalidArgument", 0]);
@@ -88,7 +88,7 @@ Deno.test("what was proposed for a schedule as it was before is refused, and not
   assertEquals(rig.times, [12_000, 11_000, 1]);
 });
 
-Deno.test("a schedule is replaced only when all nodes know how", () => {
+Deno.test("a schedule can be replaced only when all nodes support that", () => {
   const rig = new Rig(1);
   assertEquals(rig.declare(message, 11_000), "made");
   assertEquals(rig.declare(message, 11_000), "there");
@@ -97,7 +97,7 @@ Deno.test("a schedule is replaced only when all nodes know how", () => {
   assertEquals(rig.declare(other, 11_000), "there");
 });
 
-Deno.test("a schedule whose message is unique leaves out what would gather", () => {
+Deno.test("a schedule with a deduplication key does not accumulate messages", () => {
   const rig = new Rig();
   assertEquals(rig.declare({ ...message, unique: "" }, 11_000), "invalidArgument");
   assertEquals(rig.declare({ ...message, delayMs: 0.5 }, 11_000), "invalidArgument");

@@ -4,7 +4,7 @@ import type { Reply } from "../format/replies.ts";
 import { queueSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
-/** Shard 0, where all nodes understand everything. */
+/** Shard 0 of a fully upgraded cluster. */
 class FirstShard extends TestShard {
   constructor() {
     super();
@@ -24,14 +24,14 @@ class FirstShard extends TestShard {
     return this.outcome({ kind: "shardsAdded", count });
   }
 
-  /** How many there are, and how many there are to be. */
+  /** The current and target shard counts. */
   get numbers(): (number | undefined)[] {
     const { count, coming } = this.machine.shardNumbers ?? {};
     return [count, coming];
   }
 }
 
-Deno.test("a cluster gets more shards when they work, and never fewer", () => {
+Deno.test("the shard count increases once the new shards are running, and never decreases", () => {
   const shard = new FirstShard();
   assertEquals(shard.numbers, [0, 0]);
   assertEquals([shard.add(2), shard.add(1), shard.add(0)], [
@@ -52,7 +52,7 @@ Deno.test("a cluster gets more shards when they work, and never fewer", () => {
   assertEquals(shard.numbers, [4, 8], "What shard 0 knows counts, and not what a leader was told");
 });
 
-Deno.test("a node founds new shards once: not after a wipe, and not when they work", () => {
+Deno.test("a node bootstraps new shards once: not after a wipe, and not once they are running", () => {
   const shard = new FirstShard();
   assertEquals(shard.mayFound(1, "a"), false, "There are no new shards");
   shard.add(4);
@@ -65,7 +65,7 @@ Deno.test("a node founds new shards once: not after a wipe, and not when they wo
   assertEquals([shard.mayFound(1, "b", 5), shard.mayFound(1, "a", 5)], [true, false]);
 });
 
-Deno.test("a node that may found new shards counts when it has its replicas", () => {
+Deno.test("an initial member of new shards counts once it has its replicas", () => {
   const shard = new FirstShard();
   shard.add(4);
   const holders = () => [1, 2, 3].filter((node) => shard.machine.shardNumbers!.areOn(node)).join();
@@ -83,7 +83,7 @@ Deno.test("a node that may found new shards counts when it has its replicas", ()
   assertEquals(holders(), "2,3");
 });
 
-Deno.test("new partitions go to all shards that work, whoever asks for them", () => {
+Deno.test("new partitions are spread over all running shards, whatever count the sender has", () => {
   const shard = new FirstShard();
   const create = (name: string) => {
     const settings = queueSettings({ partitions: 4 });
@@ -104,7 +104,7 @@ Deno.test("new partitions go to all shards that work, whoever asks for them", ()
   assertEquals(tasks.map((task) => task.shard), [0, 1, 2, 3]);
 });
 
-Deno.test("a snapshot has the number of shards, and who founds new ones", () => {
+Deno.test("a snapshot has the shard count and the initial members of new shards", () => {
   const shard = new FirstShard();
   const restored = () =>
     ShardMachine.restore({ shard: 0 }, structuredClone([...shard.machine.capture().parts()]));
@@ -122,7 +122,7 @@ Deno.test("a snapshot has the number of shards, and who founds new ones", () => 
   assertEquals(restored().shardNumbers?.count, 4);
 });
 
-Deno.test("only shard 0 knows how many there are, and only when all nodes understand", () => {
+Deno.test("only shard 0 stores the shard count, and only when all nodes support that", () => {
   const young = new TestShard();
   assertEquals(young.outcome({ kind: "addShards", from: 1, to: 2 }), "overloaded");
   const other = new TestShard({}, 1);

@@ -3,7 +3,7 @@ import { hashAll } from "./state_hash.ts";
 
 const hashOf = (value: unknown) => hashAll([value]);
 
-Deno.test("hashAll() tells values, types, orders and names apart", () => {
+Deno.test("hashAll() distinguishes values, types, orders and names", () => {
   const values: unknown[] = [
     undefined,
     null,
@@ -38,7 +38,7 @@ Deno.test("hashAll() tells values, types, orders and names apart", () => {
   for (const hash of hashes) assertMatch(hash, /^[0-9a-f]{16}$/);
 });
 
-Deno.test("hashAll() gives every of many similar values a hash of its own", () => {
+Deno.test("hashAll() gives many similar values distinct hashes", () => {
   const hashes = new Set<string>();
   for (let at = 0; at < 20_000; at++) {
     hashes.add(hashOf({ offset: at, list: [at % 7, at >> 3] }));
@@ -46,7 +46,7 @@ Deno.test("hashAll() gives every of many similar values a hash of its own", () =
   assertEquals(hashes.size, 20_000);
 });
 
-Deno.test("hashAll() throws on what is not plain data", () => {
+Deno.test("hashAll() throws on values that are not plain data", () => {
   assertThrows(() => hashOf({ f: () => {} }), TypeError, "Cannot hash a function");
   assertThrows(() => hashOf([1n]), TypeError);
 });

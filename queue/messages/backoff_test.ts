@@ -8,7 +8,7 @@ const settings = {
   backoffJitterPercent: 20,
 };
 
-Deno.test("backoffMs() spreads waits over all of the jitter, and no further", () => {
+Deno.test("backoffMs() spreads delays over exactly the jitter range", () => {
   const waits = Array.from({ length: 1_000 }, (_, offset) => backoffMs(settings, 3, offset, 2));
   const [least, most] = [Math.min(...waits), Math.max(...waits)];
   assert(least >= 1_600 && least < 1_620, `the shortest is ${least}`);
@@ -16,7 +16,7 @@ Deno.test("backoffMs() spreads waits over all of the jitter, and no further", ()
   assertEquals(waits, waits.map((_, offset) => backoffMs(settings, 3, offset, 2)));
 });
 
-Deno.test("backoffMs() stays within the longest wait, however often a message failed", () => {
+Deno.test("backoffMs() is capped at the maximum delay, however often a message failed", () => {
   const steady = { ...settings, backoffJitterPercent: 0 };
   assertEquals(backoffMs(steady, 1, 1, 2 ** 28), 8_000);
   assertEquals(backoffMs({ ...steady, backoffFactor: 1 }, 1, 1, 2 ** 28), 1_000);

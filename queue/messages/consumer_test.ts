@@ -13,7 +13,7 @@ function ids(ring: ReadyRing): number[] {
   return Array.from(ring, ({ consumerId }) => consumerId);
 }
 
-Deno.test("ReadyRing.rotate() gives everyone a turn before anyone has a second one", () => {
+Deno.test("ReadyRing.rotate() gives every consumer a turn before any gets a second", () => {
   const { ring } = ringOf(3);
   const turns: number[] = [];
   for (let turn = 0; turn < 7; turn++) {
@@ -23,7 +23,7 @@ Deno.test("ReadyRing.rotate() gives everyone a turn before anyone has a second o
   assertEquals(turns, [0, 1, 2, 0, 1, 2, 0]);
 });
 
-Deno.test("ReadyRing.leave() takes out the first, one in the middle, the last and the only one", () => {
+Deno.test("ReadyRing.leave() removes the first, a middle, the last and the only member", () => {
   const { ring, consumers } = ringOf(4);
   ring.leave(consumers[1]!);
   assertEquals(ids(ring), [0, 2, 3]);
@@ -38,7 +38,7 @@ Deno.test("ReadyRing.leave() takes out the first, one in the middle, the last an
   assertEquals(ids(ring), [3]);
 });
 
-Deno.test("ReadyRing.rotate() leaves a lone member and an empty ring alone", () => {
+Deno.test("ReadyRing.rotate() is a no-op with one member or none", () => {
   const { ring, consumers } = ringOf(1);
   ring.rotate();
   assertEquals(ids(ring), [0]);
@@ -47,14 +47,14 @@ Deno.test("ReadyRing.rotate() leaves a lone member and an empty ring alone", () 
   assertEquals(ids(ring), []);
 });
 
-Deno.test("ReadyRing stops the process when a consumer joins twice or leaves without being there", () => {
+Deno.test("ReadyRing fails an invariant on a second join, or when a non-member leaves", () => {
   const { ring, consumers } = ringOf(1);
   assertThrows(() => ring.join(consumers[0]!), InvariantError);
   ring.leave(consumers[0]!);
   assertThrows(() => ring.leave(consumers[0]!), InvariantError);
 });
 
-Deno.test("Consumer.hasCredit needs room and somebody to deliver to", () => {
+Deno.test("Consumer.hasCredit requires free prefetch capacity and a receiving client", () => {
   const consumer = new Consumer(1, 1, 1, 2);
   assertEquals(consumer.hasCredit, false);
   consumer.receiving = true;

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { DelayedMessages } from "./delayed_messages.ts";
 import { MessageState, MessageTable } from "./message_table.ts";
 
-/** Delayed messages, and the table that they are in. */
+/** Delayed messages and their table. */
 class Bench {
   readonly table = new MessageTable();
   readonly delayed = new DelayedMessages(this.table);
@@ -28,7 +28,7 @@ class Bench {
   }
 }
 
-Deno.test("DelayedMessages.due() goes by time, and passes over what is not delayed any more", () => {
+Deno.test("DelayedMessages.due() orders by time, and skips messages that are no longer delayed", () => {
   const bench = new Bench();
   for (const [dueMs, offset] of [[30, 1], [10, 2], [20, 3], [10, 4], [5, 5]] as const) {
     bench.add(offset, dueMs);
@@ -42,7 +42,7 @@ Deno.test("DelayedMessages.due() goes by time, and passes over what is not delay
   assertEquals([bench.takeDue(30), bench.delayed.firstDueMs], [[4, 5, 1], Infinity]);
 });
 
-Deno.test("DelayedMessages.moveDates() moves only what waits for a date", () => {
+Deno.test("DelayedMessages.moveDates() shifts only messages with a delivery date", () => {
   const bench = new Bench();
   assertEquals(bench.delayed.moveDates(100), false);
   for (const offset of [1, 2, 3]) bench.add(offset, offset * 10);
@@ -51,7 +51,7 @@ Deno.test("DelayedMessages.moveDates() moves only what waits for a date", () => 
   assertEquals([bench.table.dueMsOf(1), bench.takeDue(25)], [25, [2, 1]]);
 });
 
-Deno.test("DelayedMessages forgets the numbers of very many messages that have ended", () => {
+Deno.test("DelayedMessages drops the heap entries of many ended messages", () => {
   const bench = new Bench();
   for (let offset = 0; offset < 40_000; offset++) bench.add(offset, offset);
   for (let offset = 39_999; offset > 100; offset--) bench.end(offset);
@@ -59,7 +59,7 @@ Deno.test("DelayedMessages forgets the numbers of very many messages that have e
   assertEquals(bench.takeDue(Infinity), Array.from({ length: 101 }, (_, at) => at));
 });
 
-Deno.test("DelayedMessages has a message once that is delayed again until the same time", () => {
+Deno.test("DelayedMessages counts a message once if it is delayed again until the same time", () => {
   const bench = new Bench();
   for (const offset of [1, 2]) bench.add(offset, 10);
   for (let times = 0; times < 5_000; times++) {

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { ExpiryIndex } from "./expiry_index.ts";
 
-Deno.test("ExpiryIndex.due() gives ranges by their time, each once", () => {
+Deno.test("ExpiryIndex.due() returns each range once, by expiry time", () => {
   const index = new ExpiryIndex();
   index.append(0, 0);
   assertEquals([index.size, index.at(0), index.firstDueMs()], [0, Infinity, undefined], "no limit");
@@ -31,7 +31,7 @@ Deno.test("ExpiryIndex.due() gives ranges by their time, each once", () => {
   index.checkInvariants();
 });
 
-Deno.test("ExpiryIndex goes on from a snapshot where it was", () => {
+Deno.test("ExpiryIndex resumes from a snapshot", () => {
   const index = new ExpiryIndex();
   for (let batch = 0; batch < 5_000; batch++) index.append(batch * 3, 1_000 + batch % 7);
   index.dropBelow(300, 15_000);
@@ -54,13 +54,13 @@ Deno.test("ExpiryIndex goes on from a snapshot where it was", () => {
   assertEquals(rest(restored), expected);
 });
 
-Deno.test("ExpiryIndex does not let a range get too long", () => {
+Deno.test("ExpiryIndex limits the length of a range", () => {
   const index = new ExpiryIndex();
   for (let offset = 0; offset < 10_000; offset++) index.append(offset, 50);
   assertEquals([index.size, index.due(50, 10_000)], [3, { start: 0, end: 4_096 }]);
 });
 
-Deno.test("ExpiryIndex keeps nothing of what is gone that would have expired later than what is there", () => {
+Deno.test("ExpiryIndex drops the ranges of ended messages that would expire after the live ones", () => {
   const index = new ExpiryIndex();
   for (let offset = 0; offset < 50_000; offset++) {
     index.append(offset, 1_000_000 + (offset % 2 === 0 ? offset : 2 * offset));

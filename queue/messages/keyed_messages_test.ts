@@ -1,4 +1,4 @@
-/** Partitions whose keys take turns. */
+/** Partitions that deliver round-robin by key. */
 
 import { assert, assertEquals } from "@std/assert";
 import { type MessageDetails, SettleOperation } from "../format/commands.ts";
@@ -16,7 +16,7 @@ const { ack, extend, nack, reject } = SettleOperation;
 
 const SHARD = { ...NO_SHARD, level: FEATURE_LEVEL };
 
-/** A partition and consumers; what is delivered is read as the names of messages. */
+/** A partition with consumers. Deliveries are reported as message names. */
 class Bench {
   partition: Partition;
   readonly effects = new EffectBuffer();
@@ -43,7 +43,7 @@ class Bench {
     return consumer;
   }
 
-  /** A name is the key and a number; one that begins with `-` has no key. */
+  /** A name is a key and a number. A name that starts with `-` has no key. */
   publish(names: string, more: Omit<MessageDetails, "key"> = {}): void {
     const list = names.split(" ");
     const at = (position: number) => {
@@ -55,7 +55,7 @@ class Bench {
     this.names.push(...list);
   }
 
-  /** Names in the order of their delivery, with "xN" behind them for a redelivery. */
+  /** The delivered names in order, with an "xN" suffix for a redelivery. */
   dispatch(): string {
     this.effects.clear();
     this.partition.dispatcher.dispatch(this.nowMs, this.effects);
@@ -65,7 +65,7 @@ class Bench {
       .join(" ");
   }
 
-  /** The same of what somebody gets who asks for runs of keys. */
+  /** The same for a `receive`, by default with key runs. */
   receive(countMax: number, keyRuns = true): string {
     const wish = { countMax, leaseMs: 1_000, keyRuns };
     const received = this.partition.dispatcher.receive(wish, this.nowMs);
@@ -78,7 +78,7 @@ class Bench {
     return deliveryCount === 1 ? name : `${name}x${deliveryCount}`;
   }
 
-  /** Without a consumer, it is about messages that were received. */
+  /** Without a consumer, settles sessionless leases. */
   settle(
     consumer: Consumer | undefined,
     operation: SettleOperation,
@@ -98,7 +98,7 @@ class Bench {
     this.partition.settle(consumer, request, this.nowMs);
   }
 
-  /** Acks what was delivered, again and again, until nothing is left. */
+  /** Acks the deliveries repeatedly until no message is left. */
   drain(consumer: Consumer): string {
     const all: string[] = [];
     for (let names = this.dispatch(); names !== ""; names = this.dispatch()) {
@@ -118,7 +118,7 @@ class Bench {
     this.partition.update({ settings: all, paused: false, revision: ++this.#revision }, this.nowMs);
   }
 
-  /** Goes on with a partition made of the parts of this one, and tells which kinds there were. */
+  /** Restores the partition from its snapshot, and returns the kinds of its parts. */
   restore(): ReadonlySet<string> {
     const parts = [...partsOfPartition(this.partition.capture(this.nowMs))];
     const restored = Partition.restore(parts[0] as never, SHARD);
@@ -138,7 +138,7 @@ class Bench {
   }
 }
 
-Deno.test("order key: one message of a key is in flight, and the next goes when it is acked", () => {
+Deno.test("order key: one message per key is in flight, and the next is delivered after its ack", () => {
   const bench = new Bench({ order: "key" });
   const consumer = bench.consumer(10);
   bench.publish("a1 a2 b1 a3 b2 c1");
@@ -152,7 +152,7 @@ Deno.test("order key: one message of a key is in flight, and the next goes when 
   assertEquals(bench.dispatch(), "a3");
 });
 
-Deno.test("order key: what comes back goes before later ones of its key, whatever their priority", () => {
+Deno.test("order key: a redelivery precedes later messages of its key, whatever their priority", () => {
   const bench = new Bench({ order: "key" });
   const consumer = bench.consumer(10);
   bench.publish("a1 a2");
@@ -165,7 +165,7 @@ Deno.test("order key: what comes back goes before later ones of its key, whateve
   assertEquals(bench.drain(other), "a1x3 a3 a2");
 });
 
-Deno.test("order key: the back-off of a message holds its key, and no other", () => {
+Deno.test("order key: the backoff of a message blocks only its own key", () => {
   const bench = new Bench({ order: "key" });
   const consumer = bench.consumer(10);
   bench.publish("a1 a2 b1 b2");
@@ -181,7 +181,7 @@ Deno.test("order key: the back-off of a message holds its key, and no other", ()
   assertEquals(bench.dispatch(), "a1x2");
 });
 
-Deno.test("order key: the next one goes however the one before ended", () => {
+Deno.test("order key: the next message is delivered however the previous one ended", () => {
   const bench = new Bench({ order: "key", maxDeliveries: 1 });
   const consumer = bench.consumer(1);
   bench.publish("a1");
@@ -204,7 +204,7 @@ Deno.test("order key: the next one goes however the one before ended", () => {
   assertEquals(bench.dispatch(), "a8");
 });
 
-Deno.test("order key: a message that was published with a delay holds up nothing, and is not lost", () => {
+Deno.test("order key: a message published with a delay blocks nothing, and is not lost", () => {
   const bench = new Bench({ order: "key" });
   const consumer = bench.consumer(10);
   bench.publish("a1", { delayMs: 100 });
@@ -216,15 +216,15 @@ Deno.test("order key: a message that was published with a delay holds up nothing
   assertEquals(bench.drain(consumer), "a1 a3 a4");
 });
 
-Deno.test("fair keys: keys take turns, and those without a key have one turn together", () => {
+Deno.test("fair keys: keys are served round-robin, and unkeyed messages share one turn", () => {
   const bench = new Bench({ fairKeys: true });
   bench.publish("a1 a2 a3 a4 -1 -2 -3 b1 b2 c1");
   bench.consumer(20);
-  // Those without a key have no line until somebody takes something.
+  // Unkeyed messages join the line only at the first dispatch.
   assertEquals(bench.dispatch(), "a1 b1 c1 -1 a2 b2 -2 a3 -3 a4");
 });
 
-Deno.test("fair keys: within a key priority counts, and between keys it does not", () => {
+Deno.test("fair keys: priority applies within a key, but not between keys", () => {
   const bench = new Bench({ fairKeys: true });
   bench.publish("a1 a2 b1");
   bench.publish("a3 b2", { priority: 5 });
@@ -233,7 +233,7 @@ Deno.test("fair keys: within a key priority counts, and between keys it does not
   assertEquals(bench.dispatch(), "a4 b2 a3 b1 a1 a2");
 });
 
-Deno.test("key concurrency: so many of a key are in flight", () => {
+Deno.test("key concurrency: limits the messages in flight per key", () => {
   const bench = new Bench({ keyConcurrency: 2 });
   const consumer = bench.consumer(10);
   bench.publish("a1 a2 a3 a4 b1");
@@ -259,7 +259,7 @@ Deno.test("key concurrency: so many of a key are in flight", () => {
   assertEquals(bench.dispatch(), "a2x2");
 });
 
-Deno.test("key rate: a burst at once, and then as many as come in a second", () => {
+Deno.test("key rate: an initial burst, then the rate per second", () => {
   const bench = new Bench({ keyRatePerSecond: 3, rateBurst: 3, leaseMs: 60_000 });
   bench.publish("a1 a2 a3 a4 a5 a6 a7 b1");
   bench.consumer(20);
@@ -294,7 +294,7 @@ Deno.test("key rate: one in five seconds, until an edit ends the wait", () => {
   assertEquals(bench.dispatch(), "a3");
 });
 
-Deno.test("dropOldest drops by offset, whether a message has a key or not, and whose turn it is", () => {
+Deno.test("dropOldest drops by offset, regardless of keys and turns", () => {
   const bench = new Bench({ order: "key", maxMessages: 4, overflow: "dropOldest" });
   bench.publish("b1 -1 a1 a2");
   bench.publish("a3 a4 -2");
@@ -303,7 +303,7 @@ Deno.test("dropOldest drops by offset, whether a message has a key or not, and w
   assertEquals(bench.drain(consumer), "a2 -2 a3 a4");
 });
 
-Deno.test("an edit counts for what is published from then on; what waits keeps its turns", () => {
+Deno.test("an edit applies to new messages, and waiting ones keep their turns", () => {
   const bench = new Bench({});
   bench.publish("a1 a2 a3");
   bench.edit({ order: "key" });
@@ -319,7 +319,7 @@ Deno.test("an edit counts for what is published from then on; what waits keeps i
   assertEquals(bench.partition.view(0).keyCounts(), undefined, "as if keys had never mattered");
 });
 
-Deno.test("a partition is the same from its parts: turns, rates, rests, and what holds a key", () => {
+Deno.test("a snapshot preserves turns, rate usage, throttling and blocked keys", () => {
   const bench = new Bench({ keyRatePerSecond: 2, rateBurst: 2, keyConcurrency: 3 });
   const consumer = bench.consumer(8);
   bench.publish("a1 a2 a3 a4 -1 b1 c1 c2");
@@ -336,7 +336,7 @@ Deno.test("a partition is the same from its parts: turns, rates, rests, and what
   assert(!kinds.has("keyRuns"), "older versions do not know it");
 });
 
-Deno.test("a partition is the same from its parts: runs of keys", () => {
+Deno.test("a snapshot preserves key runs", () => {
   const bench = new Bench({ order: "key" });
   bench.publish("b1 b2 a1 a2 a3 a4");
   assertEquals(bench.receive(5), "b1 b2 a1 a2 a3");
@@ -353,7 +353,7 @@ Deno.test("a partition is the same from its parts: runs of keys", () => {
   assert(!bench.restore().has("keyRuns"), "nothing is left of a run when its messages have ended");
 });
 
-Deno.test("key runs: a key gives as many as it has, then the next one does, and nobody gets what stands behind", () => {
+Deno.test("key runs: a key yields all its messages before the next key, and later ones stay blocked", () => {
   const bench = new Bench({ order: "key" });
   const { partition } = bench;
   bench.publish("a1 a2 a3 a4 b1 c1 c2 -1 -2");
@@ -373,7 +373,7 @@ Deno.test("key runs: a key gives as many as it has, then the next one does, and 
   assertEquals(bench.receive(9), "a3 a4");
 });
 
-Deno.test("key runs: a held message holds up those behind it, and never those before it", () => {
+Deno.test("key runs: a held message blocks those after it, never those before it", () => {
   const bench = new Bench({ order: "key" });
   bench.publish("a1 a2 a3 a4");
   assertEquals(bench.receive(3), "a1 a2 a3");
@@ -395,7 +395,7 @@ Deno.test("key runs: a held message holds up those behind it, and never those be
   assertEquals(bench.receive(9), "a2x2 a3x2 a4");
 });
 
-Deno.test("key runs: a consumer gets what came back, while others have the rest of the run", () => {
+Deno.test("key runs: a consumer gets a requeued message while others hold the rest of the run", () => {
   const bench = new Bench({ order: "key" });
   bench.publish("a1 a2 a3 b1");
   assertEquals(bench.receive(3), "a1 a2 a3");
@@ -409,7 +409,7 @@ Deno.test("key runs: a consumer gets what came back, while others have the rest 
   assertEquals(bench.dispatch(), "");
 });
 
-Deno.test("key runs: priorities count within a run, and what came back goes first", () => {
+Deno.test("key runs: priorities apply within a run, and redeliveries go first", () => {
   const bench = new Bench({ order: "key" });
   bench.publish("a1 a2");
   bench.publish("a3", { priority: 5 });
@@ -423,7 +423,7 @@ Deno.test("key runs: priorities count within a run, and what came back goes firs
   assertEquals(bench.receive(9), "a1x3 a3x3 a5x2 a2 a4");
 });
 
-Deno.test("key runs: the rates of key and queue end a run, and other limits have none", () => {
+Deno.test("key runs: key and queue rate limits end a run, and other limits produce no runs", () => {
   const bench = new Bench({ order: "key", keyRatePerSecond: 2, rateBurst: 2 });
   bench.publish("a1 a2 a3 b1");
   assertEquals(bench.receive(9), "a1 a2 b1");
@@ -441,7 +441,7 @@ Deno.test("key runs: the rates of key and queue end a run, and other limits have
   assertEquals(free.receive(9), "a1 b1 a2 b2");
 });
 
-Deno.test("key runs: what has to go alone keeps other keys waiting only when its turn can come", () => {
+Deno.test("key runs: a poison candidate delays other keys only when it is deliverable", () => {
   const bench = new Bench({ order: "key", maxDeliveries: 2 });
   bench.publish("a1 a2 a3 b1 b2 c1");
   assertEquals(bench.receive(3), "a1 a2 a3");
@@ -455,7 +455,7 @@ Deno.test("key runs: what has to go alone keeps other keys waiting only when its
   assertEquals(bench.receive(9), "a2x2");
 });
 
-Deno.test("key runs: after a purge and edits, nothing goes before what is held", () => {
+Deno.test("key runs: after a purge and edits, nothing overtakes a held message", () => {
   const bench = new Bench({ order: "key" });
   bench.publish("a1 a2 a3 a4 b1");
   assertEquals(bench.receive(3), "a1 a2 a3");
@@ -476,7 +476,7 @@ Deno.test("key runs: after a purge and edits, nothing goes before what is held",
   assertEquals(bench.receive(9), "a5x2 a7");
 });
 
-Deno.test("who waits for messages hears of as many as keys may give", () => {
+Deno.test("the available count reflects how many messages the keys allow", () => {
   const bench = new Bench({ order: "key" });
   const { partition: { dispatcher } } = bench;
   bench.publish("a1 a2 a3 a4 a5 b1");
@@ -491,7 +491,7 @@ Deno.test("who waits for messages hears of as many as keys may give", () => {
   assertEquals(dispatcher.available, 4);
 });
 
-Deno.test("very many messages of one key, and of as many keys, go one by one in order", () => {
+Deno.test("very many messages of one key, or of as many keys, are delivered one by one in order", () => {
   for (const keys of [1, 100_000]) {
     const bench = new Bench({ order: "key", leaseMs: 60_000 });
     const consumer = bench.consumer(1_000);

@@ -9,7 +9,7 @@ function byDeadline(table: LeaseTable): number[] {
   return [...table.capture().offset];
 }
 
-/** Their leases last no time, so that `nowMs` is when they end. */
+/** Its leases have a duration of 0, so they expire at `nowMs`. */
 function consumerOf(table: LeaseTable, id: number): Consumer {
   const consumer = new Consumer(1, id, 1, 1_000_000);
   table.setDuration(consumer, 0, 0);
@@ -27,7 +27,7 @@ function tableOf(count: number): { table: LeaseTable; consumer: Consumer; slots:
   return { table, consumer, slots };
 }
 
-Deno.test("LeaseTable.extend() moves a lease behind all others", () => {
+Deno.test("LeaseTable.extend() moves a lease after all others", () => {
   const { table, consumer, slots } = tableOf(4);
   table.extend(slots[0]!, 2_000);
   table.extend(slots[2]!, 2_000);
@@ -38,7 +38,7 @@ Deno.test("LeaseTable.extend() moves a lease behind all others", () => {
   table.checkInvariants([consumer]);
 });
 
-Deno.test("LeaseTable.release() ends a lease, and its slot is used again", () => {
+Deno.test("LeaseTable.release() ends a lease, and its slot is reused", () => {
   const { table, consumer, slots } = tableOf(3);
   table.release(slots[1]!);
   assertEquals([table.size, consumer.held], [2, 2]);
@@ -48,7 +48,7 @@ Deno.test("LeaseTable.release() ends a lease, and its slot is used again", () =>
   table.checkInvariants([consumer]);
 });
 
-Deno.test("LeaseTable.setDuration() gives consumers lanes, and renews what they hold", () => {
+Deno.test("LeaseTable.setDuration() assigns consumers to lanes, and renews their leases", () => {
   const { table, consumer } = tableOf(2);
   const other = new Consumer(1, 2, 1, 10);
   table.setDuration(other, 50, 0);
@@ -64,7 +64,7 @@ Deno.test("LeaseTable.setDuration() gives consumers lanes, and renews what they 
   assertThrows(() => table.forget(other), InvariantError);
 });
 
-Deno.test("LeaseTable.extendAll() gives every lease the same end and keeps their order", () => {
+Deno.test("LeaseTable.extendAll() gives every lease the same deadline and keeps their order", () => {
   const { table, consumer } = tableOf(3);
   table.extendAll(9_000);
   assertEquals(byDeadline(table), [0, 1, 2]);
@@ -73,7 +73,7 @@ Deno.test("LeaseTable.extendAll() gives every lease the same end and keeps their
   table.checkInvariants([consumer]);
 });
 
-Deno.test("LeaseTable gives the memory of a big backlog back, and works on", () => {
+Deno.test("LeaseTable frees the memory of a large backlog, and stays usable", () => {
   const { table, consumer, slots } = tableOf(100_000);
   for (const slot of slots) table.release(slot);
   assertEquals([table.size, table.first, consumer.held], [0, NO_SLOT, 0]);
@@ -82,7 +82,7 @@ Deno.test("LeaseTable gives the memory of a big backlog back, and works on", () 
   table.checkInvariants([consumer]);
 });
 
-Deno.test("LeaseTable does what lists of plain objects do", () => {
+Deno.test("LeaseTable matches a model of plain lists", () => {
   interface Plain {
     readonly offset: number;
     readonly slot: number;
@@ -104,7 +104,7 @@ Deno.test("LeaseTable does what lists of plain objects do", () => {
         const holder = consumers[who]!;
         const item = leased[pick % leased.length];
         if (kind === "lease") {
-          // In no order: some come back.
+          // Unordered, as with redeliveries.
           const offset = at % 2 === 0 ? at : 1_000 - at;
           leased.push({ offset, slot: table.lease(offset, holder, nowMs), holder });
         } else if (item !== undefined) {
@@ -131,7 +131,7 @@ Deno.test("LeaseTable does what lists of plain objects do", () => {
   );
 });
 
-Deno.test("LeaseTable stops the process on a second end, and on a lease that ends too early", () => {
+Deno.test("LeaseTable fails an invariant on a double release, and on an out-of-order deadline", () => {
   const { table, consumer, slots } = tableOf(2);
   table.release(slots[0]!);
   assertThrows(() => table.release(slots[0]!), InvariantError);

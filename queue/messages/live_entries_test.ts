@@ -4,7 +4,7 @@ import { LiveEntries } from "./live_entries.ts";
 import { queueSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
-Deno.test("LiveEntries finds the entries of very many batches in small steps, whatever waits in them", () => {
+Deno.test("LiveEntries finds the entries of many batches in small steps, for messages in any state", () => {
   const shard = new TestShard();
   const { machine } = shard;
   const batches = 5_000;
@@ -14,7 +14,7 @@ Deno.test("LiveEntries finds the entries of very many batches in small steps, wh
   const meta = () => ({ index: ++shard.index, term: 1, timestampMs: shard.nowMs });
   const expected: number[] = [];
   for (let batch = 0; batch < batches; batch++) {
-    // Of three batches, one waits in no order, one has a priority, and one goes.
+    // Of every three batches, one has an unordered delay, one has a priority, and one ends.
     const details: MessageDetails = [
       { delayMs: 1 + (batch * 7_919) % batches },
       { priority: 1 },

@@ -5,7 +5,7 @@ import { NO_SLOT } from "../structures/slot_index.ts";
 
 const { none, ready, leased, delayed } = MessageState;
 
-/** What is known of a message, as plain as can be. */
+/** The state of a message, as a plain object. */
 interface Plain {
   state: MessageState;
   deliveryCount: number;
@@ -42,7 +42,7 @@ function assertHas(table: MessageTable, plain: ReadonlyMap<number, Plain>): void
   for (const offset of offsets) assertEquals(rowOf(table, offset), plain.get(offset));
 }
 
-Deno.test("MessageTable knows what a map of plain objects knows, and so do its captures", () => {
+Deno.test("MessageTable and its captures match a map of plain objects", () => {
   const step = fc.record({
     kind: fc.constantFrom("add", "add", "add", "change", "delete", "delete", "capture"),
     pick: fc.nat(1_000),
@@ -52,7 +52,7 @@ Deno.test("MessageTable knows what a map of plain objects knows, and so do its c
     hash: fc.constantFrom(0, 0, 1, 2 ** 52),
     number: fc.nat(2_000_000_000),
   });
-  /** Neighbours, some of a page that have one home, and such as are alone on theirs. */
+  /** Consecutive offsets, colliding offsets within a page, and offsets alone on their page. */
   const apart = fc.constantFrom(1, 8, 64, 1_000, 5_000);
   fc.assert(
     fc.property(apart, fc.array(step, { maxLength: 300, size: "max" }), (apart, steps) => {
@@ -88,7 +88,7 @@ Deno.test("MessageTable knows what a map of plain objects knows, and so do its c
   );
 });
 
-Deno.test("MessageTable.offsets() goes over those in one state, from one offset up to another", () => {
+Deno.test("MessageTable.offsets() yields the offsets in one state within a range", () => {
   const table = new MessageTable();
   for (let offset = 0; offset < 20_000; offset += 7) {
     table.set(offset, offset % 2 === 0 ? ready : delayed, 0, 0);
@@ -102,7 +102,7 @@ Deno.test("MessageTable.offsets() goes over those in one state, from one offset 
   assertEquals([...table.offsets(20_000, 9_000_000)], []);
 });
 
-Deno.test("MessageTable gives back what a stream of messages needed, but for those that stay", () => {
+Deno.test("MessageTable frees the memory of a stream of messages, except for those that remain", () => {
   const table = new MessageTable();
   const left: number[] = [];
   for (let offset = 0; offset < 200_000; offset++) {

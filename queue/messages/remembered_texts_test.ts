@@ -10,7 +10,7 @@ function restored(texts: RememberedTexts): RememberedTexts {
   return copy;
 }
 
-Deno.test("a text is free again at the very end of its time, also after a snapshot", () => {
+Deno.test("a deduplication key is free exactly at the end of its window, even after a snapshot", () => {
   const texts = new RememberedTexts(new TextRoom(Infinity));
   texts.add({ ...place, text: "a", endsMs: 12_345, offset: 1 });
   for (const one of [texts, restored(texts)]) {
@@ -28,10 +28,10 @@ Deno.test("a text is free again at the very end of its time, also after a snapsh
   }
 });
 
-Deno.test("texts are dropped in the order of their times, and a capture keeps them", () => {
+Deno.test("entries are dropped in expiry order, and a capture keeps them", () => {
   const room = new TextRoom(Infinity);
   const texts = new RememberedTexts(room);
-  // They come in another order than they end.
+  // They are added in a different order than they expire.
   for (let i = 0; i < 1_000; i++) {
     texts.add({ ...place, text: `${i}`, endsMs: 1 + (i * 7_919 % 1_000) * 100, offset: i });
   }
@@ -46,7 +46,7 @@ Deno.test("texts are dropped in the order of their times, and a capture keeps th
   assertEquals(new Set(captured).size, 1_000);
 });
 
-Deno.test("the texts of a shard share its room", () => {
+Deno.test("the deduplication windows of a shard share one memory budget", () => {
   const room = new TextRoom(1_000);
   const [one, other] = [new RememberedTexts(room), new RememberedTexts(room)];
   const text = "x".repeat(300);

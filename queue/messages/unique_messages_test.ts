@@ -1,4 +1,4 @@
-/** When a text that messages are unique by is taken, and what frees it. */
+/** When a deduplication key is in use, and what frees it. */
 import { assertEquals } from "@std/assert";
 import { type MessageDetails, SettleOperation } from "../format/commands.ts";
 import { Consumer } from "./consumer.ts";
@@ -11,7 +11,7 @@ import { shardThatBuries } from "../_model/test_shard.ts";
 const { ack, nack, reject } = SettleOperation;
 const LEASE_MS = 1_000;
 
-/** A partition in which messages are unique by "u", and one consumer. */
+/** A partition with one consumer, whose messages have the deduplication key "u". */
 class Bench {
   readonly partition: Partition;
   readonly consumer = new Consumer(1, 1, 1, 1);
@@ -38,7 +38,9 @@ class Bench {
     this.partition.attach(this.consumer, 0);
   }
 
-  /** Publishes messages; tells which of them were not stored, and the offsets that are the answers. */
+  /**
+   * Publishes messages. Returns those that were not stored, each with the offset of its original.
+   */
   publish(nowMs: number, ...asked: MessageDetails[]): Record<number, number> {
     const { length } = asked;
     const details = { hasOptions: true, at: (at: number) => asked[at]! };
@@ -47,12 +49,12 @@ class Bench {
     return Object.fromEntries(repeats.map(({ position, offset }) => [position, offset]));
   }
 
-  /** Whether a message with the text would be stored now. */
+  /** Whether a message with the key would be stored now. */
   isFree(nowMs: number): boolean {
     return this.publish(nowMs, { unique: "u" })[0] === undefined;
   }
 
-  /** Hands out what can be; returns the offsets. */
+  /** Dispatches, and returns the delivered offsets. */
   dispatch(nowMs: number): number[] {
     this.#effects.clear();
     this.partition.dispatcher.dispatch(nowMs, this.#effects);
@@ -67,7 +69,7 @@ class Bench {
   }
 }
 
-Deno.test("a unique text is taken while its message is delayed, ready, leased, and on its way back", () => {
+Deno.test("a deduplication key is in use while its message is delayed, ready, leased or awaiting a retry", () => {
   const bench = new Bench({ backoffFirstMs: 100, backoffJitterPercent: 0 });
   assertEquals(bench.publish(0, { unique: "u", delayMs: 50 }), {});
   assertEquals(bench.publish(10, { unique: "u" }), { 0: 0 }, "delayed");
@@ -86,13 +88,13 @@ Deno.test("a unique text is taken while its message is delayed, ready, leased, a
   assertEquals(bench.partition.stats().repeated, 6);
 });
 
-Deno.test("a text in use keeps out only messages with the same one", () => {
+Deno.test("a deduplication key blocks only messages with the same key", () => {
   const bench = new Bench();
   bench.publish(0, { unique: "u" });
   assertEquals(bench.publish(0, { unique: "v" }, {}, { priority: 3 }, { unique: "u" }), { 3: 0 });
 });
 
-Deno.test("of one batch the first message with a text is stored", () => {
+Deno.test("within a batch, the first message with a deduplication key is stored", () => {
   const bench = new Bench();
   assertEquals(
     bench.publish(0, {}, { unique: "u" }, { unique: "u" }, { unique: "v" }, { unique: "u" }),
@@ -102,7 +104,7 @@ Deno.test("of one batch the first message with a text is stored", () => {
   assertEquals({ ready, repeated, published }, { ready: 3, repeated: 2, published: 5 });
 });
 
-Deno.test("a purge frees the texts of what waits, and not of what is leased", () => {
+Deno.test("a purge frees the deduplication keys of waiting messages, but not of leased ones", () => {
   const bench = new Bench();
   bench.publish(0, { unique: "u" }, { unique: "v" }, { unique: "w", delayMs: 500 });
   assertEquals(bench.dispatch(0), [0]);
@@ -113,7 +115,7 @@ Deno.test("a purge frees the texts of what waits, and not of what is leased", ()
   );
 });
 
-Deno.test("a message that is removed by its id frees its text", () => {
+Deno.test("removing a message by its id frees its deduplication key", () => {
   for (const delayMs of [0, 500]) {
     const bench = new Bench();
     bench.publish(0, { unique: "u", delayMs });
@@ -122,14 +124,14 @@ Deno.test("a message that is removed by its id frees its text", () => {
   }
 });
 
-Deno.test("a message that is dropped for newer ones frees its text, even in the step that stores it", () => {
+Deno.test("a dropped message frees its deduplication key, even in the command that stores it", () => {
   const bench = new Bench({ maxMessages: 2, overflow: "dropOldest" });
   bench.publish(0, { unique: "u" }, {}, {});
   assertEquals(bench.partition.stats().dropped, 1);
   assertEquals(bench.isFree(0), true);
 });
 
-Deno.test("a message that expires frees its text when it does, and not before", () => {
+Deno.test("a message frees its deduplication key when it expires, and not before", () => {
   const bench = new Bench();
   bench.publish(0, { unique: "u", ttlMs: 100 });
   assertEquals(bench.isFree(99), false);
@@ -137,7 +139,7 @@ Deno.test("a message that expires frees its text when it does, and not before", 
   assertEquals(bench.isFree(100), true);
 });
 
-Deno.test("a leased message keeps its text beyond its time to live, until it comes back", () => {
+Deno.test("a leased message keeps its deduplication key past its TTL, until it is released", () => {
   const bench = new Bench({ backoffFirstMs: 0 });
   bench.publish(0, { unique: "u", ttlMs: 100 });
   bench.dispatch(0);
@@ -148,7 +150,7 @@ Deno.test("a leased message keeps its text beyond its time to live, until it com
   assertEquals(bench.isFree(LEASE_MS), true);
 });
 
-Deno.test("a message that dies frees its text, and keeps it while the outbox is full", () => {
+Deno.test("a dead-lettered message frees its deduplication key, but not while the outbox is full", () => {
   const deaths: [string, (bench: Bench) => void][] = [
     ["too many failures", (bench) => bench.settle(nack, 0, 1, 0)],
     ["rejected", (bench) => bench.settle(reject, 0, 1, 0)],
@@ -170,7 +172,7 @@ Deno.test("a message that dies frees its text, and keeps it while the outbox is 
   }
 });
 
-Deno.test("what is rejected in a dead-letter queue frees its text there", () => {
+Deno.test("a message rejected in a dead-letter queue frees its deduplication key there", () => {
   const bench = new Bench({}, "jobs.dead");
   bench.publish(0, { unique: "u" });
   bench.dispatch(0);
@@ -180,7 +182,7 @@ Deno.test("what is rejected in a dead-letter queue frees its text there", () => 
   assertEquals(bench.isFree(0), true);
 });
 
-Deno.test("what was not stored is never delivered, takes no room, and leaves the order as it is", () => {
+Deno.test("a duplicate is never delivered, uses no capacity, and does not affect the order", () => {
   const bench = new Bench({ maxMessages: 3, maxBytes: 30 });
   bench.publish(0, { unique: "u" }, { unique: "u", ttlMs: 5 }, { unique: "u", delayMs: 5 }, {});
   assertEquals(bench.partition.isFull, false);
@@ -194,7 +196,7 @@ Deno.test("what was not stored is never delivered, takes no room, and leaves the
   assertEquals({ acked, expired, repeated }, { acked: 2, expired: 0, repeated: 2 });
 });
 
-Deno.test("texts are not kept where all messages are gone", () => {
+Deno.test("deduplication keys are dropped when all messages have ended", () => {
   const bench = new Bench();
   bench.publish(0, ...Array.from({ length: 1_000 }, (_, at) => ({ unique: `${at}` })));
   bench.dispatch(0);
@@ -204,7 +206,7 @@ Deno.test("texts are not kept where all messages are gone", () => {
   assertEquals(bench.partition.capture(0).uniques.alive, undefined);
 });
 
-Deno.test("a text that ends with the delivery is free from then on, and keeps out others until then", () => {
+Deno.test("with uniqueUntil delivery, a key blocks duplicates until the delivery and is free afterward", () => {
   const bench = new Bench({ backoffFirstMs: 0 });
   const asked = { unique: "u", uniqueUntil: "delivery" } as const;
   assertEquals(bench.publish(0, { ...asked, delayMs: 50 }, asked), { 1: 0 });
@@ -223,7 +225,7 @@ Deno.test("a text that ends with the delivery is free from then on, and keeps ou
   assertEquals(bench.publish(90, asked), { 0: 7 });
 });
 
-Deno.test("a text that ends with the delivery is free when its message cannot be delivered any more", () => {
+Deno.test("with uniqueUntil delivery, a key is free once its message can no longer be delivered", () => {
   const bench = new Bench({ deadLetterExpired: true });
   const asked = { unique: "u", uniqueUntil: "delivery" } as const;
   bench.outboxIsFull = true;
@@ -235,7 +237,7 @@ Deno.test("a text that ends with the delivery is free when its message cannot be
 
 const DAY_MS = 86_400_000;
 
-Deno.test("a text that is unique for a time is taken for so long from the first message on", () => {
+Deno.test("a deduplication window starts at the first message", () => {
   const bench = new Bench();
   const asked = { unique: "u", uniqueForMs: DAY_MS };
   assertEquals(bench.publish(0, asked, { unique: "v" }), {});
@@ -248,7 +250,7 @@ Deno.test("a text that is unique for a time is taken for so long from the first 
   assertEquals(bench.partition.stats().repeated, 2);
 });
 
-Deno.test("a message with the text and another digest is refused alone, and so is one without room", () => {
+Deno.test("only the affected message is rejected for a digest conflict or a full deduplication window", () => {
   const bench = new Bench();
   const asked = { unique: "u", uniqueForMs: 1_000 };
   const refusalsOf = () => bench.partition.repeats?.map(({ refusal }) => refusal);
@@ -263,7 +265,7 @@ Deno.test("a message with the text and another digest is refused alone, and so i
   assertEquals(bench.publish(3, { ...asked, unique: "v" }), {}, "it was not remembered");
 });
 
-Deno.test("a partition is quiet again when the time of its texts is over", () => {
+Deno.test("a partition becomes idle when its deduplication windows have ended", () => {
   const bench = new Bench();
   bench.partition.detach(bench.consumer, undefined, 0);
   bench.publish(0, { unique: "u", uniqueForMs: 15_000 });
@@ -275,7 +277,7 @@ Deno.test("a partition is quiet again when the time of its texts is over", () =>
   assertEquals(bench.partition.quietPart?.nextOffset, 1);
 });
 
-Deno.test("a text counts until the delivery though messages before it have expired", () => {
+Deno.test("a deduplication key applies until the delivery even if earlier messages have expired", () => {
   const bench = new Bench({ ttlMs: 500, leaseMs: 10_000 });
   bench.publish(0, { unique: "other" });
   assertEquals(bench.dispatch(0), [0]);

@@ -7,14 +7,14 @@ function restored(table: UniqueTable): UniqueTable {
   return copy;
 }
 
-/** Everything that is in the line, in its order. */
+/** All entries of the list, in order. */
 function line(table: UniqueTable): string[] {
   return [...table.capture().parts()].flatMap(({ texts, offset, term }) =>
     texts.map((text, at) => `${text}@${offset[at]}/${term[at]}`)
   );
 }
 
-Deno.test("UniqueTable finds the newest message with a text, also from a snapshot", () => {
+Deno.test("UniqueTable finds the newest message with a key, even after a snapshot", () => {
   const table = new UniqueTable();
   assertEquals(table.find("a"), undefined);
   for (let offset = 0; offset < 1_000; offset++) {
@@ -35,10 +35,10 @@ Deno.test("UniqueTable finds the newest message with a text, also from a snapsho
   assertEquals(line(copy), line(table));
 });
 
-Deno.test("UniqueTable holds few texts of messages that are gone, whatever stays alive", () => {
+Deno.test("UniqueTable keeps few keys of ended messages, whichever messages stay live", () => {
   const table = new UniqueTable();
   const live = 500;
-  // The oldest ones stay, and a hundred thousand come and go behind them.
+  // The oldest messages stay, while a hundred thousand later ones are added and end.
   const isAlive = ({ offset }: UniqueMessage) => offset < live;
   for (let offset = 0; offset < 100_000; offset++) {
     table.add(`text ${offset}`, { offset, term: 1 }, isAlive);
@@ -50,7 +50,7 @@ Deno.test("UniqueTable holds few texts of messages that are gone, whatever stays
   table.checkInvariants();
 });
 
-Deno.test("UniqueTable goes on after a snapshot as the one that it was taken of", () => {
+Deno.test("UniqueTable restored from a snapshot behaves like the original", () => {
   const table = new UniqueTable();
   const isAlive = ({ offset }: UniqueMessage) => offset % 3 === 0;
   for (let offset = 0; offset < 600; offset++) {
@@ -64,12 +64,12 @@ Deno.test("UniqueTable goes on after a snapshot as the one that it was taken of"
     copy.add(`text ${offset % 90}`, { offset, term: 2 }, isAlive);
   }
   assertEquals(line(copy), line(table));
-  // What was captured stays as it was.
+  // The capture is unchanged.
   const texts = [...capture.parts()].flatMap((part) => part.texts);
   assertEquals(texts, before.map((one) => one.slice(0, one.indexOf("@"))));
 });
 
-Deno.test("UniqueTable gives the same parts after a restart, wherever it has its line", () => {
+Deno.test("UniqueTable generates the same parts after a restart, regardless of its chunk layout", () => {
   const table = new UniqueTable();
   const isAlive = ({ offset }: UniqueMessage) => offset % 2 === 0;
   for (let offset = 0; offset < 1_500; offset++) {
@@ -79,7 +79,7 @@ Deno.test("UniqueTable gives the same parts after a restart, wherever it has its
   }
 });
 
-Deno.test("UniqueTable knows from a snapshot which texts end with the first delivery", () => {
+Deno.test("UniqueTable restores which keys apply only until the first delivery", () => {
   const table = new UniqueTable();
   table.add("a", { offset: 1, term: 1 }, () => true);
   table.add("b", { offset: 2, term: 1, endsAtDelivery: true }, () => true);

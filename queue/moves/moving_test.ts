@@ -1,6 +1,6 @@
 /**
- * A partition that moves from one shard to another takes all that there is to know of it along. That it is the same
- * afterwards in every respect is compared with the naive model, in `model_test.ts`.
+ * A partition that moves between shards takes all its state along. `model_test.ts` checks against
+ * the reference model that it is identical afterward.
  */
 
 import { assertEquals } from "@std/assert";
@@ -18,7 +18,7 @@ const [OLD, NEW] = [1, 2];
 class Shard extends TestShard {
   constructor(shard: number) {
     super({}, shard);
-    // Their logs have nothing in common, nor have their times.
+    // The shards have unrelated logs and times.
     this.nowMs = 10_000 + 5_000 * shard;
     for (let i = 0; i < 5 * shard; i++) this.apply({ kind: "tick" });
     this.apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
@@ -35,12 +35,12 @@ class Shard extends TestShard {
     });
   }
 
-  /** Tells the partition that it has to move. */
+  /** Marks the partition as moving. */
   send(shard: number): void {
     this.tell({ movingTo: shard });
   }
 
-  /** Tells the partition what has changed. */
+  /** Updates the partition. */
   tell(change: { settings?: QueueSettings; movingTo?: number }): void {
     const { settings, paused, revision } = this.machine.identity(P)!;
     const told = { settings, paused, revision: revision + 1, ...change };
@@ -93,7 +93,7 @@ function twoShards(settings?: Partial<QueueSettings>): [Shard, Shard] {
   return shards;
 }
 
-Deno.test("a partition that moves keeps its messages, and who holds them", () => {
+Deno.test("a moved partition keeps its messages and leases", () => {
   const [old, other] = twoShards();
   const session = old.open();
   for (let i = 0; i < 5; i++) old.publish(session, i);
@@ -105,24 +105,24 @@ Deno.test("a partition that moves keeps its messages, and who holds them", () =>
   assertEquals(old.machine.partition(P), undefined);
   assertEquals(old.machine.whereabouts(P), NEW);
   assertEquals(other.machine.stats(P), before);
-  // There the session has another id, as two shards give the same ones.
+  // The session has another id there, because two shards assign the same ones.
   const there = idIn(NEW, session, OLD);
   assertEquals(other.held(there), [0, 2, 3]);
   other.restart();
-  // The client has followed.
+  // The client attaches in the new shard.
   assertEquals(other.outcome({ kind: "attachSession", sessionId: there }), "ok");
   assertEquals(other.settle(there, 0, 2), [0]);
   other.attach(there, 3);
   assertEquals(other.held(there), [0, 3, 4]);
 });
 
-Deno.test("a partition that has to move drops nothing, though it holds more than it may", () => {
+Deno.test("a moving partition drops nothing, even above its size limit", () => {
   const from = new Shard(OLD);
   from.create();
   const ann = from.open();
   from.attach(ann, 4);
   for (let i = 0; i < 4; i++) from.publish(ann, i);
-  // What is held is not dropped. Then the consumer leaves.
+  // Leased messages are not dropped. Then the consumer detaches.
   from.tell({ settings: queueSettings({ maxMessages: 2, overflow: "dropOldest" }) });
   from.apply({ kind: "detachConsumer", sessionId: ann, consumerId: 1, partitionId: P });
   const ready = () => from.machine.partition(P)!.stats().ready;
@@ -133,7 +133,7 @@ Deno.test("a partition that has to move drops nothing, though it holds more than
   assertEquals(ready(), 2);
 });
 
-Deno.test("a publish that is repeated after a move gets the first answer", () => {
+Deno.test("a publish retried after a move gets the original response", () => {
   const [old, other] = twoShards();
   const session = old.open();
   const first = old.apply(publishing(session, 0));
@@ -147,7 +147,7 @@ Deno.test("a publish that is repeated after a move gets the first answer", () =>
   assertEquals(other.publish(there, 1), "published");
 });
 
-Deno.test("a named producer goes on with its numbers in the new shard", () => {
+Deno.test("a named producer continues its sequence in the new shard", () => {
   const [old, other] = twoShards();
   const session = old.open("importer");
   for (let i = 0; i < 3; i++) old.publish(session, i);
@@ -163,7 +163,7 @@ Deno.test("a named producer goes on with its numbers in the new shard", () => {
   assertEquals(reply, { kind: "sessionOpened", sessionId: other.index, producers });
 });
 
-Deno.test("a session of another shard takes the name of a producer only if it is free, or new", () => {
+Deno.test("a foreign session takes a producer name only if the name is free or the session is new", () => {
   const shard = new Shard(NEW);
   const owner = shard.open("importer");
   const [late, fresh] = [5, 6].map((id) => idIn(NEW, id, OLD)) as [number, number];
@@ -180,11 +180,11 @@ Deno.test("a session of another shard takes the name of a producer only if it is
     undefined,
     "detached",
   ]);
-  // It is known by now.
+  // The session exists by now.
   assertEquals(open(fresh, false), "sessionOpened");
 });
 
-Deno.test("a closed partition takes nothing, and time does not pass for it", () => {
+Deno.test("a closed partition accepts no commands, and its deadlines do not fire", () => {
   const [old, other] = twoShards();
   const session = old.open();
   old.publish(session, 0, { delayMs: 100 });
@@ -209,7 +209,7 @@ Deno.test("a closed partition takes nothing, and time does not pass for it", () 
   assertEquals(other.machine.stats(P)?.delayed, 0);
 });
 
-Deno.test("messages with a date come by the calendar of the new shard", () => {
+Deno.test("messages with a delivery date follow the wall clock of the new shard", () => {
   const [old, other] = twoShards();
   old.apply({ kind: "setCalendar", aheadMs: 50_000 });
   other.apply({ kind: "setCalendar", aheadMs: 50_000 + old.nowMs - other.nowMs });
@@ -218,14 +218,14 @@ Deno.test("messages with a date come by the calendar of the new shard", () => {
   old.send(NEW);
   old.pass(300);
   carry(old, other, P);
-  // Nothing has happened there meanwhile, so its time stands still.
+  // That shard was idle, so its log time has not advanced.
   other.pass(699);
   assertEquals(other.machine.stats(P)?.delayed, 1);
   other.pass(1);
   assertEquals(other.machine.stats(P)?.delayed, 0);
 });
 
-Deno.test("what comes twice, or late, changes nothing", () => {
+Deno.test("duplicated and late commands have no effect", () => {
   const [old, other] = twoShards();
   const session = old.open();
   for (let i = 0; i < 9; i++) old.publish(session, i);
@@ -238,7 +238,7 @@ Deno.test("what comes twice, or late, changes nothing", () => {
     apply(command: Command) {
       commands.push(command);
       const reply = other.apply(command);
-      // A leader that was deposed says all once more.
+      // A deposed leader repeats all commands.
       for (const one of commands) other.apply(one);
       return reply;
     },
@@ -247,7 +247,7 @@ Deno.test("what comes twice, or late, changes nothing", () => {
   other.restart();
   carry(old, recorder, P);
   assertEquals(other.machine.stats(P)?.ready, 9);
-  // Back, and there again.
+  // Move back, then there again.
   other.send(OLD);
   carry(other, old, P);
   for (const command of commands) other.apply(command);
@@ -257,7 +257,7 @@ Deno.test("what comes twice, or late, changes nothing", () => {
   assertEquals(other.machine.stats(P)?.ready, 9);
 });
 
-Deno.test("a partition stays whose move is cancelled, and the new shard forgets what has come", () => {
+Deno.test("a canceled move leaves the partition in place, and the target discards what arrived", () => {
   const [old, other] = twoShards();
   const session = old.open();
   for (let i = 0; i < 5; i++) old.publish(session, i);
@@ -282,7 +282,7 @@ Deno.test("a partition stays whose move is cancelled, and the new shard forgets 
   for (const command of late) other.apply(command);
   assertEquals(other.machine.lowestLiveEntryIndex(), undefined);
   assertEquals([old.machine.stats(P), old.held(session)], [before, [0, 1, 2]]);
-  // The next move is another one, whatever still comes of the first.
+  // The next move is independent of late commands from the first.
   old.send(NEW);
   copyMessages(old, other, P);
   for (const command of [stays, ...late]) other.apply(command);
@@ -292,12 +292,12 @@ Deno.test("a partition stays whose move is cancelled, and the new shard forgets 
   assertEquals([other.machine.stats(P), other.machine.whereabouts(P)], [before, undefined]);
 });
 
-Deno.test("a partition comes back to a shard that does not know yet that it had left", () => {
+Deno.test("a partition returns to a shard that has not yet recorded its departure", () => {
   const [old, other] = twoShards();
   const session = old.open();
   for (let i = 0; i < 3; i++) old.publish(session, i);
   old.send(NEW);
-  // Nobody leads the old shard when the partition has arrived.
+  // The old shard has no leader when the partition arrives.
   const late: Command[] = [];
   const leaderless = {
     get machine() {
@@ -319,7 +319,7 @@ Deno.test("a partition comes back to a shard that does not know yet that it had 
   assertEquals(old.publish(session, 4), "published");
 });
 
-Deno.test("a partition that is deleted on its way is gone from both shards", () => {
+Deno.test("a partition deleted during its move is removed from both shards", () => {
   const [old, other] = twoShards();
   const session = old.open();
   old.publish(session, 0);
@@ -339,7 +339,7 @@ Deno.test("a partition that is deleted on its way is gone from both shards", () 
   ]);
 });
 
-Deno.test("a partition that comes without its own part is refused", () => {
+Deno.test("a partition that arrives without its header part is rejected", () => {
   const shard = new Shard(NEW);
   const times = { closedMs: 0, calendarAheadMs: 0 };
   const command = {

@@ -9,7 +9,7 @@ import { TestShard } from "../_model/test_shard.ts";
 
 const P = 1;
 
-/** A shard with a partition whose queue feeds others: `mails` with one partition, `bills` with two. */
+/** A shard with a partition that fans out to `mails` (one partition) and `bills` (two). */
 class Shard extends TestShard {
   #sequence = 0;
   #sessionId = 0;
@@ -54,7 +54,7 @@ class Shard extends TestShard {
     this.#sequence += keys.length;
   }
 
-  /** Where copies are on their way to, each by its entry and its place there. */
+  /** The copies in the outbox, each with its target, entry and position. */
   get sent(): string[] {
     return [...this.machine.outbox.lanes].flatMap(({ target: { queue, partition }, transfers }) =>
       Array.from(
@@ -64,14 +64,14 @@ class Shard extends TestShard {
     );
   }
 
-  /** The first messages of each lane have arrived. */
+  /** Completes the first transfers of each lane. */
   arrive(count = Infinity): void {
     const ids = [...this.machine.outbox.lanes]
       .flatMap(({ transfers }) => [...transfers.keys()].slice(0, count));
     this.apply({ kind: "transferDone", ids });
   }
 
-  /** The entries that have to stay in the log. */
+  /** The entries that must stay in the log. */
   get live(): number[] {
     const found = new Set<number>();
     const entries = new LiveEntries((index) => found.add(index));
@@ -81,7 +81,7 @@ class Shard extends TestShard {
   }
 }
 
-Deno.test("a message is copied once to each queue that it fits, and to none that is missing", () => {
+Deno.test("a message is copied once to each matching queue, and never to a missing one", () => {
   const shard = new Shard().create({
     feeds: [
       { queue: "mails", key: "eu-*" },
@@ -101,14 +101,14 @@ Deno.test("a message is copied once to each queue that it fits, and to none that
   assertEquals(shard.machine.stats(P)!.ready, 4, "the queue keeps its own");
 });
 
-Deno.test("messages without a key are dealt out to the partitions of a queue", () => {
+Deno.test("unkeyed messages are distributed round-robin over the target's partitions", () => {
   const shard = new Shard().create({ feeds: [{ queue: "bills" }] });
   shard.publish(undefined, undefined, undefined);
   const partitions = shard.sent.map((one) => one.slice(0, 7));
   assertEquals(partitions, ["bills/0", "bills/0", "bills/1"]);
 });
 
-Deno.test("with feedsOnly, what some queue gets ends at once, and all else stays", () => {
+Deno.test("with feedsOnly, fanned-out messages end immediately, and the others stay", () => {
   const feeds = [{ queue: "mails", key: "eu" }, { queue: "missing" }];
   const shard = new Shard().create({ feeds, feedsOnly: true, historyMs: 60_000 });
   shard.publish("eu", "us", "eu");
@@ -122,7 +122,7 @@ Deno.test("with feedsOnly, what some queue gets ends at once, and all else stays
   assertEquals(happenings.map(({ what }) => what), ["published", "acked"]);
 });
 
-Deno.test("copies for a full queue wait in order with their entries, also on other nodes", () => {
+Deno.test("copies for a full queue wait in order and retain their entries, even after a restore", () => {
   const shard = new Shard({ outboxTransfers: 200 }).create({
     feeds: [{ queue: "mails", key: "m" }, { queue: "bills", key: "b" }],
     feedsOnly: true,
@@ -133,7 +133,7 @@ Deno.test("copies for a full queue wait in order with their entries, also on oth
   });
   assertEquals(shard.sent, entries.slice(0, 2).map((index) => `mails/0 ${index}/0`));
   assertEquals(shard.machine.copiesTo("mails"), 4);
-  // Others do not wait for that queue.
+  // Other targets are not blocked by that queue.
   shard.publish("b");
   assertEquals(shard.sent.at(-1), `bills/1 ${shard.index}/0`);
   assertEquals(shard.live, [...entries, shard.index]);
@@ -148,7 +148,7 @@ Deno.test("copies for a full queue wait in order with their entries, also on oth
   assertEquals(shard.machine.copiesTo("mails"), 0);
 });
 
-Deno.test("copies that wait move with their partition, and go on from there", () => {
+Deno.test("pending copies move with their partition, and are sent from there", () => {
   const [old, other] = [new Shard({ outboxTransfers: 100 }, 1), new Shard({}, 2)];
   old.create({ feeds: [{ queue: "mails" }], feedsOnly: true });
   for (let i = 0; i < 5; i++) old.publish(undefined);
@@ -166,7 +166,7 @@ Deno.test("copies that wait move with their partition, and go on from there", ()
   assertEquals(other.live, []);
 });
 
-Deno.test("what waits goes on when the queue feeds nobody any more, and ends with its queue", () => {
+Deno.test("pending copies are sent after fan-out is disabled, and are deleted with their queue", () => {
   const shard = new Shard({ outboxTransfers: 100 }).create({ feeds: [{ queue: "mails" }] });
   shard.publish("a", "b", "c");
   const settings = queueSettings();
@@ -180,7 +180,7 @@ Deno.test("what waits goes on when the queue feeds nobody any more, and ends wit
   assertEquals(shard.sent, []);
 });
 
-Deno.test("a transfer says that a dead letter comes back when all nodes can read that", () => {
+Deno.test("a transfer is marked as a returning dead letter only when all nodes support that", () => {
   for (const level of [1, 2]) {
     const shard = new TestShard();
     shard.apply({ kind: "raiseLevel", level });
@@ -214,7 +214,7 @@ Deno.test("a transfer says that a dead letter comes back when all nodes can read
 
 Deno.test("copies for a new partition wait for the earlier ones of older partitions, also after a restart", () => {
   const settings = { feeds: [{ queue: "mails" }] };
-  // The outbox takes two copies for a partition.
+  // The outbox accepts two copies per partition.
   const shard = new Shard({ outboxTransfers: 200 }).create(settings);
   shard.publish("a", "a", "a", "a", "a", "a");
   const update = { partitionId: P, revision: 1, settings: queueSettings(settings), paused: false };

@@ -60,7 +60,7 @@ Deno.test("Happenings keep their order through adds, shifts and captures, like a
   );
 });
 
-Deno.test("Happenings.capture() makes parts of a bounded size, the same whatever went before", () => {
+Deno.test("Happenings.capture() generates parts of bounded size, independent of the chunk layout", () => {
   const [old, young] = [new Happenings(), new Happenings()];
   for (let i = 0; i < 5_000; i++) old.add(happening(i));
   for (let i = 0; i < 5_000; i++) old.shift();
@@ -73,7 +73,7 @@ Deno.test("Happenings.capture() makes parts of a bounded size, the same whatever
   assertEquals(parts, [...young.capture().parts()]);
 });
 
-Deno.test("Happenings.of() and acked() find what they are asked for", () => {
+Deno.test("Happenings.of() and acked() return the matching events", () => {
   const happenings = new Happenings();
   const { published, acked } = HappeningKind;
   happenings.add(happening(0, { kind: published, offset: 10, count: 5 }));

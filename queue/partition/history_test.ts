@@ -27,7 +27,7 @@ class Shard extends TestShard {
     this.apply({ kind: "attachConsumer", ...consumer, prefetch: 1_000, drain: false });
   }
 
-  /** @returns The entry. */
+  /** @returns The index of the entry. */
   publish(count: number): number {
     const { sessionId } = this;
     const baseSequence = this.#sequence;
@@ -63,7 +63,7 @@ class Shard extends TestShard {
     return (reply as Reply & { kind: "replayed" }).count;
   }
 
-  /** The offsets of the messages that are on their way back, in order; they arrive. */
+  /** Completes the replay transfers, and returns their offsets in order. */
   arrive(): number[] {
     this.apply({ kind: "tick" });
     const transfers = [...this.machine.outbox.lanes].flatMap((lane) => [
@@ -91,7 +91,7 @@ class Shard extends TestShard {
   }
 }
 
-Deno.test("a history tells what happened to a message, by whom and why, also when it is gone", () => {
+Deno.test("a history records each event with its client and reason, even after the message has ended", () => {
   const shard = new Shard({ maxDeliveries: 3 });
   const published = shard.publish(3);
   shard.settle(1, [0], "no such address");
@@ -123,7 +123,7 @@ Deno.test("a history tells what happened to a message, by whom and why, also whe
   assertEquals(sinceMs, 10_000);
 });
 
-Deno.test("a history tells what time, the queue and its owner did", () => {
+Deno.test("a history records events caused by timeouts, the queue and operators", () => {
   const shard = new Shard({ leaseMs: 1_000, ttlMs: 5_000 });
   shard.publish(2);
   shard.nowMs += 1_000;
@@ -150,7 +150,7 @@ Deno.test("a history tells what time, the queue and its owner did", () => {
   assertEquals(shard.history(4), ["published", "dropped"]);
 });
 
-Deno.test("an acked message stays in the log while its history reaches back to it, and no longer", () => {
+Deno.test("an acked message stays in the log exactly as long as the history covers its ack", () => {
   const shard = new Shard({ leaseMs: 3_600_000 });
   const first = shard.publish(2);
   const second = shard.publish(1);
@@ -169,7 +169,7 @@ Deno.test("an acked message stays in the log while its history reaches back to i
     position: 1,
   });
   assertEquals(shard.machine.partition(1)?.find(3), undefined);
-  // The acks of 0 and 2 fall out of the window.
+  // The acks of 0 and 2 leave the window.
   shard.nowMs += 30_000;
   assertEquals(shard.machine.nextDeadlineMs(), shard.nowMs);
   shard.apply({ kind: "tick" });
@@ -185,7 +185,7 @@ Deno.test("an acked message stays in the log while its history reaches back to i
   assertEquals([shard.report?.happenings, shard.machine.nextDeadlineMs()], [0, undefined]);
 });
 
-Deno.test("a replay takes what was acked since, in the order of the offsets, and each once", () => {
+Deno.test("a replay selects each message acked since the given time once, in offset order", () => {
   const shard = new Shard();
   shard.publish(6);
   shard.settle(0, [5, 1]);
@@ -197,7 +197,7 @@ Deno.test("a replay takes what was acked since, in the order of the offsets, and
   assertEquals(shard.replay(sinceMs, untilIndex), 2);
   shard.restart();
   assertEquals(shard.report?.replaying, 2);
-  // A repeat, before they have arrived and after.
+  // A retry, before and after they have arrived.
   assertEquals(shard.replay(sinceMs, untilIndex), 0);
   assertEquals(shard.arrive(), [0, 4]);
   assertEquals(shard.replay(sinceMs, untilIndex), 0);
@@ -209,7 +209,7 @@ Deno.test("a replay takes what was acked since, in the order of the offsets, and
   assertEquals([shard.replay(), shard.report?.replayable], [0, 0]);
 });
 
-Deno.test("what came back and was acked again is brought back by another replay, not by a repeat", () => {
+Deno.test("a replayed message that is acked again is selected by a new replay, but not by a retry", () => {
   const shard = new Shard();
   shard.publish(1);
   shard.settle(0, [0]);
@@ -222,7 +222,7 @@ Deno.test("what came back and was acked again is brought back by another replay,
   assertEquals([shard.replay(), shard.arrive()], [1, [1]]);
 });
 
-Deno.test("a replay goes to the outbox in portions, and leaves half of it to others", () => {
+Deno.test("a replay enters the outbox in batches, and leaves half of it to others", () => {
   const shard = new Shard({}, { outboxTransfers: 8, dueAtOnce: 3 });
   shard.publish(9);
   shard.settle(0, [0, 1, 2, 3, 4, 5, 6, 7, 8]);
@@ -234,7 +234,7 @@ Deno.test("a replay goes to the outbox in portions, and leaves half of it to oth
   shard.apply({ kind: "tick" });
   assertEquals([shard.machine.outbox.size, shard.report?.replaying], [4, 5]);
   assertEquals(shard.machine.nextDeadlineMs(), shard.nowMs + 1_000);
-  // The history may end meanwhile: what is on its way back comes back.
+  // A replay in progress completes even if history is disabled meanwhile.
   shard.edit({ historyMs: 0 });
   assertEquals([shard.report?.replayable, shard.report?.replaying], [0, 5]);
   shard.restart();
@@ -254,7 +254,7 @@ Deno.test("a replay goes to the outbox in portions, and leaves half of it to oth
   assertEquals(shard.live(), []);
 });
 
-Deno.test("messages that expire together leave no room in a command for those that come back", () => {
+Deno.test("messages that expire together use up a command's budget for replays", () => {
   const shard = new Shard({ ttlMs: 2_000 }, { dueAtOnce: 2 });
   shard.publish(1);
   shard.settle(0, [0]);
@@ -269,7 +269,7 @@ Deno.test("messages that expire together leave no room in a command for those th
   assertEquals([shard.machine.outbox.size, shard.report?.replaying], [1, 0]);
 });
 
-Deno.test("a history that is short of room forgets its oldest, and tells from when on it knows all", () => {
+Deno.test("a history over its memory budget evicts its oldest events, and reports since when it is complete", () => {
   const shard = new Shard({}, { historyBytes: 2_000 });
   for (let i = 0; i < 30; i++) {
     shard.nowMs += 10;
@@ -278,13 +278,13 @@ Deno.test("a history that is short of room forgets its oldest, and tells from wh
   }
   const { bytes, happenings, sinceMs, replayable } = shard.report!;
   assert(bytes <= 2_000 && happenings === Math.floor((2_000 - 64 - 12) / 50));
-  // Of each message three things: the last acks are remembered.
+  // Each message has three events, and the last acks are retained.
   assertEquals(replayable, Math.ceil(happenings / 3));
   assertEquals([shard.history(29).length, shard.history(0)], [3, []]);
   assert(sinceMs > 10_000 && sinceMs <= shard.nowMs);
   const live = shard.live();
   assertEquals([live.length, live[0]], [replayable, shard.machine.lowestLiveEntryIndex()]);
-  // A second one takes half of the room.
+  // A second history takes half of the budget.
   shard.apply({
     kind: "createPartition",
     partitionId: 2,
@@ -301,7 +301,7 @@ Deno.test("a history that is short of room forgets its oldest, and tells from wh
   assert(shard.report!.bytes > 1_000);
 });
 
-Deno.test("a queue without history keeps nothing, and says so", () => {
+Deno.test("a queue without history retains nothing, and reports that", () => {
   const shard = new Shard({ historyMs: 0 });
   shard.publish(1);
   shard.settle(0, [0]);
@@ -323,7 +323,7 @@ Deno.test("a queue without history keeps nothing, and says so", () => {
   assertEquals([shard.report, shard.live()], [undefined, []]);
 });
 
-Deno.test("a partition takes no more replays while too many messages are on their way back", () => {
+Deno.test("a partition rejects replays while too many messages are being replayed", () => {
   const shard = new Shard({}, { replaying: 1, outboxTransfers: 1 });
   shard.publish(3);
   shard.settle(0, [0, 1]);

@@ -1,4 +1,7 @@
-/** Leases that belong to no session: whoever knows the delivery settles them, and no new leader starts them again. */
+/**
+ * Sessionless leases: any caller that has the delivery can settle them, and a new leader does not
+ * restart them.
+ */
 
 import { assertEquals } from "@std/assert";
 import { type Command, EVERYBODY, SettleOperation } from "../format/commands.ts";
@@ -8,7 +11,7 @@ import { TestShard } from "../_model/test_shard.ts";
 
 const { ack, nack, reject, extend, return: giveBack } = SettleOperation;
 
-/** A shard with one partition, whose messages are received and settled by the session with the number 0. */
+/** A shard with one partition, whose messages are received and settled as session 0. */
 class Bench extends TestShard {
   readonly sessionId: number;
 
@@ -40,7 +43,7 @@ class Bench extends TestShard {
     });
   }
 
-  /** Tells which messages came, with "xN" behind those that had come before. */
+  /** The received messages, with an "xN" suffix for a redelivery. */
   receive(countMax: number, leaseMs = 0): string {
     const reply = this.apply({ kind: "receive", partitionId: 1, countMax, leaseMs });
     if (reply.kind !== "received") return reply.kind;
@@ -73,7 +76,7 @@ class Bench extends TestShard {
   }
 }
 
-Deno.test("what is received belongs to no session, and is settled by whoever knows it", () => {
+Deno.test("a sessionless lease can be settled by any caller that has the delivery", () => {
   const shard = new Bench();
   shard.publish(6);
   assertEquals([shard.receive(5), shard.receive(5), shard.receive(5)], ["0 1 2 3 4", "5", ""]);
@@ -89,7 +92,7 @@ Deno.test("what is received belongs to no session, and is settled by whoever kno
   assertEquals(shard.machine.stats(1)!.consumers, 0);
 });
 
-Deno.test("each such lease lasts as long as was said, whoever leads", () => {
+Deno.test("a sessionless lease keeps its own duration across a failover", () => {
   const shard = new Bench({ maxDeliveries: 0 });
   shard.publish(4);
   shard.receive(1, 3_000);
@@ -110,7 +113,7 @@ Deno.test("each such lease lasts as long as was said, whoever leads", () => {
   assertEquals(ended, ["600: 2x2", "900: 1x2", "1000: 3x2", "3000: 0x2"]);
 });
 
-Deno.test("consumers and receivers do not touch what the other has", () => {
+Deno.test("consumers and sessionless receivers cannot settle each other's leases", () => {
   const shard = new Bench();
   const { sessionId } = shard;
   const consumer = { sessionId, consumerId: 1, partitionId: 1 };
@@ -124,7 +127,7 @@ Deno.test("consumers and receivers do not touch what the other has", () => {
   assertEquals(shard.counts, [0, 1, 0, 2, 0]);
 });
 
-Deno.test("a suspect is received alone, and dies when its lease ends", () => {
+Deno.test("a poison candidate is received alone, and is dead-lettered when its lease expires", () => {
   const shard = new Bench({ maxDeliveries: 2 });
   shard.publish(4);
   assertEquals(shard.receive(3), "0 1 2");
@@ -136,7 +139,7 @@ Deno.test("a suspect is received alone, and dies when its lease ends", () => {
   assertEquals([shard.receive(9), shard.receive(9)], ["2x2", "3"]);
 });
 
-Deno.test("keys, pauses and portions hold for receivers, too", () => {
+Deno.test("key order, pauses and bounded expiry also apply to sessionless receives", () => {
   const shard = new Bench({ order: "key" }, { dueAtOnce: 2 });
   shard.publish(5, (position) => "aabbc"[position]!);
   assertEquals([shard.receive(9), shard.receive(9)], ["0 2 4", ""]);
@@ -152,7 +155,7 @@ Deno.test("keys, pauses and portions hold for receivers, too", () => {
   assertEquals([shard.receive(9), shard.machine.available(1)], ["", 0]);
 });
 
-Deno.test("nothing is received before all nodes understand it", () => {
+Deno.test("receive is rejected until all nodes support it", () => {
   const shard = new TestShard();
   shard.apply({ kind: "raiseLevel", level: 1 });
   const receive = { kind: "receive", partitionId: 1, countMax: 1, leaseMs: 0 } as const;

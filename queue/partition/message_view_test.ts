@@ -69,7 +69,7 @@ function setUp() {
   };
 }
 
-Deno.test("look() shows where each message stands, and changes nothing", () => {
+Deno.test("look() shows the state of each message, and changes nothing", () => {
   const shard = setUp();
   const first = shard.publish(2);
   const second = shard.publish(2);
@@ -106,7 +106,7 @@ Deno.test("look() shows where each message stands, and changes nothing", () => {
   assertEquals(shard.look(), seen);
 });
 
-Deno.test("look() passes over what is gone, and says where to go on", () => {
+Deno.test("look() skips ended messages, and returns the next offset", () => {
   const shard = setUp();
   shard.publish(10);
   shard.attach(8);
@@ -134,7 +134,7 @@ Deno.test("look() shows messages of one state only", () => {
   assertEquals([offsets("ready"), offsets("leased"), offsets("delayed")], [[1, 2], [0], []]);
 });
 
-Deno.test("look() passes over a billion messages that are gone in large steps", () => {
+Deno.test("look() skips a billion ended messages in large steps", () => {
   const settings = queueSettings();
   const state = { settings, paused: false, revision: 0 };
   const partition = new Partition({ id: 1, queueId: 1, queueName: "jobs", number: 0, ...state });
@@ -160,7 +160,7 @@ Deno.test("look() passes over a billion messages that are gone in large steps", 
   assertEquals([found, steps], [[0, count + 1], Math.ceil(count / (1 << 20))]);
 });
 
-Deno.test("looking at one message after the other takes no longer the more of them wait", () => {
+Deno.test("the cost of inspecting one message does not grow with the backlog", () => {
   const shard = new TestShard();
   const count = 30_000;
   const settings = queueSettings({ order: "key" });
@@ -176,17 +176,17 @@ Deno.test("looking at one message after the other takes no longer the more of th
   const batch = { sessionId: 2, partitionId: 1, baseSequence: 0, count, bytes: count };
   const details = { hasOptions: true, at };
   shard.apply({ kind: "publish", ...batch, details });
-  // As on a node that has started: what is delayed is not in the order of the offsets any more.
+  // After a restart, the delayed messages are no longer stored in offset order.
   shard.restart();
   for (let offset = 0; offset < count; offset++) {
-    // Going over all that wait for each of them would take many minutes.
+    // Scanning all waiting messages for each one would take many minutes.
     const found = shard.machine.partition(1)?.find(offset)!;
     const dueAtMs = offset % 3 === 0 ? shard.nowMs + 1 + (offset * 7_919) % count : undefined;
     if (found.offset !== offset || found.dueAtMs !== dueAtMs) assertEquals(found, undefined);
   }
 });
 
-Deno.test("an extended lease has begun anew, and a consumer's oldest lease is known", () => {
+Deno.test("an extension resets a lease's start, and a consumer reports its oldest lease", () => {
   const shard = setUp();
   shard.attach(2);
   assertEquals(shard.consumers()[0]!.heldSinceMs, undefined);
@@ -199,7 +199,7 @@ Deno.test("an extended lease has begun anew, and a consumer's oldest lease is kn
   assertEquals(shard.consumers()[0]!.heldSinceMs, before + 400);
 });
 
-Deno.test("flow() counts every delivery, on a machine restored of a snapshot, too", () => {
+Deno.test("flow() counts every delivery, even after a restore from a snapshot", () => {
   const shard = setUp();
   shard.attach(2);
   shard.publish(3);

@@ -1,4 +1,4 @@
-/** What makes messages wait although nobody has failed: releases, the delay of a queue, and its rate. */
+/** Delays that involve no failure: releases, a queue's default delay, and its rate limit. */
 
 import { assert, assertEquals } from "@std/assert";
 import { type Command, type MessageDetails, SettleOperation } from "../format/commands.ts";
@@ -8,7 +8,7 @@ import { TestShard } from "../_model/test_shard.ts";
 const { ack, nack, return: release } = SettleOperation;
 const DAY_MS = 86_400_000;
 
-/** A shard with one partition, its publisher, and consumers that are called by their numbers. */
+/** A shard with one partition, its publisher, and consumers identified by number. */
 class Bench extends TestShard {
   readonly #sessionId: number;
   #settings: Partial<QueueSettings>;
@@ -76,7 +76,7 @@ class Bench extends TestShard {
     return this.delivered;
   }
 
-  /** Which messages went out with the last command, with "xN" behind those that had before. */
+  /** The last command's deliveries, with an "xN" suffix for a redelivery. */
   get delivered(): string {
     const { count, offset, deliveryCount } = this.machine.effects.deliveries;
     return Array.from(
@@ -85,7 +85,9 @@ class Bench extends TestShard {
     ).join(" ");
   }
 
-  /** Lets time pass deadline by deadline. Tells when something went out, counted from now. */
+  /**
+   * Advances time deadline by deadline. Returns the times of the deliveries, relative to the start.
+   */
   run(ms: number): string[] {
     const startMs = this.nowMs;
     const seen: string[] = [];
@@ -110,7 +112,7 @@ class Bench extends TestShard {
   }
 }
 
-Deno.test("a released message comes again after its delay, and has not failed", () => {
+Deno.test("a released message is redelivered after its delay, without counting a failure", () => {
   const bench = new Bench({ maxDeliveries: 2, historyMs: 60_000 });
   bench.consume(1);
   assertEquals(bench.publish({}), "0");
@@ -127,7 +129,7 @@ Deno.test("a released message comes again after its delay, and has not failed", 
   assertEquals(bench.view.stats().dead, 1, "the second one");
 });
 
-Deno.test("a released message lives no longer, and its key waits with it", () => {
+Deno.test("a release does not extend the TTL, and its delay blocks the message's key", () => {
   const bench = new Bench({ order: "key" });
   bench.consume(9);
   assertEquals(bench.publish({ key: "a", ttlMs: 5_000 }, { key: "a" }, { key: "b" }), "0 2");
@@ -138,7 +140,7 @@ Deno.test("a released message lives no longer, and its key waits with it", () =>
   assertEquals(bench.view.stats().expired, 1);
 });
 
-Deno.test("a suspect stays one when it is released", () => {
+Deno.test("a released poison candidate remains one", () => {
   const bench = new Bench({ maxDeliveries: 2, leaseMs: 1_000 });
   bench.consume(1);
   bench.publish({}, {});
@@ -151,7 +153,7 @@ Deno.test("a suspect stays one when it is released", () => {
   assertEquals(bench.view.stats().dead, 1);
 });
 
-Deno.test("no consumer releases anything before all nodes understand it", () => {
+Deno.test("releases are rejected until all nodes support them", () => {
   const bench = new Bench({}, 1);
   bench.consume(1);
   bench.publish({});
@@ -160,7 +162,7 @@ Deno.test("no consumer releases anything before all nodes understand it", () => 
   assertEquals(bench.outcome({ kind: "settle", ...consumer, ...words }), "invalidArgument");
 });
 
-Deno.test("new messages wait as their queue says, unless they ask for something themselves", () => {
+Deno.test("new messages get the queue's delay, unless they have their own", () => {
   const bench = new Bench({ delayMs: 500 });
   bench.consume(9);
   assertEquals(bench.publish({}, { delayMs: 0 }, { delayMs: 100 }, { atMs: 5 }), "1 3");
@@ -202,7 +204,7 @@ Deno.test("rates become strict with feature level 3, unless the queue has a burs
   assertEquals(bench.received(9), "4 5");
 });
 
-Deno.test("below level 3, a queue delivers a second's worth at once, and at least one at a time", () => {
+Deno.test("below level 3, a queue delivers a burst of one second's worth, and at least one message", () => {
   const bench = new Bench({ ratePerSecond: 3 });
   bench.consume(9);
   assertEquals(bench.publish({}, {}, {}, {}, {}), "0 1 2", "what comes in a second");
@@ -228,7 +230,7 @@ Deno.test("below level 3, a queue delivers a second's worth at once, and at leas
   );
 });
 
-Deno.test("partitions share the rate of their queue, the old ones as long as it grows", () => {
+Deno.test("partitions share their queue's rate limit, and only the old ones do while it grows", () => {
   const bench = new Bench({ ratePerSecond: 4, partitions: 2 });
   bench.consume(9);
   assertEquals(bench.publish({}, {}, {}, {}), "0 1");
@@ -238,7 +240,7 @@ Deno.test("partitions share the rate of their queue, the old ones as long as it 
   assertEquals(bench.run(600), ["500: 2"]);
 });
 
-Deno.test("a rate holds for who receives, and wakes who waits; a paused queue does not wake", () => {
+Deno.test("a rate limit applies to receives and wakes waiting callers, unless the queue is paused", () => {
   const bench = new Bench({ ratePerSecond: 2 });
   bench.publish({}, {}, {}, {}, {});
   assertEquals(bench.received(9), "0 1");
@@ -254,7 +256,7 @@ Deno.test("a rate holds for who receives, and wakes who waits; a paused queue do
   assertEquals(bench.received(9), "3");
 });
 
-Deno.test("a suspect that waited for its consumer uses the rate when it goes", () => {
+Deno.test("a poison candidate that waited for its consumer counts against the rate limit on delivery", () => {
   const bench = new Bench({ ratePerSecond: 1, maxDeliveries: 2, leaseMs: 2_000 });
   bench.consume(2);
   assertEquals(bench.publish({}, {}, {}), "0");
@@ -265,7 +267,7 @@ Deno.test("a suspect that waited for its consumer uses the rate when it goes", (
   assertEquals(bench.run(2_000).length, 1);
 });
 
-Deno.test("a queue has grown when what waits as it says has gone, whatever waits longer", () => {
+Deno.test("growth waits for messages with the queue's delay, but not for those with a longer one", () => {
   const bench = new Bench({ delayMs: 500 });
   bench.consume(9);
   bench.publish({ key: "a" }, { key: "a", delayMs: 5_000 });

@@ -10,7 +10,7 @@ function partitionWith(settings = queueSettings()): Partition {
   return new Partition({ ...names, settings, paused: false, revision: 0 });
 }
 
-Deno.test("PartitionTable keeps a partition only while it has consumers, messages or a history", () => {
+Deno.test("PartitionTable keeps a partition in memory only while it has consumers, messages or a history", () => {
   const table = new PartitionTable((part) => Partition.restore(part));
   const partition = partitionWith();
   table.put(partition);
@@ -33,19 +33,19 @@ Deno.test("PartitionTable keeps a partition only while it has consumers, message
   assert(!remembers.hush(other));
 });
 
-Deno.test("PartitionTable.create() keeps what there would be of the partition if it had been used", () => {
+Deno.test("PartitionTable.create() stores the same idle form as a partition that was woken", () => {
   const table = new PartitionTable((part) => Partition.restore(part));
   table.create(partitionWith().identity);
   assertEquals(table.busy.size, 0);
   const created = table.capture(0);
   assert(table.hush(table.wake(1)!));
-  // With the fields in the same order, as the hash of the state depends on that.
+  // The field order must match, because the state hash depends on it.
   assertEquals(JSON.stringify(table.capture(0)), JSON.stringify(created));
   table.create({ ...partitionWith().identity, id: 2, settings: queueSettings({ historyMs: 9 }) });
   assertEquals(table.findBusy(2)?.history?.replaying, 0);
 });
 
-Deno.test("Quiet partitions have the same state as others, on a replica that has just started as well", () => {
+Deno.test("Idle partitions have the same state as busy ones, including on a restarted replica", () => {
   const shard = new TestShard();
   const settings = queueSettings({ maxBytes: 100, order: "key", ttlMs: 50 });
   for (let partitionId = 1; partitionId <= 3; partitionId++) {
@@ -63,7 +63,7 @@ Deno.test("Quiet partitions have the same state as others, on a replica that has
   assertEquals(shard.machine.nextDeadlineMs(), undefined);
 });
 
-Deno.test("Tables share the records of settings that are the same", () => {
+Deno.test("Tables share identical settings objects", () => {
   assert(sharedSettings({ leaseMs: 777 }) === sharedSettings(queueSettings({ leaseMs: 777 })));
   assert(sharedSettings({ leaseMs: 778 }).leaseMs === 778);
 });

@@ -11,7 +11,7 @@ import type { Death } from "../format/transfer.ts";
 const { ack, nack, extend, reject } = SettleOperation;
 const LEASE_MS = 1_000;
 
-/** A partition with some consumers, whose deliveries are read as text: consumer, offset, count. */
+/** A partition with some consumers. Deliveries are reported as strings: consumer, offset, count. */
 class Bench {
   readonly deaths: Death[] = [];
   readonly partition: Partition;
@@ -48,7 +48,7 @@ class Bench {
     this.partition.publish(count, bytes, this.#entryIndex++, 1, undefined, 0);
   }
 
-  /** One "consumer:offset", with "xN" behind it for a redelivery, for each delivery. */
+  /** The deliveries as "consumer:offset", with an "xN" suffix for a redelivery. */
   dispatch(nowMs: number): string {
     this.#effects.clear();
     this.partition.dispatcher.dispatch(nowMs, this.#effects);
@@ -77,7 +77,7 @@ class Bench {
   }
 }
 
-Deno.test("Partition.dispatch() deals one message at a time in turns, until credit is used up", () => {
+Deno.test("Partition.dispatch() delivers round-robin, one message at a time, until credit runs out", () => {
   const bench = new Bench();
   bench.consumer(1, 1);
   bench.consumer(2, 3);
@@ -87,7 +87,7 @@ Deno.test("Partition.dispatch() deals one message at a time in turns, until cred
   assertEquals(bench.partition.ready, 3);
 });
 
-Deno.test("Partition.dispatch() gives those who got credit again the end of the line", () => {
+Deno.test("Partition.dispatch() puts a consumer that regains credit at the end of the ring", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   const two = bench.consumer(2, 2);
@@ -99,7 +99,7 @@ Deno.test("Partition.dispatch() gives those who got credit again the end of the 
   assertEquals(bench.dispatch(0), "2:4 1:5 1:6");
 });
 
-Deno.test("Partition.dispatch() hands out returned messages first, the lowest offset first", () => {
+Deno.test("Partition.dispatch() delivers requeued messages first, lowest offset first", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 4);
   bench.publish(6);
@@ -111,7 +111,7 @@ Deno.test("Partition.dispatch() hands out returned messages first, the lowest of
   assertEquals(bench.dispatch(0), "1:1x3 1:2x2");
 });
 
-Deno.test("Partition.settle() counts only for the very delivery", () => {
+Deno.test("Partition.settle() applies only to the exact delivery", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   const two = bench.consumer(2, 1);
@@ -126,7 +126,7 @@ Deno.test("Partition.settle() counts only for the very delivery", () => {
   }
 });
 
-Deno.test("Partition.settle() knows offsets never delivered, never published, and no offsets", () => {
+Deno.test("Partition.settle() handles undelivered, unpublished and invalid offsets", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   bench.publish(2);
@@ -143,7 +143,7 @@ Deno.test("Partition.settle() knows offsets never delivered, never published, an
   assertEquals(bench.partition.stats().acked, 0);
 });
 
-Deno.test("Partition.settle() judges a second word in one command after the first", () => {
+Deno.test("Partition.settle() applies a duplicate offset in one command after the first", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   bench.publish(3);
@@ -154,7 +154,7 @@ Deno.test("Partition.settle() judges a second word in one command after the firs
   assertEquals(bench.dispatch(0), "1:1x2");
 });
 
-Deno.test("Partition.passTime() returns a lease when its time has come, not before", () => {
+Deno.test("Partition.passTime() expires a lease at its deadline, and not before", () => {
   const bench = new Bench();
   bench.consumer(1, 1);
   bench.publish(1);
@@ -166,7 +166,7 @@ Deno.test("Partition.passTime() returns a lease when its time has come, not befo
   assertEquals(bench.dispatch(1_500), "1:0x2");
 });
 
-Deno.test("Partition.settle() with extend gives a lease its full time from now", () => {
+Deno.test("Partition.settle() with extend restarts a lease", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   bench.publish(2);
@@ -177,7 +177,7 @@ Deno.test("Partition.settle() with extend gives a lease its full time from now",
   assertEquals(bench.partition.firstDeadlineMs, 1_900);
 });
 
-Deno.test("Partition.renewLeases() gives all leases their full time from now", () => {
+Deno.test("Partition.renewLeases() restarts all leases", () => {
   const bench = new Bench();
   bench.consumer(1, 2);
   bench.publish(1);
@@ -191,7 +191,7 @@ Deno.test("Partition.renewLeases() gives all leases their full time from now", (
   assertEquals(bench.dispatch(6_000), "1:0x2 1:1x2");
 });
 
-Deno.test("Partition.detach() makes what the consumer held ready for the others", () => {
+Deno.test("Partition.detach() releases the consumer's messages to the others", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   bench.publish(3);
@@ -203,7 +203,7 @@ Deno.test("Partition.detach() makes what the consumer held ready for the others"
   assertEquals(bench.settle(one, ack, [0]), [1]);
 });
 
-Deno.test("Partition.refresh() lets a consumer with less prefetch than it holds wait", () => {
+Deno.test("Partition.refresh() withholds deliveries from a consumer that holds more than its prefetch", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   bench.publish(5);
@@ -216,7 +216,7 @@ Deno.test("Partition.refresh() lets a consumer with less prefetch than it holds 
   assertEquals(bench.dispatch(0), "1:3");
 });
 
-Deno.test("Partition.dispatch() says drained once, to those who asked, when nothing is ready", () => {
+Deno.test("Partition.dispatch() notifies draining consumers once when nothing is ready", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   const two = bench.consumer(2, 1);
@@ -236,7 +236,7 @@ Deno.test("Partition.dispatch() says drained once, to those who asked, when noth
   assertEquals(bench.dispatch(0), "");
 });
 
-Deno.test("PartitionView.heldBy() says where each message is in the log", () => {
+Deno.test("PartitionView.heldBy() returns the log location of each message", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   bench.publish(2);
@@ -285,7 +285,7 @@ Deno.test("Partition.stats() counts every state", () => {
   assertEquals(bench.partition.stats().redelivered, 1);
 });
 
-Deno.test("Partition.purge() removes what nobody holds, and its batch records", () => {
+Deno.test("Partition.purge() removes unleased messages and their batch records", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   for (let batch = 0; batch < 5; batch++) bench.publish(2);
@@ -304,7 +304,7 @@ Deno.test("Partition.purge() removes what nobody holds, and its batch records", 
   assertEquals([...bench.partition.capture(0).ranges.batches.runs(1)].length, 1);
 });
 
-Deno.test("Partition.dispatch() hands out nothing while the queue is paused, and says drained", () => {
+Deno.test("Partition.dispatch() delivers nothing while the queue is paused, and reports drained", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   const settings = queueSettings({ leaseMs: LEASE_MS, backoffFirstMs: 0 });
@@ -321,7 +321,7 @@ Deno.test("Partition.dispatch() hands out nothing while the queue is paused, and
   assertEquals(bench.dispatch(0), "1:1x2 1:3");
 });
 
-Deno.test("Partition.isFull when as many messages wait and are leased as may, leased ones included", () => {
+Deno.test("Partition.isFull at the message limit, counting leased messages", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   const limit = (maxMessages: number, revision: number) =>
@@ -346,7 +346,7 @@ Deno.test("Partition.isFull when as many messages wait and are leased as may, le
   assertEquals(bench.partition.isFull, false);
 });
 
-Deno.test("Partition drops the oldest that nobody holds where its queue says so", () => {
+Deno.test("Partition drops the oldest unleased messages with dropOldest", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   const limit = (maxMessages: number, revision: number) => {
@@ -374,7 +374,7 @@ Deno.test("Partition drops the oldest that nobody holds where its queue says so"
   assertEquals(bench.dispatch(0), "1:11");
 });
 
-Deno.test("Partition.isFull when its messages have as many bytes as they may, leased ones included", () => {
+Deno.test("Partition.isFull at the byte limit, counting leased messages", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   const limit = (maxBytes: number, revision: number) =>
@@ -408,7 +408,7 @@ Deno.test("Partition.isFull when its messages have as many bytes as they may, le
   bench.partition.checkInvariants();
 });
 
-Deno.test("Partition drops the oldest until there are few enough bytes, and never the last", () => {
+Deno.test("Partition drops the oldest messages down to the byte limit, but never the last", () => {
   const bench = new Bench();
   const settings = queueSettings({ maxBytes: 100, overflow: "dropOldest" });
   bench.partition.update({ settings, paused: false, revision: 1 }, 0);
@@ -423,7 +423,7 @@ Deno.test("Partition drops the oldest until there are few enough bytes, and neve
   bench.partition.checkInvariants();
 });
 
-Deno.test("Partition.update() gives leases that run the new time when it is another", () => {
+Deno.test("Partition.update() restarts current leases when the lease duration changes", () => {
   const bench = new Bench();
   bench.consumer(1, 2);
   bench.publish(2);
@@ -441,7 +441,7 @@ Deno.test("Partition.update() gives leases that run the new time when it is anot
   assertEquals(bench.partition.firstDeadlineMs, 700);
 });
 
-Deno.test("Partition drops batch records behind the lowest message that is not acked", () => {
+Deno.test("Partition drops the batch records below the lowest unacked message", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 100);
   for (let batch = 0; batch < 20; batch++) bench.publish(2);
@@ -453,7 +453,7 @@ Deno.test("Partition drops batch records behind the lowest message that is not a
   assertEquals(records(), 0);
 });
 
-Deno.test("Partition keeps little about what is gone, however much there was behind one that stays", () => {
+Deno.test("Partition keeps little state for ended messages that follow a long-lived one", () => {
   const bench = new Bench({ ttlMs: 1_000_000, maxBytes: 1_000_000 });
   const [slow, busy] = [bench.consumer(1, 1), bench.consumer(2, 1)];
   bench.publish(1);
@@ -461,7 +461,7 @@ Deno.test("Partition keeps little about what is gone, however much there was beh
   const left: number[] = [];
   const effects = new EffectBuffer();
   for (let offset = 1; offset < 30_000; offset++) {
-    // Each is in a batch of its own, has a size of its own, and expires at a time of its own.
+    // Each has its own batch, size and expiry time.
     bench.partition.publish(
       1,
       10 + offset % 2,
@@ -498,12 +498,12 @@ Deno.test("Partition keeps little about what is gone, however much there was beh
   assertEquals(bench.dispatch(0), "2:25000x2");
 });
 
-Deno.test("Partition does not go over all that is gone when the one before it is acked at last", () => {
+Deno.test("Partition does not scan the ended messages when a long-lived one before them is acked", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   bench.publish(1);
   assertEquals(bench.dispatch(0), "1:0");
-  // One by one, they would take minutes.
+  // A linear scan would take minutes.
   const count = 100_000_000_000;
   bench.publish(count);
   assertEquals(bench.partition.purge(), count);
@@ -515,7 +515,7 @@ Deno.test("Partition does not go over all that is gone when the one before it is
   assertEquals(bench.partition.firstEntryIndex, 102);
 });
 
-Deno.test("Partition does not go over all that is gone to check itself, as it does at every start", () => {
+Deno.test("Partition does not scan ended messages in the invariant check that runs at every start", () => {
   const bench = new Bench({ maxBytes: 1e15 });
   bench.consumer(1, 1);
   bench.publish(1);
@@ -525,7 +525,7 @@ Deno.test("Partition does not go over all that is gone to check itself, as it do
   bench.partition.checkInvariants();
 });
 
-Deno.test("Partition.capture() holds the partition of its moment, however it goes on", () => {
+Deno.test("Partition.capture() is unaffected by later changes", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 3);
   const two = bench.consumer(2, 2);
@@ -552,7 +552,7 @@ Deno.test("Partition.capture() holds the partition of its moment, however it goe
   ]);
 });
 
-Deno.test("Partition.settle() with nack lets a message wait for the back-off, then for twice as long", () => {
+Deno.test("Partition.settle() with nack delays a message with exponential backoff", () => {
   const bench = new Bench({ backoffFirstMs: 100, backoffJitterPercent: 0 });
   const one = bench.consumer(1, 2);
   bench.publish(2);
@@ -568,7 +568,7 @@ Deno.test("Partition.settle() with nack lets a message wait for the back-off, th
   assertEquals(bench.partition.firstDeadlineMs, 120, "an explicit delay counts instead");
 });
 
-Deno.test("Partition.detach() lets what a lost consumer held fail, and not what an orderly one did", () => {
+Deno.test("Partition.detach() counts a failure for a lost consumer, but not for a graceful close", () => {
   const bench = new Bench({ backoffFirstMs: 100, maxDeliveries: 1 });
   const one = bench.consumer(1, 1);
   bench.publish(1);
@@ -594,7 +594,7 @@ Deno.test("Partition.detach() lets what a lost consumer held fail, and not what 
   assertEquals([bench.partition.stats().dead, bench.partition.firstEntryIndex], [1, undefined]);
 });
 
-Deno.test("Partition.detach() gives what a lost consumer held to others at once, in order", () => {
+Deno.test("Partition.detach() redelivers a lost consumer's messages immediately, in order", () => {
   const bench = new Bench({ backoffFirstMs: 100, maxDeliveries: 3 });
   const lost = bench.consumer(1, 3);
   bench.publish(3);
@@ -604,7 +604,7 @@ Deno.test("Partition.detach() gives what a lost consumer held to others at once,
   assertEquals(bench.dispatch(50), "2:0x2 2:1x2 2:2x2");
 });
 
-Deno.test("Partition.settle() with reject lets a message die at once, with what the consumer said", () => {
+Deno.test("Partition.settle() with reject dead-letters a message immediately, with the consumer's reason", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 2);
   bench.publish(2);
@@ -620,7 +620,7 @@ Deno.test("Partition.settle() with reject lets a message die at once, with what 
   assertEquals(bench.deaths.length, 1);
 });
 
-Deno.test("Partition.publish() holds a delayed message back, which then takes the place of its offset", () => {
+Deno.test("Partition.publish() holds back a delayed message, which is ordered by its offset once due", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   bench.publish(1, 0, { delayMs: 100 });
@@ -640,7 +640,7 @@ Deno.test("Partition.publish() holds a delayed message back, which then takes th
   assertEquals(bench.dispatch(100), "1:3");
 });
 
-Deno.test("Partition.dispatch() takes the highest priority first, and an old message now and then", () => {
+Deno.test("Partition.dispatch() delivers the highest priority first, and occasionally an older message", () => {
   const publish = (bench: Bench) => {
     bench.consumer(1, 5);
     bench.publish(6, 0, {}, { priority: 5 }, { priority: 9 }, {}, { priority: 5 }, { priority: 1 });
@@ -650,7 +650,7 @@ Deno.test("Partition.dispatch() takes the highest priority first, and an old mes
   assertEquals(publish(new Bench({ starvationLimit: 2 })), "1:2 1:1 1:0 1:4 1:5");
 });
 
-Deno.test("Partition.passTime() expires what waits, and lets a consumer finish what it holds", () => {
+Deno.test("Partition.passTime() expires waiting messages, and lets a consumer finish its leased ones", () => {
   const bench = new Bench({ ttlMs: 100, leaseMs: 500 });
   const one = bench.consumer(1, 2);
   bench.publish(4, 0, {}, {}, { ttlMs: 30 }, { delayMs: 200 });
@@ -666,7 +666,7 @@ Deno.test("Partition.passTime() expires what waits, and lets a consumer finish w
   assertEquals(bench.partition.firstEntryIndex, undefined);
 });
 
-Deno.test("Partition keeps an expired message for a dead-letter queue that has no room, and tries again", () => {
+Deno.test("Partition retries dead-lettering an expired message while the outbox is full", () => {
   const bench = new Bench({ deadLetterExpired: true });
   const deaths: Death[] = [];
   let isFull = true;
@@ -688,7 +688,7 @@ Deno.test("Partition keeps an expired message for a dead-letter queue that has n
   assertEquals(partition.stats().dead, 2);
 });
 
-Deno.test("Partition.setLease() lets consumers hold messages for different times", () => {
+Deno.test("Partition.setLease() gives consumers different lease durations", () => {
   const bench = new Bench({ leaseMs: 1_000 });
   const one = bench.consumer(1, 1);
   const two = bench.consumer(2, 1);
@@ -705,7 +705,7 @@ Deno.test("Partition.setLease() lets consumers hold messages for different times
   assertEquals(bench.partition.firstDeadlineMs, 2_100);
 });
 
-Deno.test("Partition.removeMessage() takes out what waits, and nothing else", () => {
+Deno.test("Partition.removeMessage() removes only a waiting message", () => {
   const bench = new Bench();
   const one = bench.consumer(1, 1);
   bench.publish(5, 0, {}, {}, { delayMs: 50 }, { priority: 1 });
@@ -725,7 +725,7 @@ Deno.test("Partition.removeMessage() takes out what waits, and nothing else", ()
   assertEquals([bench.partition.stats().purged, bench.partition.firstDeadlineMs], [2, 1_000]);
 });
 
-Deno.test("Partition does not hold against a message that consumers gave it back in good order", () => {
+Deno.test("Partition does not count graceful releases as failures", () => {
   const bench = new Bench({ maxDeliveries: 2, backoffFirstMs: 100, backoffJitterPercent: 0 });
   bench.publish(2);
   for (let run = 1; run <= 5; run++) {

@@ -1,11 +1,11 @@
-/** What ends together ends in portions, from the first feature level on. */
+/** From feature level 1 on, leases and sessions that are due together expire in batches. */
 
 import { assertEquals } from "@std/assert";
 import { FEATURE_LEVEL } from "../format/feature_level.ts";
 import { queueSettings } from "../format/settings.ts";
 import { TestShard } from "../_model/test_shard.ts";
 
-/** A shard with a partition, and what to do with it. */
+/** A shard with a partition, and helpers for it. */
 function setUp(level: number, dueAtOnce: number, leaseMs = 1_000) {
   const shard = new TestShard({ dueAtOnce });
   if (level > 0) shard.apply({ kind: "raiseLevel", level });
@@ -37,13 +37,13 @@ function setUp(level: number, dueAtOnce: number, leaseMs = 1_000) {
   return { shard, open, consume, publish };
 }
 
-Deno.test("leases that end together do so in portions, and none is forgotten", () => {
+Deno.test("leases that are due together expire in batches, and none is missed", () => {
   for (const [level, left] of [[0, [0]], [FEATURE_LEVEL, [15, 5, 0]]] as const) {
     const { shard, open, consume, publish } = setUp(level, 10);
     const sessionId = open(60_000);
     consume(sessionId, 1, 25);
     publish(sessionId, 25);
-    // Whoever has failed with them gets no more.
+    // Stop deliveries to the consumer that lost them.
     shard.apply({ kind: "detachSession", sessionId, attachIndex: sessionId });
     shard.pass(999);
     assertEquals(shard.machine.partition(1)!.stats().leased, 25);
@@ -58,7 +58,7 @@ Deno.test("leases that end together do so in portions, and none is forgotten", (
   }
 });
 
-Deno.test("sessions that end together do so in portions, each with all that it held", () => {
+Deno.test("sessions that are due together end in batches, each with all its leases", () => {
   for (const [level, states] of [[0, [0]], [FEATURE_LEVEL, [20, 10, 0]]] as const) {
     const { shard, open } = setUp(level, 10);
     for (let at = 0; at < 30; at++) open();
@@ -75,7 +75,7 @@ Deno.test("sessions that end together do so in portions, each with all that it h
   }
 });
 
-Deno.test("a session that holds very much ends consumer by consumer, unless its client comes back", () => {
+Deno.test("a session with very many leases ends consumer by consumer, unless its client reconnects", () => {
   for (const isBack of [false, true]) {
     const { shard, open, consume, publish } = setUp(FEATURE_LEVEL, 10, 60_000);
     const sessionId = open();

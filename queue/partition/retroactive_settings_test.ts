@@ -30,7 +30,7 @@ class Rig {
     this.partition.checkInvariants();
   }
 
-  /** Lets time pass, and counts the ready messages. */
+  /** Advances time, and counts the ready messages. */
   readyAt(nowMs: number): number {
     this.partition.passTime(nowMs, Infinity);
     this.partition.checkInvariants();

@@ -1,4 +1,7 @@
-/** Shared leases: an older one is as good as the newest, also when it is over, and no other holder is disturbed. */
+/**
+ * Shared leases: an older or expired one is as valid as the newest, and other lease holders are
+ * unaffected.
+ */
 
 import { assertEquals } from "@std/assert";
 import { EVERYBODY, type SettleCommand, SettleOperation } from "../format/commands.ts";
@@ -7,7 +10,7 @@ import { TestShard } from "../_model/test_shard.ts";
 
 const { ack, nack, reject, extend, return: giveBack } = SettleOperation;
 
-/** A shard with one partition, whose messages are received with shared leases, and by others. */
+/** A shard with one partition, whose messages are received with shared leases and in other ways. */
 class Bench extends TestShard {
   readonly sessionId: number;
 
@@ -39,7 +42,7 @@ class Bench extends TestShard {
     });
   }
 
-  /** Tells which messages came, each with the number of its delivery. */
+  /** The received messages, each with its delivery count. */
   receive(countMax: number, leaseMs = 0, shared = true, keyRuns = false): string {
     const wish = { countMax, leaseMs, shared, keyRuns };
     const reply = this.apply({ kind: "receive", partitionId: 1, ...wish });
@@ -48,7 +51,7 @@ class Bench extends TestShard {
       .join(" ");
   }
 
-  /** Settles the messages with these leases, such as `0.1`, and tells the statuses. */
+  /** Settles leases such as `0.1`, and returns the statuses. */
   settle(operation: SettleOperation, leases: string, more: Partial<SettleCommand> = {}): string {
     const named = leases.split(" ").map((lease) => lease.split(".").map(Number));
     const reply = this.apply({
@@ -71,7 +74,7 @@ class Bench extends TestShard {
   }
 }
 
-Deno.test("a shared lease works when it is over, and when others have received the message", () => {
+Deno.test("a shared lease stays valid after it expires, and after others have received the message", () => {
   const shard = new Bench();
   shard.publish(3);
   assertEquals(shard.receive(3), "0.1 1.1 2.1");
@@ -85,7 +88,7 @@ Deno.test("a shared lease works when it is over, and when others have received t
   assertEquals(shard.counts, "ready 1, acked 2");
 });
 
-Deno.test("extending a shared lease that is over leases the message again, as the same delivery", () => {
+Deno.test("extending an expired shared lease leases the message again, as the same delivery", () => {
   const shard = new Bench({ maxDeliveries: 2, backoffFirstMs: 500 });
   shard.publish(2);
   shard.receive(2);
@@ -103,7 +106,7 @@ Deno.test("extending a shared lease that is over leases the message again, as th
   assertEquals(shard.receive(2), "0.2", "it was no second delivery");
 });
 
-Deno.test("a nack or a return says how long a message waits that nobody has, and counts nothing", () => {
+Deno.test("a nack or release of an unleased message sets its delay, and counts no failure", () => {
   const shard = new Bench({ maxDeliveries: 2, backoffFirstMs: 500 });
   shard.publish(4);
   shard.receive(4);
@@ -134,7 +137,7 @@ Deno.test("the history records a nack, a release and an extension of an expired 
   );
 });
 
-Deno.test("whoever holds a message in another way is left alone", () => {
+Deno.test("a shared lease does not affect a message that is leased in another way", () => {
   const shard = new Bench();
   const consumer = { sessionId: shard.sessionId, consumerId: 1, partitionId: 1 };
   const everything = [ack, nack, extend, reject, giveBack];
@@ -146,12 +149,12 @@ Deno.test("whoever holds a message in another way is left alone", () => {
   for (const operation of everything) assertEquals(shard.settle(operation, "0.1 1.1 1.2"), "111");
   assertEquals(shard.counts, "leased 2");
   assertEquals(shard.settle(ack, "0.2", consumer), "0");
-  // Who names the delivery itself has it.
+  // A caller that names the exact delivery can settle it.
   shard.publish(1);
   assertEquals(shard.settle(ack, "1.2", { consumerId: 0 }), "0");
 });
 
-Deno.test("a lease that nobody was given does nothing", () => {
+Deno.test("a lease that was never granted has no effect", () => {
   const shard = new Bench();
   shard.publish(2);
   shard.receive(1);
@@ -173,7 +176,7 @@ Deno.test("a message is not leased again while its key is busy", () => {
   assertEquals(shard.settle(extend, "0.1"), "0");
 });
 
-Deno.test("a lease of a millisecond is over with the answer, and counts a delivery", () => {
+Deno.test("a one-millisecond lease expires with the response, and counts as a delivery", () => {
   for (const shared of [true, false]) {
     const shard = new Bench({ maxDeliveries: 3 });
     shard.publish(2);
@@ -186,7 +189,7 @@ Deno.test("a lease of a millisecond is over with the answer, and counts a delive
   }
 });
 
-Deno.test("of a run of a key, only the first message is leased again that waits", () => {
+Deno.test("only the first waiting message of a key run can be leased again", () => {
   const shard = new Bench({ order: "key" });
   shard.publish(3, "a");
   assertEquals(shard.receive(3, 0, true, true), "0.1 1.1 2.1");

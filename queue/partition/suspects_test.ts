@@ -1,4 +1,6 @@
-/** What may have ended its consumers goes out alone, so that it takes no others with it. */
+/**
+ * A poison candidate is delivered alone, so that it causes no other message to be dead-lettered.
+ */
 
 import { assertEquals } from "@std/assert";
 import { SettleOperation } from "../format/commands.ts";
@@ -13,7 +15,10 @@ import { shardThatBuries } from "../_model/test_shard.ts";
 
 const { ack, nack, extend } = SettleOperation;
 
-/** A partition of a shard whose nodes all know of suspects; deliveries read "worker:offset", and "xN" behind. */
+/**
+ * A partition in a shard that supports poison candidates. Deliveries are "worker:offset", with an
+ * "xN" suffix for a redelivery.
+ */
 class Bench {
   readonly dead: number[] = [];
   partition: Partition;
@@ -49,7 +54,7 @@ class Bench {
     this.partition.publish(count, count, this.#entryIndex++, 1, details, this.nowMs);
   }
 
-  /** A worker says nothing until its time is over. */
+  /** A worker's session times out. */
   lose(worker: Consumer): void {
     this.partition.detach(worker, "sessionTimedOut", this.nowMs);
   }
@@ -72,7 +77,7 @@ class Bench {
     return [...texts, ...drained.map(({ sessionId }) => `drained ${sessionId}`)].join(" ");
   }
 
-  /** Goes on from a snapshot. @returns The workers, in the order in which they came. */
+  /** Restores the partition from a snapshot, and returns the workers in attachment order. */
   restart(): Consumer[] {
     const parts = [...partsOfPartition(this.partition.capture(this.nowMs))];
     const workers: Consumer[] = [];
@@ -86,7 +91,7 @@ class Bench {
   }
 }
 
-/** Message 0 is a suspect, and waits until worker 2 has settled message 1. */
+/** Message 0 is a poison candidate, and waits until worker 2 has settled message 1. */
 function suspectThatWaits(): { bench: Bench; busy: Consumer } {
   const bench = new Bench({ maxDeliveries: 2 });
   const lost = bench.worker(1, 1);
@@ -100,7 +105,7 @@ function suspectThatWaits(): { bench: Bench; busy: Consumer } {
   return { bench, busy };
 }
 
-Deno.test("a message that kills its workers dies alone, at its last delivery", () => {
+Deno.test("a poison message is dead-lettered alone, at its last delivery", () => {
   const bench = new Bench({ maxDeliveries: 3 });
   bench.publish(4);
   for (const [name, count] of [[1, ""], [2, "x2"]] as const) {
@@ -122,7 +127,7 @@ Deno.test("a message that kills its workers dies alone, at its last delivery", (
   assertEquals(bench.partition.capture(0).partition.suspects, undefined);
 });
 
-Deno.test("a suspect waits until its consumer has settled all else, and others go on", () => {
+Deno.test("a poison candidate waits until its consumer has settled everything else, without blocking others", () => {
   const bench = new Bench({ maxDeliveries: 2 });
   const lost = bench.worker(1, 1);
   bench.publish(1);
@@ -143,10 +148,10 @@ Deno.test("a suspect waits until its consumer has settled all else, and others g
   assertEquals(bench.dispatch(), "2:4");
 });
 
-Deno.test("a suspect that waits is there for others when its consumer stays busy, or goes", () => {
+Deno.test("a waiting poison candidate is released when its consumer stays busy or detaches", () => {
   const { bench, busy } = suspectThatWaits();
   const idle = bench.worker(3);
-  // A worker at work extends its lease; that of what it has not got runs out.
+  // A busy worker extends its lease, while that of the undelivered candidate expires.
   bench.nowMs = 600;
   bench.settle(busy, 1, extend);
   bench.nowMs = 1_000;
@@ -159,7 +164,7 @@ Deno.test("a suspect that waits is there for others when its consumer stays busy
   assertEquals([bench.dispatch(), bench.dead], ["4:0x3", []], "neither has failed with it");
 });
 
-Deno.test("who drains is not told that there is nothing while a suspect waits for it", () => {
+Deno.test("a draining consumer is not reported drained while a poison candidate waits for it", () => {
   const bench = new Bench({ maxDeliveries: 2 });
   const lost = bench.worker(1, 1);
   bench.publish(1);
@@ -174,7 +179,7 @@ Deno.test("who drains is not told that there is nothing while a suspect waits fo
   assertEquals(bench.dispatch(), "2:0x2 drained 2");
 });
 
-Deno.test("what is nacked goes on with others, and does not die with a worker that had several", () => {
+Deno.test("a nacked message is redelivered with others, and is not dead-lettered when such a worker is lost", () => {
   const bench = new Bench({ maxDeliveries: 2 });
   const worker = bench.worker(1);
   bench.publish(3);
@@ -189,7 +194,7 @@ Deno.test("what is nacked goes on with others, and does not die with a worker th
   assertEquals(bench.dead, [0]);
 });
 
-Deno.test("all that a lost worker had dies where there is one delivery only, or a node does not know better", () => {
+Deno.test("all messages of a lost worker are dead-lettered with maxDeliveries 1, or at an older feature level", () => {
   for (
     const bench of [
       new Bench({ maxDeliveries: 1 }),
@@ -206,7 +211,7 @@ Deno.test("all that a lost worker had dies where there is one delivery only, or 
   }
 });
 
-Deno.test("keys keep their order while one of their messages is a suspect", () => {
+Deno.test("keys keep their order while one of their messages is a poison candidate", () => {
   const bench = new Bench({ maxDeliveries: 2, order: "key" });
   bench.publish(4, (position) => "aabb"[position]!);
   const lost = bench.worker(1);
@@ -221,7 +226,7 @@ Deno.test("keys keep their order while one of their messages is a suspect", () =
 });
 
 for (const [level, counts] of [[1, [0, 1]], [2, [1, 0]]] as const) {
-  Deno.test(`a partition that moves takes back a suspect that nobody has got, from level 2 on: ${level}`, () => {
+  Deno.test(`from level 2 on, a moving partition releases an undelivered poison candidate: ${level}`, () => {
     const { bench, busy } = suspectThatWaits();
     bench.settle(busy, 1);
     bench.partition.close(bench.nowMs, level);

@@ -9,7 +9,7 @@ function windowOf(capacity: number, batches: number): ProducerWindow {
   return window;
 }
 
-Deno.test("ProducerWindow.judge() knows the next batch, a gap, and a repeat with its answer", () => {
+Deno.test("ProducerWindow.judge() identifies the next batch, a gap, and a retry with its response", () => {
   const window = windowOf(8, 5);
   assertEquals(window.judge(5, 10).kind, "next");
   assertEquals(window.judge(6, 1).kind, "gap");
@@ -19,7 +19,7 @@ Deno.test("ProducerWindow.judge() knows the next batch, a gap, and a repeat with
   });
 });
 
-Deno.test("ProducerWindow.judge() does not take a batch of another size for a repeat", () => {
+Deno.test("ProducerWindow.judge() does not mistake a batch of another size for a retry", () => {
   const window = new ProducerWindow(8);
   window.recordPublished(4, 0, 1, 1, 0);
   window.recordPublished(4, 4, 2, 1, 0);
@@ -30,7 +30,7 @@ Deno.test("ProducerWindow.judge() does not take a batch of another size for a re
   assertEquals(window.judge(4, 4).kind, "repeat");
 });
 
-Deno.test("ProducerWindow forgets the oldest batch when it is full, and says so", () => {
+Deno.test("ProducerWindow evicts the oldest batch when full, and reports it as too old", () => {
   const window = windowOf(3, 10);
   assertEquals(window.size, 3);
   assertEquals(window.judge(6, 1).kind, "tooOld");
@@ -38,7 +38,7 @@ Deno.test("ProducerWindow forgets the oldest batch when it is full, and says so"
   assertEquals(window.judge(9, 1).kind, "repeat");
 });
 
-Deno.test("ProducerWindow remembers that a batch was refused", () => {
+Deno.test("ProducerWindow records a rejected batch", () => {
   const window = new ProducerWindow(8);
   window.recordRefused(3, "partitionNotFound");
   window.recordPublished(1, 0, 9, 1, 0);
@@ -50,7 +50,7 @@ Deno.test("ProducerWindow remembers that a batch was refused", () => {
   assertEquals(window.nextSequence, 4);
 });
 
-Deno.test("ProducerWindow.capture() stays as it is while the window goes on", () => {
+Deno.test("ProducerWindow.capture() is unaffected by later batches", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(40), fc.nat(20), (capacity, one, more) => {
       const window = windowOf(capacity, one);
@@ -67,14 +67,14 @@ Deno.test("ProducerWindow.capture() stays as it is while the window goes on", ()
   );
 });
 
-Deno.test("ProducerWindow may begin anywhere", () => {
+Deno.test("ProducerWindow may start at any sequence number", () => {
   const window = new ProducerWindow(8, 50);
   assertEquals(window.judge(50, 1).kind, "next");
   assertEquals(window.judge(49, 1).kind, "tooOld");
   assertEquals(window.judge(51, 1).kind, "gap");
 });
 
-Deno.test("ProducerWindow.restore() gives the same answers, before and after going round", () => {
+Deno.test("ProducerWindow.restore() gives the same responses, before and after the ring wraps", () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(40), fc.nat(20), (capacity, one, more) => {
       const window = windowOf(capacity, one);
@@ -92,7 +92,7 @@ Deno.test("ProducerWindow.restore() gives the same answers, before and after goi
   );
 });
 
-Deno.test("ProducerWindow remembers what was not stored of a batch, as long as the batch", () => {
+Deno.test("ProducerWindow keeps a batch's unstored messages as long as the batch", () => {
   const window = windowOf(3, 1);
   const repeats = [{ position: 1, offset: 7, index: 8, term: 2 }];
   window.recordPublished(2, 101, 201, 3, 1_001, repeats);
@@ -111,7 +111,7 @@ Deno.test("ProducerWindow remembers what was not stored of a batch, as long as t
   assertEquals(capture.judge(1, 2) as unknown, expected);
 });
 
-Deno.test("ProducerWindow forgets old batches rather than remember too much that was not stored", () => {
+Deno.test("ProducerWindow evicts old batches to limit the runs of unstored messages", () => {
   const window = windowOf(1_000, 2);
   const many = Array.from({ length: 65_536 }, (_, position) => {
     return { position, offset: 2 * position, index: 1, term: 1 };
@@ -125,7 +125,7 @@ Deno.test("ProducerWindow forgets old batches rather than remember too much that
   assertEquals(window.judge(2, 65_536).kind, "tooOld");
   assertEquals(window.judge(2 + 65_536, 65_536).kind, "repeat");
   window.recordPublished(1, 5, 400, 3, 2_000);
-  // A capture shares the ring with it, and stays as it was.
+  // A capture shares the ring, and is unchanged.
   assertEquals(before.judge(1, 1).kind, "repeat");
   assertEquals(before.snapshot().batches.slice(0, 5), Float64Array.of(0, 100, 200, 3, 1_000));
 });

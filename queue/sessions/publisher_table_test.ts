@@ -6,7 +6,7 @@ import { PublisherTable } from "./publisher_table.ts";
 const LIMITS = resolveLimits({ producersPerSession: 2 });
 const anything = () => true;
 
-Deno.test("PublisherTable.open() stops at the limit of a session, not of all", () => {
+Deno.test("PublisherTable.open() enforces its limit per session", () => {
   const table = new PublisherTable(LIMITS);
   assertEquals(table.open(1, 10, 0)?.nextSequence, 0);
   assertEquals(table.open(1, 11, 5)?.nextSequence, 5);
@@ -16,7 +16,7 @@ Deno.test("PublisherTable.open() stops at the limit of a session, not of all", (
   table.checkInvariants(anything);
 });
 
-Deno.test("PublisherTable forgets the windows of a session and of a partition", () => {
+Deno.test("PublisherTable deletes the windows of a session and of a partition", () => {
   const table = new PublisherTable(LIMITS);
   for (const sessionId of [1, 2]) {
     for (const partitionId of [10, 11]) table.open(sessionId, partitionId, 0);
@@ -38,7 +38,7 @@ function plain(table: PublisherTable): ProducerSnapshot[] {
   return table.capture().map(({ window, ...one }) => ({ ...one, ...window.snapshot() }));
 }
 
-Deno.test("PublisherTable.restore() finds the same windows in the same order", () => {
+Deno.test("PublisherTable.restore() restores the same windows in the same order", () => {
   const table = new PublisherTable(LIMITS);
   table.open(7, 10, 0)?.recordPublished(2, 0, 1, 1, 5);
   table.open(3, 10, 4);

@@ -6,7 +6,7 @@ import { SessionTable } from "./session_table.ts";
 
 const LIMITS = resolveLimits({ sessions: 3, producerRetentionMs: 1_000 });
 
-Deno.test("SessionTable.due() gives the sessions that wait in the order of their deadlines", () => {
+Deno.test("SessionTable.due() returns sessions in deadline order", () => {
   const table = new SessionTable(LIMITS);
   const slow = table.open(1, "slow", 500)!;
   const fast = table.open(2, "fast", 300)!;
@@ -24,7 +24,7 @@ Deno.test("SessionTable.due() gives the sessions that wait in the order of their
   table.checkInvariants();
 });
 
-Deno.test("SessionTable.detach() starts the time-out anew, but does not revive what has ended", () => {
+Deno.test("SessionTable.detach() restarts the timeout, but does not revive an ended session", () => {
   const table = new SessionTable(LIMITS);
   const session = table.open(1, "one", 100)!;
   table.detach(session, 1_000);
@@ -45,7 +45,7 @@ Deno.test("SessionTable.detach() starts the time-out anew, but does not revive w
   table.checkInvariants();
 });
 
-Deno.test("SessionTable.open() refuses when the table is full, ended sessions included", () => {
+Deno.test("SessionTable.open() fails when the table is full, counting ended sessions", () => {
   const table = new SessionTable(LIMITS);
   for (const id of [1, 2, 3]) table.open(id, "", 100);
   table.detach(table.get(1)!, 0);
@@ -55,7 +55,7 @@ Deno.test("SessionTable.open() refuses when the table is full, ended sessions in
   assertEquals(table.open(4, "", 100)?.id, 4);
 });
 
-Deno.test("SessionTable.restore() goes on with the same deadlines", () => {
+Deno.test("SessionTable.restore() preserves the deadlines", () => {
   const table = new SessionTable(LIMITS);
   for (const id of [1, 2, 3]) table.open(id, `client ${id}`, 100 * id);
   table.detach(table.get(2)!, 1_000);
@@ -69,7 +69,7 @@ Deno.test("SessionTable.restore() goes on with the same deadlines", () => {
   assertEquals(restored.due(1_200)?.id, 2);
 });
 
-Deno.test("Session knows a consumer once for each partition", () => {
+Deno.test("Session has each consumer id once per partition", () => {
   const session = new SessionTable(LIMITS).open(1, "", 100)!;
   const here = new Consumer(1, 5, 10, 1);
   const there = new Consumer(1, 5, 11, 1);

@@ -27,7 +27,7 @@ function rowsOf(capture: RangeCapture): Batch[] {
   return [...capture.runs(1)].map(({ firstOffset, entryIndex }) => ({ firstOffset, entryIndex }));
 }
 
-/** Every message, found by looking at all batches. */
+/** Checks each lookup against a linear scan of all batches. */
 function assertLocates(index: BatchIndex, batches: Batch[], offsets: number[]): void {
   for (const offset of offsets) {
     const batch = batches.findLast(({ firstOffset }) => firstOffset <= offset)!;
@@ -84,7 +84,7 @@ Deno.test("BatchIndex.locate() finds messages in any order, like a search of a p
   );
 });
 
-Deno.test("BatchIndex.locate() is not misled by what it found before its chunk was used again", () => {
+Deno.test("BatchIndex.locate() ignores a stale hint after its chunk is reused", () => {
   const index = new BatchIndex();
   for (let at = 0; at < 10; at++) index.append(at, 100 + at);
   assertEquals(locate(index, 9), { entryIndex: 109, position: 0 });
@@ -95,7 +95,7 @@ Deno.test("BatchIndex.locate() is not misled by what it found before its chunk w
   assertEquals(locate(index, 12), { entryIndex: 200, position: 2 });
 });
 
-Deno.test("BatchIndex keeps one row a batch, over many chunks", () => {
+Deno.test("BatchIndex keeps one row per batch, across many chunks", () => {
   const index = new BatchIndex();
   const batches = Array.from({ length: 5_000 }, (_, at) => ({
     firstOffset: at * 7,
@@ -123,7 +123,7 @@ Deno.test("BatchIndex keeps steps that do not fit into 32 bits", () => {
   }
 });
 
-Deno.test("RangeCapture.runs() are the same however the rows got there", () => {
+Deno.test("RangeCapture.runs() does not depend on the chunk layout", () => {
   const long = new BatchIndex();
   for (let at = 0; at < 100; at++) long.append(at * 3, 1 + at);
   long.dropBelow(90 * 3, 300);
@@ -132,7 +132,7 @@ Deno.test("RangeCapture.runs() are the same however the rows got there", () => {
   assertEquals([...long.capture().runs(4)], [...short.capture().runs(4)]);
 });
 
-Deno.test("BatchIndex.capture() holds the rows of its moment, however the index goes on", () => {
+Deno.test("BatchIndex.capture() is unaffected by later changes", () => {
   const step = fc.record({
     count: fc.integer({ min: 1, max: 3_000 }),
     even: fc.boolean(),
@@ -173,7 +173,7 @@ Deno.test("BatchIndex.capture() holds the rows of its moment, however the index 
   );
 });
 
-Deno.test("BatchIndex stops the process on rows out of order, also where all others are gone", () => {
+Deno.test("BatchIndex fails an invariant on out-of-order rows, even after all others were dropped", () => {
   const index = new BatchIndex();
   index.append(0, 1);
   index.append(4, 2);
@@ -183,7 +183,7 @@ Deno.test("BatchIndex stops the process on rows out of order, also where all oth
   assertThrows(() => index.append(3, 3), InvariantError);
 });
 
-Deno.test("BatchIndex.locate() stops the process when the batch of a message is gone", () => {
+Deno.test("BatchIndex.locate() fails an invariant when a message's batch was dropped", () => {
   const index = new BatchIndex();
   assertThrows(() => index.locate(0), InvariantError);
   index.append(0, 1);

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { DeadlineHeap } from "./deadline_heap.ts";
 
-Deno.test("DeadlineHeap has the earliest first, ids in order among equals", () => {
+Deno.test("DeadlineHeap orders by deadline, then by id", () => {
   const action = fc.record({
     id: fc.nat(30),
     deadlineMs: fc.option(fc.nat(20), { nil: undefined, freq: 3 }),
@@ -35,7 +35,7 @@ Deno.test("DeadlineHeap has the earliest first, ids in order among equals", () =
   );
 });
 
-Deno.test("DeadlineHeap keeps few deadlines that were moved, however often that happens", () => {
+Deno.test("DeadlineHeap keeps few stale entries, however often deadlines change", () => {
   const heap = new DeadlineHeap();
   heap.set(1, 5);
   for (let deadlineMs = 10; deadlineMs < 10_000; deadlineMs++) heap.set(2, deadlineMs);

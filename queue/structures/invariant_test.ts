@@ -10,6 +10,6 @@ Deno.test("invariant() throws an InvariantError only when the condition does not
   );
 });
 
-Deno.test("unreachable() names the value no case was for", () => {
+Deno.test("unreachable() names the unhandled value", () => {
   assertThrows(() => unreachable({ kind: "odd" } as never), InvariantError, '{"kind":"odd"}');
 });

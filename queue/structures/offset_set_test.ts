@@ -15,7 +15,7 @@ function runsOf(set: OffsetSet, runsMax = 1_000) {
   return [...set.runs(runsMax)];
 }
 
-Deno.test("OffsetSet does what a Set does, captures included, and comes back from its runs", () => {
+Deno.test("OffsetSet and its captures match a Set, and it is restored from its runs", () => {
   const offset = fc.oneof(fc.nat(70), fc.integer({ min: 4_090, max: 4_100 }), fc.constant(FAR));
   fc.assert(
     fc.property(
@@ -60,7 +60,7 @@ Deno.test("OffsetSet does what a Set does, captures included, and comes back fro
   );
 });
 
-Deno.test("OffsetSet takes neighbours out up to the first that is missing, captures untouched", () => {
+Deno.test("OffsetSet removes consecutive offsets up to the first gap, without affecting captures", () => {
   const offsets = Array.from({ length: 20_000 }, (_, at) => 5 + at).filter((at) => at !== 17_000);
   const set = setOf(offsets);
   const capture = set.capture();
@@ -74,7 +74,7 @@ Deno.test("OffsetSet takes neighbours out up to the first that is missing, captu
   assertEquals([...restored], offsets);
 });
 
-Deno.test("OffsetSet.next() and nextGap() pass over very many, and go no further than asked", () => {
+Deno.test("OffsetSet.next() and nextGap() skip long stretches, and stay within the range", () => {
   const set = new OffsetSet();
   set.restore(setOf(Array.from({ length: 4_096 }, (_, at) => 4_096 + at)).runs(1).next().value!);
   set.add(1_000_000_000);
@@ -83,14 +83,14 @@ Deno.test("OffsetSet.next() and nextGap() pass over very many, and go no further
   assertEquals([set.nextGap(5_000, 8_192), set.nextGap(5_000, 9_000)], [Infinity, 8_192]);
 });
 
-Deno.test("OffsetSet.runs() makes little of a million neighbours, and of every other one", () => {
+Deno.test("OffsetSet.runs() compactly encodes a million consecutive or alternating offsets", () => {
   const neighbours = setOf(Array.from({ length: 1_000_000 }, (_, at) => 5 + at));
   assertEquals(runsOf(neighbours).map(({ steps }) => steps.length), [5]);
   const others = setOf(Array.from({ length: 10_000 }, (_, at) => at * 2));
   assertEquals(runsOf(others).map(({ steps }) => steps.length < 10), Array(10).fill(true));
 });
 
-Deno.test("OffsetSet stops the process when an offset is added or taken out twice", () => {
+Deno.test("OffsetSet fails an invariant when an offset is added or removed twice", () => {
   const set = setOf([3]);
   assertThrows(() => set.add(3), InvariantError);
   set.delete(3);

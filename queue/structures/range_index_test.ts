@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { RangeIndex } from "./range_index.ts";
 
-Deno.test("RangeIndex finds the number and the range of a message, whatever was dropped", () => {
+Deno.test("RangeIndex finds the value and range of a message after any drops", () => {
   const index = new RangeIndex();
   assertEquals([index.at(0), index.newest, index.newestOffset], [undefined, undefined, -1]);
   assertEquals(index.firstOffset, Infinity);
@@ -21,7 +21,7 @@ Deno.test("RangeIndex finds the number and the range of a message, whatever was 
   assertEquals([index.size, index.firstOffset], [0, Infinity]);
 });
 
-Deno.test("RangeIndex is captured as it is, and restored as it was", () => {
+Deno.test("RangeIndex survives a capture and restore", () => {
   const index = new RangeIndex();
   for (let range = 0; range < 3_000; range++) index.append(range * 10, range);
   index.dropBelow(105, 30_000);

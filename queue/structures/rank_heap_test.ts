@@ -9,12 +9,12 @@ function popAll(heap: RankHeap): number[][] {
   return all;
 }
 
-/** The same every time, in no order: 0 to `count - 1`. */
+/** A deterministic permutation of 0 to `count - 1`. */
 function shuffled(count: number): number[] {
   return Array.from({ length: count }, (_, at) => (at * 7_919) % count);
 }
 
-Deno.test("RankHeap gives messages by rank and offset, as sorting does", () => {
+Deno.test("RankHeap orders by rank and offset, like a sort", () => {
   const item = fc.oneof(
     { weight: 3, arbitrary: fc.nat(9) },
     { weight: 1, arbitrary: fc.constant("pop" as const) },
@@ -41,7 +41,7 @@ Deno.test("RankHeap gives messages by rank and offset, as sorting does", () => {
   );
 });
 
-Deno.test("RankHeap keeps numbers as they are, near or far apart, whole or not", () => {
+Deno.test("RankHeap preserves numbers exactly, whether close, distant or fractional", () => {
   for (const apart of [1, 1_000, 2 ** 40, 0.25]) {
     const heap = new RankHeap();
     const count = 10_000;
@@ -52,7 +52,7 @@ Deno.test("RankHeap keeps numbers as they are, near or far apart, whole or not",
   }
 });
 
-Deno.test("RankHeap keeps the order over many runs, while captures stay what they were", () => {
+Deno.test("RankHeap keeps its order across many runs, without affecting captures", () => {
   const heap = new RankHeap();
   const count = 50_000;
   for (const rank of shuffled(count)) heap.push(rank, count - rank);
@@ -64,7 +64,7 @@ Deno.test("RankHeap keeps the order over many runs, while captures stay what the
   }
   heap.checkInvariants();
   const between = heap.capture();
-  // Messages that come up at once, and such as come last.
+  // Items that sort first, and items that sort last.
   for (let extra = 0; extra < 5_000; extra++) heap.push(extra % 2 === 0 ? 0 : count, extra);
   heap.checkInvariants();
   const ranks = popAll(heap).map(([rank]) => rank);
@@ -78,7 +78,7 @@ Deno.test("RankHeap keeps the order over many runs, while captures stay what the
   assertEquals([...between].length, count / 2);
 });
 
-Deno.test("RankHeap can be emptied at once, and stops the process when an empty one is popped", () => {
+Deno.test("RankHeap can be cleared, and fails an invariant when popped while empty", () => {
   const heap = new RankHeap();
   for (const rank of shuffled(10_000)) heap.push(rank, rank);
   heap.clear();

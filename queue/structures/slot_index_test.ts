@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { InvariantError } from "./invariant.ts";
 import { NO_SLOT, SlotIndex } from "./slot_index.ts";
 
-Deno.test("SlotIndex does what a Map does", () => {
+Deno.test("SlotIndex matches a Map", () => {
   // Few different offsets, far apart and close together, so that clusters form and break up.
   const offset = fc.oneof(fc.nat(60), fc.nat(60).map((at) => at * 2 ** 32 + at * 64));
   const action = fc.record({ offset, slot: fc.nat(1_000) });
@@ -29,7 +29,7 @@ Deno.test("SlotIndex does what a Map does", () => {
   );
 });
 
-Deno.test("SlotIndex.find() gives NO_SLOT for numbers that are no offsets", () => {
+Deno.test("SlotIndex.find() returns NO_SLOT for invalid offsets", () => {
   const index = new SlotIndex();
   assertEquals(index.find(0), NO_SLOT);
   index.add(0, 7);
@@ -37,7 +37,7 @@ Deno.test("SlotIndex.find() gives NO_SLOT for numbers that are no offsets", () =
   assertEquals(index.find(0), 7);
 });
 
-Deno.test("SlotIndex.clear() empties it for further use", () => {
+Deno.test("SlotIndex.clear() empties it for reuse", () => {
   const index = new SlotIndex();
   for (let offset = 0; offset < 100; offset++) index.add(offset, offset);
   index.clear();
@@ -46,7 +46,7 @@ Deno.test("SlotIndex.clear() empties it for further use", () => {
   assertEquals(index.find(5), 1);
 });
 
-Deno.test("SlotIndex stops the process on a second add and on a removal of nothing", () => {
+Deno.test("SlotIndex fails an invariant on a duplicate add, and on removing a missing id", () => {
   const index = new SlotIndex();
   index.add(1, 1);
   assertThrows(() => index.add(1, 2), InvariantError);

@@ -16,19 +16,19 @@ function read(bytes: Uint8Array): [number, number][] {
   return steps;
 }
 
-Deno.test("StepReader gives back what StepWriter was given", () => {
+Deno.test("StepReader decodes what StepWriter encoded", () => {
   const number = fc.oneof(fc.nat(3), fc.nat(1_000), fc.nat(2 ** 31), fc.maxSafeNat());
   fc.assert(fc.property(fc.array(fc.tuple(number, number), { size: "large" }), (steps) => {
     assertEquals(read(written(steps)), steps);
   }));
 });
 
-Deno.test("StepWriter writes steps that repeat once", () => {
+Deno.test("StepWriter run-length encodes repeated steps", () => {
   const bytes = written([...Array(1_000_000).fill([1, 1]), [300, 2]]);
   assertEquals([...bytes], [0xc0, 0x84, 0x3d, 1, 1, 1, 0xac, 2, 2]);
 });
 
-Deno.test("StepWriter can be used again", () => {
+Deno.test("StepWriter can be reused", () => {
   const writer = new StepWriter();
   writer.add(1, 2);
   assertEquals(read(writer.finish()), [[1, 2]]);
@@ -36,7 +36,7 @@ Deno.test("StepWriter can be used again", () => {
   assertEquals(read(writer.finish()), [[1, 2]]);
 });
 
-Deno.test("StepReader stops the process on steps that are cut off", () => {
+Deno.test("StepReader fails an invariant on truncated input", () => {
   const bytes = written([[300, 2]]);
   assertThrows(() => read(bytes.subarray(0, 3)), InvariantError);
   assertThrows(() => read(new Uint8Array(20).fill(0xff)), InvariantError);

@@ -28,7 +28,7 @@ function tableOf(...users: UserRecord[]): AccessTable {
   return table;
 }
 
-Deno.test("matches() takes a star for any characters", () => {
+Deno.test("matches() treats * as a wildcard", () => {
   const text = string({ unit: constantFrom("a", "b", "*", "."), maxLength: 8 });
   const name = string({ unit: constantFrom("a", "b", "."), maxLength: 8 });
   assertProperty(
@@ -40,7 +40,7 @@ Deno.test("matches() takes a star for any characters", () => {
   );
 });
 
-Deno.test("answers are for who has asked, and for admins, whatever others may do with all queues", () => {
+Deno.test("only the requester and admins may use a reply queue, despite wildcard permissions", () => {
   const table = tableOf(
     user("admin", ["admin"]),
     user("asker", ["publish=jobs"]),
@@ -58,13 +58,13 @@ Deno.test("answers are for who has asked, and for admins, whatever others may do
   const admin = ["admin", ...VERBS].join(" ");
   assertEquals(whoMay(replyQueueOf(secret, "asker")), [admin, "asker consume manage"]);
   assertEquals(whoMay(replyQueueOf(secret, "worker")), [admin, "worker consume manage"]);
-  // Who may publish nothing cannot ask for anything.
+  // A user who may not publish cannot send requests.
   assertEquals(whoMay(replyQueueOf(secret, "watcher")), [admin]);
   assertEquals(whoMay(replyQueueOf(secret)), [admin]);
   assertEquals(table.sees("worker", replyQueueOf(secret, "asker")), false);
 });
 
-Deno.test("AccessTable.allows() goes by verb and queue", () => {
+Deno.test("AccessTable.allows() checks the verb and the queue", () => {
   const table = tableOf(
     user("ann", ["admin"]),
     user("bob", ["consume=orders.*", "publish=orders.eu", "publish=orders.us"]),
@@ -84,7 +84,7 @@ Deno.test("AccessTable.allows() goes by verb and queue", () => {
   ]);
 });
 
-Deno.test("AccessTable.allows() forgets its answers when users change", () => {
+Deno.test("AccessTable.allows() clears its cache when users change", () => {
   const table = tableOf(user("ann", ["publish"]));
   assert(table.allows("ann", "publish", "a"));
   table.put(user("ann", ["publish=b"]));
@@ -96,7 +96,7 @@ Deno.test("AccessTable.allows() forgets its answers when users change", () => {
   assert(table.allows("ann", "publish", "b"));
 });
 
-Deno.test("a token counts until its end, and as long as its user has it", () => {
+Deno.test("a token is valid until it expires or is removed from its user", () => {
   const table = tableOf(user("ann", [], token("a"), token("b", 1_000)));
   const login = (digit: string, dateMs = 0) => table.login(digit.repeat(64), dateMs);
   assertEquals([login("a", 1_000), login("b", 999), login("b", 1_000)], ["ann", "ann", undefined]);
@@ -107,7 +107,7 @@ Deno.test("a token counts until its end, and as long as its user has it", () => 
   assertEquals(login("b"), "bob");
 });
 
-Deno.test("a key for SQS counts as long as its token", () => {
+Deno.test("an SQS key is valid as long as its token", () => {
   const key = { ...token("a", 1_000), accessKeyId: "FMQA", secret: "fmq_a" };
   const table = tableOf(user("ann", [], key));
   const found = { user: "ann", secret: "fmq_a" };
@@ -115,7 +115,7 @@ Deno.test("a key for SQS counts as long as its token", () => {
   assertEquals([table.findKey("", 0), table.findKey("FMQB", 0)], [undefined, undefined]);
 });
 
-Deno.test("hasLost() tells who may do less, or has a token less", () => {
+Deno.test("hasLost() detects a lost permission or token", () => {
   const before = user("ann", ["consume", "publish"], token("a"), token("b", 1_000));
   const lost = (after: UserRecord | undefined) => hasLost(before, after);
   assertEquals(lost(undefined), true);
@@ -127,7 +127,7 @@ Deno.test("hasLost() tells who may do less, or has a token less", () => {
   assertEquals(lost({ ...before, tokens: [token("b", 1_000)] }), true);
 });
 
-Deno.test("names, permissions and tokens that make no sense are refused", () => {
+Deno.test("invalid names, permissions and tokens are rejected", () => {
   for (const name of ["ann", "Åsa", "7", "app-1", "ann@example.com", "a_b.c"]) {
     assertEquals(userNameProblem(name), undefined, name);
   }

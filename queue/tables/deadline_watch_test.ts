@@ -5,7 +5,7 @@ function watched(id: number, firstDeadlineMs: number | undefined) {
   return { identity: { id }, firstDeadlineMs, watchedMs: Infinity };
 }
 
-Deno.test("DeadlineWatch.due() finds the partition that time brings something to first", () => {
+Deno.test("DeadlineWatch.due() returns the partition with the earliest deadline", () => {
   const watch = new DeadlineWatch<ReturnType<typeof watched>>();
   const late = watched(1, 300);
   const early = watched(2, 200);
@@ -16,7 +16,7 @@ Deno.test("DeadlineWatch.due() finds the partition that time brings something to
   assertEquals(watch.due(200), early);
 });
 
-Deno.test("DeadlineWatch.firstDeadlineMs() sees that leases have been acked since", () => {
+Deno.test("DeadlineWatch.firstDeadlineMs() accounts for leases that were acked since", () => {
   const watch = new DeadlineWatch<ReturnType<typeof watched>>();
   const first = watched(1, 100);
   const second = watched(2, 200);
@@ -33,7 +33,7 @@ Deno.test("DeadlineWatch.firstDeadlineMs() sees that leases have been acked sinc
   watch.checkInvariants([first, second]);
 });
 
-Deno.test("DeadlineWatch.forget() leaves nothing to look at", () => {
+Deno.test("DeadlineWatch.forget() stops watching a partition", () => {
   const watch = new DeadlineWatch<ReturnType<typeof watched>>();
   const first = watched(1, 100);
   watch.watch(first);
@@ -43,7 +43,7 @@ Deno.test("DeadlineWatch.forget() leaves nothing to look at", () => {
   assertEquals(watch.firstDeadlineMs(), undefined);
 });
 
-Deno.test("DeadlineWatch.watch() looks earlier at a partition that has something earlier to wait for", () => {
+Deno.test("DeadlineWatch.watch() advances the check time for an earlier deadline", () => {
   const watch = new DeadlineWatch<ReturnType<typeof watched>>();
   const partition = watched(1, 500);
   watch.watch(partition);
@@ -54,7 +54,7 @@ Deno.test("DeadlineWatch.watch() looks earlier at a partition that has something
   watch.checkInvariants([partition]);
 });
 
-Deno.test("DeadlineWatch.due() looks at no partition while nothing can be due", () => {
+Deno.test("DeadlineWatch.due() reads no partition while nothing can be due", () => {
   const watch = new DeadlineWatch<ReturnType<typeof watched>>();
   let looks = 0;
   const partition = {

@@ -19,7 +19,7 @@ const death: Death = {
   atMs: 1_000,
 };
 
-Deno.test("Outbox.bury() sends a message to the dead-letter queue of its queue, with what it knows", () => {
+Deno.test("Outbox.bury() sends a message to its dead-letter queue, with the failure details", () => {
   const outbox = new Outbox(10);
   assert(outbox.bury({ ...death, detail: "no such address" }, "mail.dead"));
   assertEquals([...outbox.values()], [{
@@ -40,7 +40,7 @@ Deno.test("Outbox.bury() sends a message to the dead-letter queue of its queue, 
   outbox.checkInvariants();
 });
 
-Deno.test("Outbox.bury() takes no more than there is room for, and takes again when there is some", () => {
+Deno.test("Outbox.bury() fails when the outbox is full, and succeeds once capacity is freed", () => {
   const outbox = new Outbox(2);
   assert(outbox.bury(death, "mail.dead"));
   assert(outbox.bury({ ...death, queue: "other" }, "other.dead"));
@@ -55,7 +55,7 @@ Deno.test("Outbox.bury() takes no more than there is room for, and takes again w
   outbox.checkInvariants();
 });
 
-Deno.test("deadLetterQueueOf() cuts a name that would become too long, between characters", () => {
+Deno.test("deadLetterQueueOf() truncates a long name at a character boundary", () => {
   const name = deadLetterQueueOf("é".repeat(127));
   assertEquals(name, `${"é".repeat(125)}.dead`);
   assertEquals(deadLetterQueueOf("x".repeat(250)).length, 255);
@@ -143,7 +143,7 @@ class Rig {
     });
   }
 
-  /** Goes on from a snapshot of itself. */
+  /** Restores the machine from its own snapshot. */
   restart(outboxTransfers = 100): void {
     const hash = this.machine.stateHash();
     const parts = structuredClone([...this.machine.capture().parts()]);
@@ -166,7 +166,7 @@ function statusesOf(reply: Reply): number[] | string {
   return reply.kind === "refused" ? reply.reason : reply.kind;
 }
 
-Deno.test("settleAndPublish acks and puts the messages into the outbox, and its entry stays alive", () => {
+Deno.test("settleAndPublish acks, puts the messages into the outbox, and retains its entry", () => {
   const rig = new Rig(2);
   assertEquals(statusesOf(rig.ack([0, 1], 0, { publish: 2 })), [0, 0]);
   assertEquals(rig.machine.partition(5)?.stats().acked, 2);
@@ -187,7 +187,7 @@ Deno.test("settleAndPublish acks and puts the messages into the outbox, and its 
   assertEquals(rig.machine.lowestLiveEntryIndex(), undefined);
 });
 
-Deno.test("settleAndPublish does nothing where one of the leases is lost", () => {
+Deno.test("settleAndPublish does nothing if any lease is lost", () => {
   const rig = new Rig(3);
   rig.ack([1], 0);
   const { leaseLost, notDone } = SettleStatus;
@@ -196,7 +196,7 @@ Deno.test("settleAndPublish does nothing where one of the leases is lost", () =>
   assertEquals(rig.machine.partition(5)?.stats().leased, 2);
 });
 
-Deno.test("settleAndPublish does not take a message that was acked otherwise for its own doing", () => {
+Deno.test("settleAndPublish does not mistake another ack of the message for its own", () => {
   const rig = new Rig(1);
   rig.apply({
     kind: "settle",
@@ -211,14 +211,14 @@ Deno.test("settleAndPublish does not take a message that was acked otherwise for
   assertEquals(rig.machine.outbox.size, 0);
 });
 
-Deno.test("settleAndPublish is done once however often it comes, also after a restart", () => {
+Deno.test("settleAndPublish is idempotent, even after a restart", () => {
   const rig = new Rig(2);
   assertEquals(statusesOf(rig.ack([0], 0)), [0]);
   assertEquals(statusesOf(rig.ack([0], 0)), [0]);
   rig.restart();
   assertEquals(statusesOf(rig.ack([0], 0)), [0]);
   assertEquals(rig.machine.outbox.size, 1);
-  // Once the client has the answer nobody asks again: it is forgotten.
+  // Once the client has the response, it does not retry, and the record is dropped.
   assertEquals(statusesOf(rig.ack([1], 1, { answeredBelow: 1 })), [0]);
   assertEquals(statusesOf(rig.ack([0], 0)), [SettleStatus.leaseLost]);
   assertEquals(rig.machine.outbox.size, 2);
@@ -235,7 +235,7 @@ Deno.test("settleAndPublish waits while the outbox is full, and the message stay
   assertEquals(statusesOf(rig.ack([1], 1)), [0]);
 });
 
-Deno.test("settleAndPublish refuses what no well-made client sends", () => {
+Deno.test("settleAndPublish rejects malformed commands", () => {
   const rig = new Rig(3);
   assertEquals(statusesOf(rig.ack([1, 0], 0)), "invalidArgument");
   assertEquals(statusesOf(rig.ack([1, 1], 0)), "invalidArgument");
@@ -247,7 +247,7 @@ Deno.test("settleAndPublish refuses what no well-made client sends", () => {
   assertEquals(rig.machine.partition(5)?.stats().leased, 3);
 });
 
-Deno.test("transfer is stored once, whatever part of it comes again", () => {
+Deno.test("a transfer is stored once, whichever part of it is resent", () => {
   const rig = new Rig(1);
   const taken = (reply: Reply) => reply.kind === "transferred" ? reply : undefined;
   assertEquals(taken(rig.transfer(3, 5, 2)), { kind: "transferred", takenId: 5, firstOffset: 1 });
@@ -259,7 +259,7 @@ Deno.test("transfer is stored once, whatever part of it comes again", () => {
   assertEquals(rig.machine.partition(5)?.stats().published, 6);
 });
 
-Deno.test("transfer to a partition that is gone is refused, and one of its name begins anew", () => {
+Deno.test("a transfer to a deleted partition is rejected, and a new one of that name starts afresh", () => {
   const rig = new Rig(1);
   rig.transfer(1, 1);
   rig.apply({ kind: "deletePartition", partitionId: 5 });
@@ -267,7 +267,7 @@ Deno.test("transfer to a partition that is gone is refused, and one of its name 
   assertEquals(statusesOf(rig.transfer(3, 2)), "invalidArgument");
 });
 
-Deno.test("A request that has died goes on to who has asked, once", () => {
+Deno.test("A dead-lettered request is forwarded to the requester once", () => {
   const outbox = new Outbox(2);
   outbox.bury(death, "mail.dead");
   const answers = { queue: "answers", partition: 0 };
@@ -279,7 +279,7 @@ Deno.test("A request that has died goes on to who has asked, once", () => {
   outbox.checkInvariants();
 });
 
-Deno.test("Outbox.copy() leaves room for others, however many partitions take nothing", () => {
+Deno.test("Outbox.copy() leaves capacity for others, however many partitions are stalled", () => {
   const outbox = new Outbox(10_000);
   const fill = (queue: string) => {
     let count = 0;
@@ -290,7 +290,7 @@ Deno.test("Outbox.copy() leaves room for others, however many partitions take no
   const later = Array.from({ length: 200 }, (_, at) => fill(`full ${at}`));
   assert(later.every((count, at) => count > 0 && count <= (later[at - 1] ?? 99)));
   assert(outbox.size < 5_000, "half of it is for others");
-  // When the first one has taken all, it gets more.
+  // Once its transfers are complete, the first partition has capacity again.
   for (const id of [...outbox.lane({ queue: "first", partition: 0 })!.transfers.keys()]) {
     outbox.done(id);
   }
@@ -298,13 +298,13 @@ Deno.test("Outbox.copy() leaves room for others, however many partitions take no
   outbox.checkInvariants();
 });
 
-Deno.test("rerouted transfers keep their order, and get new ids rather than count as repeats", () => {
+Deno.test("rerouted transfers keep their order, and get new ids rather than count as duplicates", () => {
   const outbox = new Outbox(100);
   const lane = (partition: number) => ({ queue: "mail", partition });
   const entriesIn = (partition: number) =>
     Array.from(outbox.lane(lane(partition))?.transfers.values() ?? [], (one) => one.entryIndex);
   for (const [at, partition] of [0, 2, 0, 0, 2].entries()) outbox.post(lane(partition), at + 1, 0);
-  // The second call is a repeat.
+  // The second call is a retry.
   for (let i = 0; i < 2; i++) outbox.reroute(lane(0), 2, [3], 0);
   assertEquals([entriesIn(0), entriesIn(2)], [[1, 4], [2, 3, 5]]);
   outbox.reroute(lane(0), 2, [1, 4], 2);
