@@ -1,5 +1,5 @@
 /**
- * For tests: shards without a node, and backups of them.
+ * Test helpers: standalone shards, and backups of them.
  *
  * @module
  */
@@ -28,7 +28,7 @@ import type { Entry } from "../../raft/mod.ts";
 import type { BackupHead } from "./backup_format.ts";
 import { BackupWriter } from "./backup_writer.ts";
 
-/** A shard that carries out each command at once. */
+/** A shard that applies each command immediately. */
 export class ShardOfOne {
   readonly machine: ShardMachine;
   readonly log: Entry[] = [];
@@ -40,7 +40,7 @@ export class ShardOfOne {
     this.machine = new ShardMachine({ shard });
   }
 
-  /** Carries out a command, which must not be refused. */
+  /** Applies a command, and throws if it is rejected. */
   apply(command: EncodableCommand | Uint8Array): Reply {
     const data = command instanceof Uint8Array ? command : encodeCommand(command);
     stampCommand(data, this.nowMs);
@@ -68,7 +68,7 @@ export class ShardOfOne {
   }
 }
 
-/** Makes the file of a backup of some shards: the first is shard 0. */
+/** Builds a backup file of some shards. The first is shard 0. */
 export async function backupOf(
   shards: readonly ShardOfOne[],
   head: Partial<BackupHead> = {},
@@ -100,7 +100,7 @@ export async function backupOf(
   return new Uint8Array(await new Blob(chunks as Uint8Array<ArrayBuffer>[]).arrayBuffer());
 }
 
-/** Makes a queue in some shards, of which the first is shard 0. Gives its partitions. */
+/** Creates a queue across some shards, the first of which is shard 0. Returns its partitions. */
 export function createQueue(
   shards: readonly ShardOfOne[],
   name: string,
@@ -134,7 +134,7 @@ export function sampleShards(): ShardOfOne[] {
   return shards;
 }
 
-/** Has a queue move to another shard. Nothing of it has left yet. */
+/** Starts moving a queue to another shard, without copying anything yet. */
 export function beginMove(shards: readonly ShardOfOne[], name: string, to: number): void {
   const [first] = shards as [ShardOfOne];
   first.apply({ kind: "moveQueue", name, shards: [to], shardCount: shards.length });

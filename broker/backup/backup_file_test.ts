@@ -19,7 +19,7 @@ function* inPieces(bytes: Uint8Array, length: number): Generator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += length) yield bytes.slice(at, at + length);
 }
 
-/** Reads a backup to its end. Gives the messages of its entries. */
+/** Reads a backup to its end. Returns the messages in its entries. */
 async function textsIn(source: Iterable<Uint8Array>): Promise<string[]> {
   const texts: string[] = [];
   const backup = await BackupReader.open(source, "shop.backup");
@@ -40,7 +40,7 @@ async function refusal(bytes: Uint8Array): Promise<string> {
   return error.message;
 }
 
-Deno.test("a backup gives the machines and messages that went into it, however it is cut up", async () => {
+Deno.test("a backup round-trips its states and messages, however the input is chunked", async () => {
   const shards = sampleShards();
   const bytes = await backupOf(shards);
   for (const length of [1, 7, 1_000, Infinity]) {
@@ -54,14 +54,14 @@ Deno.test("a backup gives the machines and messages that went into it, however i
   }
 });
 
-Deno.test("a state that is longer than a block is read whole", async () => {
+Deno.test("a state that spans several blocks is read completely", async () => {
   const shard = new ShardOfOne(0);
   for (let i = 0; i < 4_000; i++) createQueue([shard], `${"q".repeat(150)}-${i}`);
   const backup = await BackupReader.open([await backupOf([shard])], "shop.backup");
   assertEquals(backup.machines[0]!.stateHash(), shard.machine.stateHash());
 });
 
-Deno.test("a backup that is cut off anywhere is refused", async () => {
+Deno.test("a backup that is truncated anywhere is rejected", async () => {
   const bytes = await sampleBackup();
   for (let length = 0; length < bytes.length; length++) {
     const message = await refusal(bytes.slice(0, length));
@@ -70,7 +70,7 @@ Deno.test("a backup that is cut off anywhere is refused", async () => {
   assertStringIncludes(await refusal(bytes.slice(0, -1)), "is cut off: copy it once more");
 });
 
-Deno.test("a backup in which one bit is wrong is refused", async () => {
+Deno.test("a backup with one flipped bit is rejected", async () => {
   const bytes = await sampleBackup();
   for (let at = 0; at < bytes.length; at++) {
     const damaged = bytes.slice();
@@ -79,7 +79,7 @@ Deno.test("a backup in which one bit is wrong is refused", async () => {
   }
 });
 
-Deno.test("blocks that are missing, or more than there were, are noticed", async () => {
+Deno.test("missing and extra blocks are detected", async () => {
   const bytes = await sampleBackup();
   const end = bytes.length - 24;
   const doubled = new Uint8Array([...bytes, ...bytes.slice(end)]);
@@ -89,14 +89,14 @@ Deno.test("blocks that are missing, or more than there were, are noticed", async
   assertStringIncludes(await refusal(withoutStates), "wrong checksum");
 });
 
-Deno.test("a backup that lacks a message says so", async () => {
+Deno.test("a backup that lacks a message is reported", async () => {
   const shards = sampleShards();
   const lost = shards[1]!.log.findLastIndex(({ data }) => data[0] === 1);
   shards[1]!.log.splice(lost, 1);
   assertStringIncludes(await refusal(await backupOf(shards)), "shard 1 lacks 1 entries");
 });
 
-Deno.test("a backup of a later version says which one is needed", async () => {
+Deno.test("a backup from a later version names the version that is required", async () => {
   const bytes = await sampleBackup();
   const head = { ...headOf(bytes), program: "7.1.0" };
   const wanted = "as flowmq 7.1.0 wrote it: use that version, or a later one";
@@ -104,13 +104,13 @@ Deno.test("a backup of a later version says which one is needed", async () => {
   assertStringIncludes(await refusal(encodeBackupHead({ ...head, level: 99 }).bytes), wanted);
 });
 
-Deno.test("what is no backup is called that", async () => {
+Deno.test("a file that is not a backup is reported as such", async () => {
   for (const text of ["", "hello", "flowmq meta 2 5a3c0f12\n{}\n", "\0".repeat(3 << 20)]) {
     assertStringIncludes(await refusal(new TextEncoder().encode(text)), "is no backup");
   }
 });
 
-Deno.test("a message on its way is there once, also when its target has it and its source does not know", async () => {
+Deno.test("a message in transit appears once, even if its target has stored it and its source does not know", async () => {
   const shards = [new ShardOfOne(0), new ShardOfOne(1)] as const;
   const [{ id: partitionId, shard: from }] = createQueue(shards, "jobs") as [PartitionInfo];
   const [{ id: deadId, shard: to }] = createQueue(shards, "jobs.dead") as [PartitionInfo];

@@ -3,7 +3,7 @@ import { type PartitionInfo, ShardMachine } from "../../queue/mod.ts";
 import { beginMove, createQueue, ShardOfOne } from "./_testing.ts";
 import { changingOver, choiceOf, chosenParts, partitionsOf } from "./chosen_queues.ts";
 
-/** Makes a machine of what is left of another one. */
+/** Builds a state machine from the selected parts of another. */
 function chosen(machine: ShardMachine, ...patterns: string[]): ShardMachine {
   const isChosen = choiceOf(patterns);
   const restorer = ShardMachine.restorer({ shard: machine.shard });
@@ -16,7 +16,7 @@ function chosen(machine: ShardMachine, ...patterns: string[]): ShardMachine {
   return left;
 }
 
-Deno.test("what is left of a state has the chosen queues as they were, and no users", () => {
+Deno.test("a filtered state has the selected queues unchanged, and no users", () => {
   const shard = new ShardOfOne(0);
   const { machine } = shard;
   shard.apply({ kind: "raiseLevel", level: 2 });
@@ -44,7 +44,7 @@ Deno.test("what is left of a state has the chosen queues as they were, and no us
   assertEquals(chosen(machine, "nothing").catalog!.list(), []);
 });
 
-Deno.test("a queue is changing over from when its partition is closed until that has left", () => {
+Deno.test("a queue is changing over from when its partition closes until the partition has left", () => {
   const shards = [new ShardOfOne(0), new ShardOfOne(1)] as const;
   const [{ id: partitionId, shard: from }] = createQueue(shards, "jobs") as [PartitionInfo];
   for (const shard of shards) shard.apply({ kind: "raiseLevel", level: 2 });

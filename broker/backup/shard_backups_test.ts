@@ -3,13 +3,13 @@ import { ManualClock } from "../../runtime/_testing.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { ShardBackups } from "./shard_backups.ts";
 
-/** What a leader does, in order. */
+/** Records a leader's actions in order. */
 function rig() {
   const clock = new ManualClock();
   const shard = { id: 0, term: 3 };
   const backups = new ShardBackups(runningShard(shard), shardHost({ clock }), () => {});
   const done: string[] = [];
-  /** Another shard asks for something. */
+  /** Simulates a command from another shard. */
   const ask = (what: string) => {
     const work = () => void done.push(what);
     if (!backups.putOff(work)) work();
@@ -18,7 +18,7 @@ function rig() {
   return { clock, shard, backups, done, ask, release };
 }
 
-Deno.test("a leader puts off what other shards ask for until its mark is in the log", () => {
+Deno.test("a leader defers commands from other shards until its mark is in the log", () => {
   const { backups, done, ask, release } = rig();
   ask("a");
   assertEquals(backups.hold(7), true);
@@ -33,7 +33,7 @@ Deno.test("a leader puts off what other shards ask for until its mark is in the 
   assertEquals(release(7), false);
 });
 
-Deno.test("a leader goes on by itself after two seconds, and the backup hears of it", async () => {
+Deno.test("a hold times out after two seconds, and the backup is notified", async () => {
   const { clock, backups, done, ask, release } = rig();
   backups.hold(7);
   ask("a");
@@ -44,7 +44,7 @@ Deno.test("a leader goes on by itself after two seconds, and the backup hears of
   assertEquals(release(7), false);
 });
 
-Deno.test("a mark does not count if another node may have led in between", () => {
+Deno.test("a mark is rejected if there may have been a failover during the hold", () => {
   const { shard, backups, done, ask, release } = rig();
   backups.hold(7);
   ask("a");

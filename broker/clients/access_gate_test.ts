@@ -11,7 +11,7 @@ function entry(index: number, data: Uint8Array): Entry {
   return { index, term: 1, kind: EntryKind.command, data };
 }
 
-/** A gate, and the shard that it looks at. */
+/** A gate with a fake shard. */
 class Rig {
   readonly shard = {
     leading: false,
@@ -68,7 +68,7 @@ Deno.test("requests wait from the proposal of a change until it is applied, and 
   assertEquals([rig.passed.at(-1), rig.gate.isOpen], ["c", true]);
 });
 
-Deno.test("a new leader lets requests wait for changes in its log, unless they were cut off", () => {
+Deno.test("a new leader holds requests back for changes in its log, unless they were truncated", () => {
   for (const isCut of [false, true]) {
     const rig = new Rig();
     rig.gate.appended([entry(1, TICK), entry(2, TICK), entry(3, CHANGE)]);
@@ -83,7 +83,7 @@ Deno.test("a new leader lets requests wait for changes in its log, unless they w
   }
 });
 
-Deno.test("the end of a log that was found may change users", () => {
+Deno.test("any entry of the recovered log counts as a possible user change", () => {
   const rig = new Rig(7);
   rig.lead(true);
   rig.ask("a");
@@ -94,7 +94,7 @@ Deno.test("the end of a log that was found may change users", () => {
   assertEquals(rig.passed, ["a"]);
 });
 
-Deno.test("where there are users, a new leader first applies what is from before its term", () => {
+Deno.test("with users, a new leader first applies the entries of earlier terms", () => {
   const rig = new Rig();
   rig.shard.machine.access.isOpen = false;
   rig.lead(true);
@@ -106,7 +106,7 @@ Deno.test("where there are users, a new leader first applies what is from before
   assertEquals(rig.passed, ["a"]);
 });
 
-Deno.test("nobody waits for a node that leads no longer, or closes", () => {
+Deno.test("waiting requests are released when the node loses leadership or closes", () => {
   for (const change of [{ leading: false }, { isClosed: true }]) {
     const rig = new Rig();
     rig.lead(true, true);
@@ -119,7 +119,7 @@ Deno.test("nobody waits for a node that leads no longer, or closes", () => {
   }
 });
 
-Deno.test("AccessGate knows the commands that change users", () => {
+Deno.test("AccessGate recognizes every command that changes users", () => {
   const { gate } = new Rig();
   const knows = (command: EncodableCommand) => gate.proposing(encodeCommand(command)) !== undefined;
   assertEquals(knows({ kind: "setUser", name: "ann", create: false }), true);

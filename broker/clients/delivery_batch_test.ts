@@ -17,14 +17,14 @@ function setUp(): DeliveryBatch {
   return batch;
 }
 
-Deno.test("DeliveryBatch.keepUnsent() drops what was sent and what is not kept, in order", () => {
+Deno.test("DeliveryBatch.keepUnsent() drops sent and filtered deliveries, and keeps the order", () => {
   const batch = setUp();
   batch.next = 2;
   batch.keepUnsent((offset, deliveryCount) => offset % 2 === 0 && deliveryCount === 1);
   assertEquals(unsent(batch), [[12, 112], [14, 114]]);
 });
 
-Deno.test("DeliveryBatch.reset() leaves nothing of whoever had it before", () => {
+Deno.test("DeliveryBatch.reset() clears the previous consumer's state", () => {
   const batch = setUp();
   batch.drained = true;
   batch.next = 6;

@@ -8,15 +8,15 @@ import { ShardClients } from "../shard/shard_clients.ts";
 
 const consumer = { sessionId: 2, consumerId: 1, partitionId: 5 };
 
-/** A leader with one partition and one consumer, whose turns end when the test says so. */
+/** A leader with one partition and one consumer. The test ends each turn explicitly. */
 class Rig {
   readonly #machine = new ShardMachine({ shard: 0 });
   readonly #clients: ShardClients;
-  /** Offset and delivery count of each delivery that was sent since the last look. */
+  /** The offset and delivery count of each delivery sent since the last check. */
   #sent: [number, number][] = [];
   #index = 0;
 
-  /** `link` says how the link of the consumer differs from one that takes each frame at once. */
+  /** `link` overrides parts of the default link, which accepts each frame immediately. */
   constructor(link: Partial<ClientLink> = {}) {
     const data = encodePublishCommand({ ...consumer, baseSequence: 0 }, [
       { body: new Uint8Array(1) },
@@ -52,7 +52,7 @@ class Rig {
     );
   }
 
-  /** Acks (0) or gives back (1) the first delivery of a message. */
+  /** Acks (0) or nacks (1) the first delivery of a message. */
   settle(operation: 0 | 1, offset: number): void {
     this.apply({
       kind: "settle",
@@ -75,12 +75,12 @@ class Rig {
   }
 }
 
-Deno.test("what crossed an attach and is settled in the same turn is not sent again", () => {
+Deno.test("a delivery that crossed an attach and is settled in the same turn is not resent", () => {
   const rig = new Rig();
   rig.attach([]);
   for (const sequence of [0, 1, 2]) rig.publish(sequence);
   assertEquals(rig.endTurn(), [[0, 1], [1, 1], [2, 1]]);
-  // The client attaches again before these have come, and settles two of them as soon as they have.
+  // The client reattaches before these arrive, and settles two of them as soon as they do.
   rig.attach([]);
   rig.settle(0, 0);
   rig.settle(1, 1);
@@ -88,7 +88,9 @@ Deno.test("what crossed an attach and is settled in the same turn is not sent ag
   assertEquals(rig.endTurn(), [[2, 1], [1, 2], [3, 1]]);
 });
 
-/** A consumer that gets a long frame in each turn, over a link that is flushed when the test says so. */
+/**
+ * A consumer that gets a large frame in each turn, over a link that the test flushes explicitly.
+ */
 function longFrames(keepsNoFrames: boolean): { next(): Uint8Array; flush(): Promise<void> } {
   const frames: Uint8Array[] = [];
   const { promise: flushed, resolve } = Promise.withResolvers<void>();
@@ -118,7 +120,7 @@ function firstOffsetIn(frame: Uint8Array): number {
   return offsets[0]!;
 }
 
-Deno.test("the memory of a long frame is used again once the frame was sent, and no sooner", async () => {
+Deno.test("a large frame's buffer is reused only after the frame was sent", async () => {
   const { next, flush } = longFrames(true);
   // More than the pool has.
   const waiting = Array.from({ length: 12 }, next);
@@ -129,7 +131,7 @@ Deno.test("the memory of a long frame is used again once the frame was sent, and
   assertEquals(firstOffsetIn(later), 600);
 });
 
-Deno.test("a link that keeps frames gets memory of its own for each", async () => {
+Deno.test("a link that retains frames gets a new buffer for each", async () => {
   const { next, flush } = longFrames(false);
   const kept = next();
   await flush();

@@ -1,7 +1,7 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
 import { FramePool } from "./frame_pool.ts";
 
-Deno.test("FramePool hands out a buffer again only when it was given back", () => {
+Deno.test("FramePool reuses a buffer only after it was returned", () => {
   const pool = new FramePool(2, 100);
   const [first, second] = [pool.take()!, pool.take()!];
   assertEquals([first.length, second.length], [100, 100]);

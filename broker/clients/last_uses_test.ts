@@ -3,7 +3,7 @@ import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
 import { runningShard } from "../cluster/_testing.ts";
 import { LastUses } from "./last_uses.ts";
 
-Deno.test("LastUses knows consumers, waits and visits, and nothing from before it led", () => {
+Deno.test("LastUses tracks consumers, long polls and receives, and forgets earlier terms", () => {
   const machine = new ShardMachine({ shard: 0 });
   let index = 0;
   const apply = (command: Command) =>

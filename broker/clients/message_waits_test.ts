@@ -4,10 +4,10 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import type { RunningShard } from "../common/running_shard.ts";
 import { MessageWaits } from "./message_waits.ts";
 
-/** Partitions with so many messages each, and clients that wait for them. */
+/** Partitions with message counts, and clients that poll them. */
 class Rig {
   readonly available = new Map([[1, 0], [2, 0]]);
-  /** Who heard what, in order. */
+  /** The responses to each client, in order. */
   readonly heard: string[] = [];
   readonly waits: MessageWaits;
   #nowMs = 0;
@@ -48,7 +48,7 @@ class Rig {
     }, waitMs);
   }
 
-  /** Messages come, or go. */
+  /** Sets a partition's message count. */
   set(partitionId: number, count: number): void {
     this.available.set(partitionId, count);
     this.waits.look([partitionId]);
@@ -68,14 +68,14 @@ class Rig {
 
 const link = { closed: false } as ClientLink;
 
-Deno.test("as many are woken as there are messages, in turn", () => {
+Deno.test("one client is woken per message, in arrival order", () => {
   const rig = new Rig();
   for (const name of "abcd") rig.wait(name, link, name === "b" ? [2, 1] : [1]);
   rig.set(1, 2);
   assertEquals(rig.take(), ["a: 1", "b: 1"]);
   rig.set(1, 3);
   assertEquals(rig.take(), ["c: 1"]);
-  // Each asks for one message, and takes it, and one has come.
+  // Each client requests and takes one message, and one more has arrived.
   const claims = Array.from({ length: 3 }, () => rig.waits.claim(1));
   assertEquals([rig.waits.hasLeft(1), rig.take()], [false, []]);
   rig.available.set(1, 1);
@@ -85,7 +85,7 @@ Deno.test("as many are woken as there are messages, in turn", () => {
   assertEquals(rig.take(), [], "the message is that of another");
 });
 
-Deno.test("nobody is woken for a message that somebody is asking for, unless that fails", () => {
+Deno.test("no client is woken for a message that a receive has claimed, unless that receive fails", () => {
   const rig = new Rig();
   rig.wait("a", link);
   rig.available.set(1, 1);
@@ -96,7 +96,7 @@ Deno.test("nobody is woken for a message that somebody is asking for, unless tha
   assertEquals([rig.take(), rig.waits.hasLeft(1), rig.timers], [["a: 1"], true, 1]);
 });
 
-Deno.test("who takes the messages of all that were woken keeps none from those who come later", () => {
+Deno.test("a receive that takes the messages of all woken clients releases their claims", () => {
   const rig = new Rig();
   for (const name of "abc") rig.wait(name, link);
   rig.set(1, 3);
@@ -110,7 +110,7 @@ Deno.test("who takes the messages of all that were woken keeps none from those w
   assertEquals(rig.take(), ["d: 1"]);
 });
 
-Deno.test("who does not take its message keeps it from nobody", () => {
+Deno.test("a woken client that does not take its message does not block other clients", () => {
   const rig = new Rig();
   const gone = { closed: false } as ClientLink;
   rig.wait("a", gone);
@@ -131,7 +131,7 @@ Deno.test("who does not take its message keeps it from nobody", () => {
   assertEquals([rig.take(), rig.timers], [[], 0]);
 });
 
-Deno.test("a wait ends with its time, its partition, and the term of the leader", () => {
+Deno.test("a long poll ends on timeout, partition removal or loss of leadership", () => {
   const rig = new Rig();
   rig.wait("a", link, [1, 2], 0);
   rig.wait("b", link, [1, 2], 100);

@@ -32,12 +32,12 @@ import { MovedPartitions } from "./moved_partitions.ts";
 
 const [OLD, NEW] = [1, 2];
 const SESSION = 9;
-/** The session, as the new shard knows it. */
+/** The session's ID in the new shard. */
 const KNOWN = idIn(NEW, SESSION, OLD);
 /** Partitions of the old shard: one has moved, one is about to. */
 const [MOVED, CLOSED, HERE] = [7, 8, 5];
 
-/** Something that the new shard was asked. */
+/** A request that reached the new shard. */
 interface Asked {
   readonly request: ClientRequest;
   readonly frame: Frame;
@@ -47,7 +47,7 @@ interface Asked {
 /** The leader of the old shard, with a client whose session is attached there. */
 class Rig {
   readonly moved: MovedPartitions;
-  /** What the client gets. */
+  /** The frames that the client received. */
   readonly told: Frame[] = [];
   readonly asked: Asked[] = [];
   readonly opened: number[] = [];
@@ -83,7 +83,7 @@ class Rig {
     this.moved = new MovedPartitions(runningShard(shard), bindings, shardHost({}, client));
   }
 
-  /** The client asks the old shard. Returns whether the request is about something that is elsewhere. */
+  /** Sends a request to the old shard. Returns whether it was handled as a moved partition. */
   ask(request: ClientRequest): boolean {
     const frame = decodeFrame(encodeRequest(request, OLD, ++this.#correlationId));
     return this.moved.take(this.client, frame, decodeRequest(frame.type, frame.payload)!);
@@ -94,13 +94,13 @@ class Rig {
     return this.ask({ kind: "publish", command: encodePublishCommand(target, [{ body: "a" }]) });
   }
 
-  /** The new shard answers what it was asked last. */
+  /** Responds to the new shard's last request. */
   answer(reply: ServerReply): void {
     const { link, frame } = this.asked.at(-1)!;
     link.send(encodeReply(reply, NEW, frame.correlationId));
   }
 
-  /** Has the session attached in the new shard, by a publish. */
+  /** Attaches the session in the new shard by publishing. */
   async attach(): Promise<ClientLink> {
     this.publish();
     await runMicrotasks();
@@ -113,7 +113,7 @@ class Rig {
     this.ask({ kind: "attachConsumer", ...command, drain: false, held: [] });
   }
 
-  /** The errors that the client has got. */
+  /** The errors that the client received. */
   get errors(): (number | undefined)[] {
     return this.told.map(({ type, payload }) => {
       const reply = type === ReplyType.error ? decodeReply(type, payload) : undefined;
@@ -122,14 +122,14 @@ class Rig {
   }
 }
 
-Deno.test("requests about partitions that live here stay here", () => {
+Deno.test("requests for local partitions are not forwarded", () => {
   const rig = new Rig();
   assertEquals([rig.publish(HERE), rig.ask({ kind: "ping" })], [false, false]);
   assertEquals(rig.ask({ kind: "queueStats", partitionIds: [HERE] }), false);
   assertEquals([rig.told, rig.asked], [[], []]);
 });
 
-Deno.test("a partition that is in neither shard is asked for later", () => {
+Deno.test("a request for a partition between two shards gets a retryable error", () => {
   const rig = new Rig();
   assertEquals([rig.publish(CLOSED), rig.ask({ kind: "inspect", partitionIds: [CLOSED] })], [
     true,
@@ -138,7 +138,7 @@ Deno.test("a partition that is in neither shard is asked for later", () => {
   assertEquals(rig.errors, [ErrorCode.overloaded, ErrorCode.overloaded]);
 });
 
-Deno.test("shards are asked for all counts where a client wants what has changed in one of them", () => {
+Deno.test("a request for changed counts returns all counts when it spans shards", () => {
   const rig = new Rig();
   const request = { kind: "queueStats", brief: true } as const;
   assertEquals(rig.ask({ ...request, partitionIds: [HERE, MOVED], changedAfter: 5 }), true);
@@ -148,7 +148,7 @@ Deno.test("shards are asked for all counts where a client wants what has changed
   ]);
 });
 
-Deno.test("a publish goes on to the new shard once its session is attached there", async () => {
+Deno.test("a publish is forwarded to the new shard once its session is attached there", async () => {
   const rig = new Rig();
   assertEquals([rig.publish(), rig.publish()], [true, true]);
   await runMicrotasks();
@@ -174,32 +174,32 @@ Deno.test("a publish goes on to the new shard once its session is attached there
   };
   first!.link.send(encodePublished(published, NEW, first!.frame.correlationId));
   const [answer] = rig.told;
-  // The shard in it tells the client where the partition is.
+  // The reply's shard field gives the client the partition's new location.
   assertEquals([answer!.shard, answer!.correlationId], [NEW, 101]);
   assertEquals(decodePublished(answer!.payload), published);
 });
 
-Deno.test("a session that the client has attached elsewhere is refused", () => {
+Deno.test("a session that the client has attached elsewhere is rejected", () => {
   const rig = new Rig();
   assertEquals(rig.publish(MOVED, SESSION + 1), true);
   assertEquals(rig.errors, [ErrorCode.sessionConflict]);
 });
 
-Deno.test("an error about the new shard is no news of the old one: the client tries again", async () => {
+Deno.test("an error about the new shard reaches the client as a retryable error", async () => {
   const rig = new Rig();
   await rig.attach();
   const errorOf = (code: number) =>
     ({ kind: "error", code, name: "", message: "", maybeApplied: false }) as const;
   rig.answer(errorOf(ErrorCode.notLeader));
   assertEquals(rig.errors, [ErrorCode.overloaded]);
-  // The session is attached anew before the next one.
+  // The session is reattached before the next request.
   await rig.attach();
   assertEquals(rig.opened.length, 2);
   rig.answer(errorOf(ErrorCode.queueFull));
   assertEquals(rig.errors.at(-1), ErrorCode.queueFull);
 });
 
-Deno.test("deliveries come as if they were from the old shard, but not from a former leader or for an earlier attach", async () => {
+Deno.test("deliveries appear to come from the old shard, and those of a former leader or earlier attach are dropped", async () => {
   const rig = new Rig();
   const link = await rig.attach();
   const source = encodePublishCommand({ partitionId: MOVED, sessionId: 1, baseSequence: 0 }, [
@@ -209,7 +209,7 @@ Deno.test("deliveries come as if they were from the old shard, but not from a fo
   rig.answer({ kind: "done", term: 6, index: 2 });
   rig.told.length = 0;
   for (const term of [5, 6, 7]) {
-    // From here on, the client waits until its consumer is attached once more.
+    // From here on, the client waits until its consumer is reattached.
     if (term === 7) rig.moved.attached(SESSION, rig.client);
     const builder = new DeliverBuilder({ shard: NEW, term, consumerId: 1, partitionId: MOVED });
     builder.add(term, 1, 3, 50, 0, source, messageStart(source, 0), messageEnd(source, 0));
@@ -226,14 +226,14 @@ Deno.test("deliveries come as if they were from the old shard, but not from a fo
   ]);
 });
 
-Deno.test("a client that goes to the new shard itself is not told that its session has ended", async () => {
+Deno.test("a client that connects to the new shard directly gets no sessionEnded notice", async () => {
   const rig = new Rig();
   const link = await rig.attach();
   const end = (reason: string) =>
     link.send(encodePush({ kind: "sessionEnded", sessionId: KNOWN, reason }, NEW));
   end("attachedElsewhere");
   assertEquals(rig.told, []);
-  // If it asks the old shard again, its session comes back.
+  // If it uses the old shard again, its session is reattached.
   await rig.attach();
   assertEquals(rig.opened.length, 2);
   end("timedOut");
@@ -242,16 +242,16 @@ Deno.test("a client that goes to the new shard itself is not told that its sessi
   assertEquals([shard, decodePush(type, payload)], [OLD, ended as never]);
 });
 
-Deno.test("requests that wait for their session are answered, whoever had it before", async () => {
+Deno.test("requests that wait for an attach get responses, even if the earlier attachment ends", async () => {
   for (const reason of ["attachedElsewhere", "partitionMoved", "timedOut", "leaderChanged"]) {
     const rig = new Rig();
     const link = await rig.attach();
-    // The client has attached its session in the old shard anew, and uses it at once.
+    // The client has reattached its session in the old shard, and uses it immediately.
     rig.moved.attached(SESSION, rig.client);
     rig.attachConsumer();
     rig.publish();
     await runMicrotasks();
-    // This is about the time before.
+    // This notice is about the earlier attachment.
     link.send(encodePush({ kind: "sessionEnded", sessionId: KNOWN, reason }, NEW));
     rig.publish();
     await runMicrotasks();
@@ -262,7 +262,7 @@ Deno.test("requests that wait for their session are answered, whoever had it bef
   }
 });
 
-Deno.test("the session of a client that has left is not attached in the new shard", async () => {
+Deno.test("the session of a disconnected client is not attached in the new shard", async () => {
   const rig = new Rig();
   rig.publish();
   rig.moved.linkClosed(rig.client);
@@ -270,7 +270,7 @@ Deno.test("the session of a client that has left is not attached in the new shar
   assertEquals([rig.opened, rig.asked], [[KNOWN], []]);
 });
 
-Deno.test("counts of a queue are put together from all shards that have some of it", () => {
+Deno.test("a queue's counts are merged from all shards that have its partitions", () => {
   const rig = new Rig();
   assertEquals(rig.ask({ kind: "queueStats", partitionIds: [HERE, MOVED] }), true);
   assertEquals(rig.asked.map(({ frame, request }) => [frame.shard, request]), [
@@ -288,7 +288,7 @@ Deno.test("counts of a queue are put together from all shards that have some of 
   assertEquals(ids, [HERE, MOVED]);
 });
 
-Deno.test("when the old shard loses its leader, the client hears that its request may be carried out", async () => {
+Deno.test("after a failover of the old shard, the client gets an error with an unknown outcome", async () => {
   const rig = new Rig();
   const link = await rig.attach();
   rig.moved.leadershipLost();
@@ -296,7 +296,7 @@ Deno.test("when the old shard loses its leader, the client hears that its reques
   const reply = decodeReply(type, payload);
   assertEquals([correlationId, reply.kind === "error" && reply.maybeApplied], [101, true]);
   assertEquals(rig.left, [link]);
-  // An answer that still comes is too late.
+  // A late response is dropped.
   link.send(encodeError({ code: 1, message: "", maybeApplied: false }, NEW, 3));
   assertEquals(rig.told.length, 1);
 });

@@ -14,14 +14,17 @@ import {
 } from "../../wire/mod.ts";
 import { denialOf, PERMISSIONS } from "./permissions.ts";
 
-/** Partition 1 is of the queue orders, partition 2 of payments. */
+/** Partition 1 belongs to the queue orders, partition 2 to payments. */
 const orders = 1;
 const payments = 2;
 
-/** The users of these tests: `publish` may publish to orders, and so on; `nobody` has nothing to do with that queue. */
+/**
+ * The test users: `publish` may publish to orders, and so on; `nobody` has no permission on that
+ * queue.
+ */
 const USERS = [...VERBS, "nobody"] as const;
 
-/** Session of each user, and one from before there were users. */
+/** A session for each user, and one from before users were enabled. */
 const sessions = new Map<string, number>();
 
 const machine = new ShardMachine({ shard: 0 });
@@ -185,7 +188,7 @@ function requestsOf(
 const everybody = USERS.join(" ");
 const whoSees = VERBS.join(" ");
 
-Deno.test("each request is there for those who have the permission, and for nobody else", () => {
+Deno.test("each request is allowed for exactly the users with its permission", () => {
   const allowed: Record<string, string> = {};
   for (const kind of Object.keys(RequestType) as ClientRequest["kind"][]) {
     allowed[kind] = USERS
@@ -236,7 +239,7 @@ Deno.test("each request is there for those who have the permission, and for nobo
     cancelMove: "manage admin",
     deleteQueue: "manage admin",
     findQueue: whoSees,
-    // These leave out what the user does not see.
+    // These omit what the user cannot see.
     listQueues: everybody,
     queueStats: everybody,
     queueStorage: everybody,
@@ -269,7 +272,7 @@ Deno.test("each request is there for those who have the permission, and for nobo
   assertEquals(Object.keys(PERMISSIONS).sort(), Object.keys(RequestType).sort());
 });
 
-Deno.test("a user who may let nodes in can do nothing else", () => {
+Deno.test("a user with the join permission can do nothing else", () => {
   apply({ kind: "setUser", name: "new", create: true, allow: ["join=1"] });
   apply({ kind: "openSession", timeoutMs: 10_000, clientName: "test", user: "new" });
   const allowed = Object.values(requestsOf(index))
@@ -279,7 +282,7 @@ Deno.test("a user who may let nodes in can do nothing else", () => {
   assertEquals(allowed.filter((kind) => PERMISSIONS[kind][0] !== "login"), ["joinCluster"]);
 });
 
-Deno.test("who does not see a queue is not told whether it is there", () => {
+Deno.test("a denial does not reveal whether an invisible queue exists", () => {
   const ask = (request: ClientRequest) => denialOf("nobody", request, machine)?.message;
   for (const [kind, about] of Object.entries(PERMISSIONS)) {
     const request = requestsOf(sessions.get("nobody")!)[kind as ClientRequest["kind"]];
@@ -294,7 +297,7 @@ Deno.test("who does not see a queue is not told whether it is there", () => {
   }
 });
 
-Deno.test("a refusal names the user and the permission", () => {
+Deno.test("a denial names the user and the permission", () => {
   const { publish, deleteQueue, removeSchedule, listUsers, nodeStatus, findQueue } = requestsOf(
     sessions.get("consume")!,
   );
@@ -312,7 +315,7 @@ Deno.test("a refusal names the user and the permission", () => {
   );
 });
 
-Deno.test("an ack that publishes takes a permission for each queue that it publishes to", () => {
+Deno.test("an ack that publishes requires permission on each target queue", () => {
   apply({
     kind: "setUser",
     name: "consume",
@@ -328,7 +331,7 @@ Deno.test("an ack that publishes takes a permission for each queue that it publi
   );
 });
 
-Deno.test("a redrive takes a permission for the queue that all dead letters go to", () => {
+Deno.test("a redrive requires permission on its target queue", () => {
   const start = { kind: "startRedrive", partitionId: orders, id: "a1" } as const;
   const may = USERS.filter((user) => !denialOf(user, { ...start, to: "other" }, machine));
   assertEquals(may, ["admin"]);
@@ -340,7 +343,7 @@ Deno.test("a redrive takes a permission for the queue that all dead letters go t
   );
 });
 
-Deno.test("a session is there for the user who opened it, and from before there were users for all", () => {
+Deno.test("a session belongs to its user, and one from before users were enabled to everyone", () => {
   for (const kind of ["attachSession", "closeSession", "publish"] as const) {
     const ask = (owner: string) => {
       return denialOf("publish", requestsOf(sessions.get(owner)!)[kind], machine)?.name;
@@ -351,12 +354,12 @@ Deno.test("a session is there for the user who opened it, and from before there 
       undefined,
     ]);
   }
-  // It gets this id if it is opened next: nobody knows by whom.
+  // The next session gets this ID, and its owner is not known yet.
   const next = requestsOf(machine.appliedIndex + 1).attachSession;
   assertEquals(denialOf("publish", next, machine)?.name, "sessionNotFound");
 });
 
-Deno.test("who may publish or consume makes a queue by using it, with the usual settings only", () => {
+Deno.test("publish or consume permission creates a queue on first use, with default settings only", () => {
   const ask = (user: string, settings: { readonly maxBytes?: number }, acceptExisting = true) => {
     const request = { kind: "createQueue", name: "orders", settings, acceptExisting } as const;
     return denialOf(user, request, machine)?.name;
@@ -372,7 +375,7 @@ Deno.test("who may publish or consume makes a queue by using it, with the usual 
   assertEquals(ask("publish", { maxBytes: 1 }), "permissionDenied");
 });
 
-Deno.test("how many messages are on their way is told to all who see the queue, or the one where they died", () => {
+Deno.test("the count of messages in transit is visible to users who see the queue or the dead letters' source", () => {
   const ask = (user: string, queue: string, count = 0) =>
     denialOf(user, { kind: "incoming", queue, fromId: 0, count }, machine)?.name;
   for (const queue of ["orders", "orders.dead"]) {
@@ -387,7 +390,7 @@ Deno.test("how many messages are on their way is told to all who see the queue, 
   assertEquals([ofQueue("orders"), ofQueue("payments")], [undefined, "permissionDenied"]);
 });
 
-Deno.test("a setting that sends messages to another queue takes the permission to publish there", () => {
+Deno.test("a setting that routes messages to another queue requires publish permission there", () => {
   const allow = ["manage=orders", "publish=done"];
   apply({ kind: "setUser", name: "manage", create: false, allow });
   const ask = (settings: GivenSettings) =>
@@ -406,7 +409,7 @@ Deno.test("a setting that sends messages to another queue takes the permission t
   assertEquals(ask({ feeds: [{ queue: "done" }, { queue: "payments" }] }), [denied, denied]);
 });
 
-Deno.test("a reply queue is for the user in its name, and for answers", () => {
+Deno.test("a reply queue is accessible only to the user in its name, and for replies", () => {
   const secret = "0f1e2d3c4b5a69788796a5b4c3d2e1f0";
   const own = replyQueueOf(secret, "publish");
   const replies = 3;
@@ -429,7 +432,7 @@ Deno.test("a reply queue is for the user in its name, and for answers", () => {
     attachConsumer: asker,
     publish: "admin",
     settle: asker,
-    // From orders: whoever may ack a request may answer it.
+    // From orders: a user who may ack a request may reply to it.
     settleAndPublish: "consume admin",
     receive: asker,
     awaitMessages: asker,

@@ -1,5 +1,5 @@
 /**
- * For tests of what works for a shard: a shard and a node that have only what a test gives them.
+ * Test helpers: stubs of a shard and its host, with only the members that a test provides.
  *
  * @module
  */
@@ -17,7 +17,7 @@ export function runningShard(
   return parts as unknown as RunningShard;
 }
 
-/** The nodes of a cluster, as the first of them knows them. */
+/** The members of a cluster, as seen by the first node. */
 export function membersOf(nodeId: number, ...others: number[]): Members {
   const nodes = [nodeId, ...others].map((id) => {
     return { id, peerAddress: { hostname: `node-${id}`, port: 7402 } };
@@ -25,7 +25,7 @@ export function membersOf(nodeId: number, ...others: number[]): Members {
   return new Members(nodeId, nodes);
 }
 
-/** Node 1, unless the test says otherwise. */
+/** A host stub for node 1, unless overridden. */
 export function shardHost(
   parts: { readonly [Part in keyof ShardHost]?: unknown },
   client: Partial<ClusterClient> = {},

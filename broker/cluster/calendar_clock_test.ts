@@ -28,21 +28,24 @@ function setUp(nodeCount: number, aheadMs = 0) {
     /** The real time. */
     trueMs: () => START_MS - 7 + monotonicMs + sleptMs,
     set: (ms: number) => setMs += ms,
-    /** The machine sleeps: its monotonic time stands still. */
+    /** Suspends the machine: its monotonic time stops. */
     sleep(ms: number) {
       setMs += ms;
       sleptMs += ms;
     },
-    /** The process stands still right after its next look at its clock. */
+    /** Pauses the process right after its next clock read. */
     standStill: (ms: number) => stillMs = ms,
-    /** Another node has the right clock. The question takes so long to get there, and the answer to come back. */
+    /** Polls a peer with a correct clock, with the given request and response delays. */
     ask(node: number, askMs: number, answerMs = 0) {
       const askedMs = monotonicMs;
       const clockMs = START_MS - 7 + sleptMs + (monotonicMs += askMs);
       monotonicMs += answerMs;
       return calendar.answered(node, askedMs, { clockMs });
     },
-    /** Lets time pass. The clocks and calendars of others are so far ahead of the real time. */
+    /**
+     * Advances time. `others` and `calendars` are the offsets of the peers' system and cluster
+     * clocks from the real time.
+     */
     pass(seconds: number, others: readonly number[] = [], calendars: readonly number[] = []) {
       for (let i = 0; i < seconds; i++) {
         monotonicMs += 1_000;
@@ -60,7 +63,7 @@ function setUp(nodeCount: number, aheadMs = 0) {
   };
 }
 
-Deno.test("a clock that is wrong for half a minute moves no calendar, and is named once", () => {
+Deno.test("a clock that is wrong for 30 seconds does not move the cluster clock, and is logged once", () => {
   for (const byMs of [2 * DAY_MS, 3_600_000, -40_000]) {
     const { calendar, pass, set, said, trueMs } = setUp(1);
     set(byMs);
@@ -76,7 +79,7 @@ Deno.test("a clock that is wrong for half a minute moves no calendar, and is nam
   }
 });
 
-Deno.test("the calendar of a node alone follows a clock that was set for good after a minute", () => {
+Deno.test("a single node's cluster clock follows a lasting clock change after a minute", () => {
   const { calendar, pass, set, trueMs } = setUp(1);
   set(-DAY_MS);
   pass(59);
@@ -85,7 +88,7 @@ Deno.test("the calendar of a node alone follows a clock that was set for good af
   assertEquals(calendar.now(), trueMs() - DAY_MS);
 });
 
-Deno.test("the calendar goes by the majority, whoever starts with a wrong clock, and however long", () => {
+Deno.test("the cluster clock follows the majority, whichever node starts with a wrong clock", () => {
   for (const byMs of [2 * DAY_MS, -2 * DAY_MS]) {
     const { calendar, pass, said, trueMs } = setUp(3, byMs);
     pass(200, [0, 20]);
@@ -95,7 +98,7 @@ Deno.test("the calendar goes by the majority, whoever starts with a wrong clock,
   }
 });
 
-Deno.test("of two clocks that disagree the one that is behind counts", () => {
+Deno.test("of two clocks that disagree, the earlier one wins", () => {
   const ahead = setUp(3, DAY_MS);
   ahead.pass(10, [0]);
   assertEquals(ahead.calendar.now(), ahead.trueMs());
@@ -104,7 +107,7 @@ Deno.test("of two clocks that disagree the one that is behind counts", () => {
   assertEquals(right.calendar.now(), right.trueMs());
 });
 
-Deno.test("two of five clocks put no calendar ahead, also where only three are heard", () => {
+Deno.test("two of five clocks cannot put the cluster clock ahead, even if only three are known", () => {
   // Found by seed 2101 of the simulator.
   const { calendar, pass, trueMs } = setUp(5, DAY_MS);
   pass(10, [2 * DAY_MS, 0]);
@@ -113,8 +116,8 @@ Deno.test("two of five clocks put no calendar ahead, also where only three are h
   assertEquals(calendar.now(), trueMs() + 20);
 });
 
-Deno.test("a calendar that was agreed on stays, where one clock is wrong and another one is away", () => {
-  // Found by seed 2354 of the simulator: it went back, and forward by as much later on.
+Deno.test("an agreed cluster clock holds when one clock is wrong and another node is down", () => {
+  // Found by simulator seed 2354: it went back, and later forward by the same amount.
   const { calendar, pass, set, trueMs } = setUp(3);
   pass(10, [0, 0]);
   calendar.lost(3);
@@ -123,7 +126,7 @@ Deno.test("a calendar that was agreed on stays, where one clock is wrong and ano
   assertEquals([calendar.isSure, calendar.now()], [true, trueMs()]);
 });
 
-Deno.test("a wrong clock counts for no more where the right one is lost before a third is heard", () => {
+Deno.test("a wrong clock does not take over when the correct one disconnects before a third is known", () => {
   // Found by seed 1074 of the simulator: a leader that had lost the others put the log ahead by a day.
   const { calendar, pass, trueMs } = setUp(3, DAY_MS);
   pass(1, [0]);
@@ -135,7 +138,7 @@ Deno.test("a wrong clock counts for no more where the right one is lost before a
 Deno.test("two clocks that disagree are in dispute until there is a third one", () => {
   // Found by seed 92 of the simulator: a new leader went by a clock that was five hours behind.
   const { calendar, pass, trueMs } = setUp(3, -DAY_MS);
-  // Nor is it known what is right while no other node has told its clock.
+  // The time is also in dispute until another node has reported its clock.
   assertEquals([calendar.isInDispute, calendar.isSure], [true, false]);
   pass(1, [0]);
   assertEquals([calendar.isInDispute, calendar.isSure], [true, false]);
@@ -144,7 +147,7 @@ Deno.test("two clocks that disagree are in dispute until there is a third one", 
   assertEquals(calendar.now(), trueMs());
 });
 
-Deno.test("a clock that was never set says nothing, and what it is set to counts at once", () => {
+Deno.test("a clock that was never set is ignored, and counts immediately once it is set", () => {
   const { calendar, pass, set, said, trueMs } = setUp(1, -START_MS);
   pass(100);
   assertEquals(new Date(calendar.now()).getUTCFullYear(), 2020);
@@ -157,11 +160,11 @@ Deno.test("a clock that was never set says nothing, and what it is set to counts
   assertEquals(inCluster.calendar.now(), inCluster.trueMs());
 });
 
-Deno.test("an answer that was on its way for long says nothing", () => {
+Deno.test("a clock reading with a long round trip is ignored", () => {
   const { calendar, pass, ask, said, trueMs } = setUp(3);
   for (let i = 0; i < 5; i++) assertEquals(ask(2, 1_600), undefined);
   assertEquals([calendar.isSure, calendar.now()], [false, trueMs()]);
-  // At most half of the time is an error, in either direction.
+  // The error is at most half of the round trip, in either direction.
   for (const [askMs, answerMs] of [[900, 0], [0, 900], [1, 1]] as const) {
     const difference = ask(2, askMs, answerMs);
     assertEquals(difference?.clockMs, (answerMs - askMs) / -2);
@@ -171,7 +174,7 @@ Deno.test("an answer that was on its way for long says nothing", () => {
   assertEquals(said, []);
 });
 
-Deno.test("a process that stands still between two looks at its clocks looks again", () => {
+Deno.test("a process that is paused between its two clock reads reads them again", () => {
   const { calendar, standStill, said, trueMs } = setUp(1);
   for (let i = 0; i < 3; i++) {
     standStill(5_000);
@@ -181,18 +184,18 @@ Deno.test("a process that stands still between two looks at its clocks looks aga
   assertEquals([calendar.aheadMs, calendar.now(), said], [0, trueMs(), []]);
 });
 
-Deno.test("a node that starts while clocks are wrong takes the calendar of the others", () => {
+Deno.test("a node that starts while clocks are wrong adopts its peers' cluster clock", () => {
   const { calendar, pass, trueMs } = setUp(3, 13_000);
   pass(1, [0]);
   assertEquals(calendar.isSure, false);
   pass(30, [13_000, 0], [0, 0]);
   assertEquals([calendar.isSure, calendar.now()], [true, trueMs()]);
-  // If the others believe that clocks were set, so does this node.
+  // If the peers have followed a clock change, so does this node.
   pass(10, [13_000, 0], [13_000, 13_000]);
   assertEquals(calendar.now(), trueMs() + 13_000);
 });
 
-Deno.test("a machine that was asleep is told at once, and one of many that were follows after a minute", () => {
+Deno.test("a suspended machine catches up immediately, or after a minute if all were suspended", () => {
   for (const [others, untilMs] of [[[0, 0], 2], [[0, -DAY_MS], 60]] as const) {
     const { calendar, pass, sleep, said, trueMs } = setUp(3);
     pass(10, [0, 0], [0, 0]);
@@ -207,7 +210,7 @@ Deno.test("a machine that was asleep is told at once, and one of many that were 
   }
 });
 
-Deno.test("clocks that run a little apart stay with the calendar", () => {
+Deno.test("slightly drifting clocks stay in agreement with the cluster clock", () => {
   const { calendar, pass, set, said, trueMs } = setUp(1);
   for (let i = 0; i < 100; i++) {
     set(10);

@@ -18,7 +18,7 @@ Deno.test("SessionBindings.bind() moves a session to the newest link", () => {
   assertEquals(bindings.size, 2);
 });
 
-Deno.test("SessionBindings.releaseLink() gives up only what the link still serves", () => {
+Deno.test("SessionBindings.releaseLink() releases only the sessions that the link still serves", () => {
   const bindings = new SessionBindings();
   const [a, b] = [link("a"), link("b")];
   bindings.bind(1, a, 7);
@@ -30,7 +30,7 @@ Deno.test("SessionBindings.releaseLink() gives up only what the link still serve
   assertEquals(bindings.releaseLink(a), []);
 });
 
-Deno.test("SessionBindings.clear() names every session with its link", () => {
+Deno.test("SessionBindings.clear() returns every session with its link", () => {
   const bindings = new SessionBindings();
   const [a, b] = [link("a"), link("b")];
   bindings.bind(1, a, 7);

@@ -10,7 +10,7 @@ const member = (id: number, port = 7402) => ({ id, peerAddress: { hostname: "h",
 const members = [member(1), member(2, 7412)];
 const ids = [...clusterIdsOf(members)];
 
-/** A node that was told a number of shards, or none, and whose directory may know its cluster. */
+/** A node with an optional shard count, and optionally a cluster ID in its directory. */
 async function newIdentity(shards?: number, clusterId?: string, list?: MemberList) {
   const { disk, clock } = newDisk();
   const options = { nodeId: 1, random: randomFrom(1) };
@@ -30,7 +30,7 @@ async function newIdentity(shards?: number, clusterId?: string, list?: MemberLis
     directory,
     () => changes++,
   );
-  /** Says hello as another node: why it is refused, or what this one learns. */
+  /** Sends a peer's hello. Returns the rejection reason, or lets this node adopt the identity. */
   const meet = (other: ClusterHello, peerAddress = "h:7412") => {
     const problem = identity.problemWith({ ...other, nodeId: 2, peerAddress });
     if (problem === undefined) identity.meet(other);
@@ -45,7 +45,7 @@ const hello = (shardCount: number, isNew = false): ClusterHello => ({
   ...(isNew && { isNew }),
 });
 
-Deno.test("a node with an empty directory takes the number of shards from one that is sure", async () => {
+Deno.test("a node with an empty directory adopts the shard count of an established peer", async () => {
   const { identity, meet, directory, clock, changes } = await newIdentity(8);
   assertEquals(identity.hello, hello(8, true));
   assertEquals(meet(hello(3)), undefined);
@@ -56,7 +56,7 @@ Deno.test("a node with an empty directory takes the number of shards from one th
   assertEquals(changes(), 1);
 });
 
-Deno.test("a node that knows its cluster keeps it, whatever it is told at its start", async () => {
+Deno.test("a node keeps its persisted cluster identity, whatever its flags say", async () => {
   const { identity, meet } = await newIdentity(8, ids[1]!);
   assertEquals(identity.hello, hello(2));
   assertEquals(meet(hello(2)), undefined);
@@ -64,14 +64,14 @@ Deno.test("a node that knows its cluster keeps it, whatever it is told at its st
   assertStringIncludes(meet(hello(8))!, "different numbers of shards: 2 and 8");
 });
 
-Deno.test("two new nodes have to be told the same number", async () => {
+Deno.test("two new nodes must have the same shard count", async () => {
   const { identity, meet, changes } = await newIdentity();
   assertEquals(meet(hello(1, true)), undefined);
   assertStringIncludes(meet(hello(4, true))!, "numbers of --shards: 1 and 4");
   assertEquals([identity.isSure, changes()], [false, 0]);
 });
 
-Deno.test("a node with another list of members is a stranger", async () => {
+Deno.test("a node with a different --cluster list is rejected", async () => {
   const { meet } = await newIdentity();
   const other = clusterIdOf([member(1), member(2, 7413)], 1);
   for (const isNew of [true, false]) {
@@ -81,7 +81,7 @@ Deno.test("a node with another list of members is a stranger", async () => {
   assertStringIncludes(meet({ ...hello(1), shardCount: 0 })!, "different --cluster lists");
 });
 
-/** Nodes 2 and 5 of a cluster that began with others. */
+/** Nodes 2 and 5 of a cluster with different initial members. */
 const list: MemberList = {
   uid: "red",
   revision: 7,
@@ -90,7 +90,7 @@ const list: MemberList = {
   followed: [7],
 };
 
-Deno.test("clusters that began alike are told apart by the uid of their lists", async () => {
+Deno.test("clusters that were bootstrapped alike are distinguished by their member list uid", async () => {
   const { meet, identity } = await newIdentity(1, ids[0], list);
   assertEquals(identity.hello, { ...hello(1), uid: "red" });
   assertEquals(meet({ ...hello(1), uid: "red" }), undefined);
@@ -101,7 +101,7 @@ Deno.test("clusters that began alike are told apart by the uid of their lists", 
   );
 });
 
-Deno.test("after a lost majority, nodes are told whether they are lost or late", async () => {
+Deno.test("after a recovery, nodes learn whether they were left out or have yet to recover", async () => {
   const recovered = { ...list, uid: "red.1" };
   const { meet } = await newIdentity(1, ids[0], recovered);
   const late =

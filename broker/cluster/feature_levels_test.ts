@@ -5,7 +5,7 @@ import { FeatureLevels, toldLevel } from "./feature_levels.ts";
 
 const newest = { level: FEATURE_LEVEL };
 
-Deno.test("a cluster has the level of its oldest node, and none while a node is away", () => {
+Deno.test("a cluster has the level of its oldest node, and 0 while a node is disconnected", () => {
   const levels = new FeatureLevels(membersOf(1, 2, 3), () => FEATURE_LEVEL);
   assertEquals(levels.common, 0);
   levels.heard(2, newest);
@@ -20,11 +20,11 @@ Deno.test("a cluster has the level of its oldest node, and none while a node is 
   assertMatch(levels.obstacle!, /^Node 2 has an older version/);
 });
 
-Deno.test("a node alone understands what it understands", () => {
+Deno.test("a single node has its own level", () => {
   assertEquals(new FeatureLevels(membersOf(1), () => FEATURE_LEVEL).common, FEATURE_LEVEL);
 });
 
-Deno.test("any node can hold the newest level off, until a log has it", () => {
+Deno.test("any node can defer the newest level, until a log has it", () => {
   const held = toldLevel(true, [0, FEATURE_LEVEL - 1]);
   assertEquals(held, { level: FEATURE_LEVEL - 1, understands: FEATURE_LEVEL });
   assertEquals(toldLevel(true, []), held);

@@ -31,7 +31,7 @@ const member = {
   replicas: [],
 };
 
-/** A formation on a new directory, and its decision. */
+/** A `Formation` on a new directory, and its decision. */
 async function newFormation(nodeId: number, prepare?: (directory: DataDirectory) => Promise<void>) {
   const { disk, clock } = newDisk();
   const options = { nodeId, random: randomFrom(nodeId) };
@@ -56,7 +56,7 @@ async function newFormation(nodeId: number, prepare?: (directory: DataDirectory)
   };
 }
 
-Deno.test("the first node founds the cluster when all others are blank, and says so", async () => {
+Deno.test("the first node bootstraps the cluster when all others are blank, and announces it", async () => {
   const { formation, directory, announced, decision } = await newFormation(1);
   formation.heard(2, { ...blank, incarnation: "two" });
   assertEquals(formation.missing, [3]);
@@ -68,7 +68,7 @@ Deno.test("the first node founds the cluster when all others are blank, and says
   assertEquals([directory.meta.standing, directory.meta.clusterId], ["founding", "ours"]);
 });
 
-Deno.test("the first node does not count on a node that has left again", async () => {
+Deno.test("the first node does not count a node that has disconnected", async () => {
   const { formation, decision } = await newFormation(1);
   formation.heard(2, blank);
   formation.lost(2);
@@ -76,7 +76,7 @@ Deno.test("the first node does not count on a node that has left again", async (
   assertEquals(await decision(), undefined);
 });
 
-Deno.test("another node waits for the founders, and knows itself among them", async () => {
+Deno.test("another node waits for the list of initial members, and finds itself in it", async () => {
   const { formation, directory, decision } = await newFormation(2);
   formation.heard(1, blank);
   formation.heard(3, blank);
@@ -87,7 +87,7 @@ Deno.test("another node waits for the founders, and knows itself among them", as
   assertEquals([directory.meta.standing, directory.meta.founders], ["founding", founders]);
 });
 
-Deno.test("a node hears from a newcomer that it is a founder", async () => {
+Deno.test("a node learns from a joining node that it is an initial member", async () => {
   const founder = await newFormation(2);
   const founders = { 1: "one", 2: founder.directory.meta.incarnation, 3: "of an earlier life" };
   const newcomer = await newFormation(3);
@@ -104,14 +104,14 @@ Deno.test("a node hears from a newcomer that it is a founder", async () => {
   assertEquals(await founder.decision(), "founder");
 });
 
-Deno.test("a node that is not the one that founded the cluster is a newcomer", async () => {
+Deno.test("a node whose incarnation is not among the initial members joins as a new replica", async () => {
   const { formation, decision } = await newFormation(1);
   formation.heard(2, blank);
   formation.heard(3, { ...member, founders: { 1: "of an earlier life", 2: "two", 3: "three" } });
   assertEquals(await decision(), "newcomer");
 });
 
-Deno.test("a blank node among nodes that have lost everything founds no cluster", async () => {
+Deno.test("a blank node does not bootstrap among nodes that have lost their data", async () => {
   const { formation, decision } = await newFormation(1);
   formation.heard(2, lost);
   assertEquals(await decision(), undefined);
@@ -119,7 +119,7 @@ Deno.test("a blank node among nodes that have lost everything founds no cluster"
   assertEquals(await decision(), "newcomer");
 });
 
-Deno.test("a node that was interrupted while it founded goes on with that", async () => {
+Deno.test("a node that was interrupted during bootstrap resumes it", async () => {
   const founders = { 1: "one", 2: "two", 3: "three" };
   const { decision } = await newFormation(1, (directory) => {
     return directory.setStanding("founding", founders);
@@ -127,7 +127,7 @@ Deno.test("a node that was interrupted while it founded goes on with that", asyn
   assertEquals(await decision(), "founder");
 });
 
-Deno.test("a member has nothing to wait for", async () => {
+Deno.test("an existing member does not wait", async () => {
   const { decision } = await newFormation(1, (directory) => directory.setStanding("member"));
   assertEquals(await decision(), "newcomer");
 });

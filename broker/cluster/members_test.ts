@@ -9,7 +9,7 @@ function list(revision: number, nodes: readonly Partial<ListedNode>[], followed 
   return { uid: "u", revision, nodes: all, lastId: all.length, followed } satisfies MemberList;
 }
 
-Deno.test("the nodes are those of --cluster, until there is a list", () => {
+Deno.test("the members come from --cluster until there is a member list", () => {
   const members = new Members(1, [member(1), member(2)]);
   let changes = 0;
   members.watch(() => changes++);
@@ -20,7 +20,7 @@ Deno.test("the nodes are those of --cluster, until there is a list", () => {
   assertEquals(members.nodes[1]!.peerAddress, { hostname: "::1", port: 9 });
 });
 
-Deno.test("a replica that goes through its log again brings no older list back", () => {
+Deno.test("a log replay does not restore an older member list", () => {
   const newest = list(3, [{}, {}, {}], [3, 2]);
   const members = new Members(1, [member(1)], newest);
   let changes = 0;
@@ -34,7 +34,7 @@ Deno.test("a replica that goes through its log again brings no older list back",
   assertEquals([members.ids, changes], [[1, 2], 2]);
 });
 
-Deno.test("a node that joins has nothing yet that others could do without", () => {
+Deno.test("a joining node does not count as a copy of the data", () => {
   const members = new Members(1, [member(1)]);
   assertEquals([members.settledCount, members.hasCopies], [1, false]);
   members.follow(list(2, [{}, { change: "joining", since: 2 }], [1]));

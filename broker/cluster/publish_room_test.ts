@@ -4,7 +4,7 @@ import { PublishRoom } from "./publish_room.ts";
 
 const configuration = bootstrapConfiguration([1, 2, 3]);
 
-Deno.test("there is room while a majority has some", () => {
+Deno.test("publishes are allowed while a majority has disk space", () => {
   const room = new PublishRoom();
   assertEquals(room.missing(configuration), []);
   room.note(2, true);
@@ -15,7 +15,7 @@ Deno.test("there is room while a majority has some", () => {
   assertEquals(room.missing(configuration), []);
 });
 
-Deno.test("the room of a node that is away does not count", () => {
+Deno.test("the disk space of an unreachable node does not count", () => {
   const there = new Set([1, 2, 3]);
   const room = new PublishRoom((node) => there.has(node));
   there.delete(2);
@@ -26,14 +26,14 @@ Deno.test("the room of a node that is away does not count", () => {
   assertEquals(room.missing(configuration), []);
 });
 
-Deno.test("the disk of a node that has no vote does not count", () => {
+Deno.test("the disk of a non-voter does not count", () => {
   const room = new PublishRoom();
   room.note(2, true);
   room.note(4, true);
   assertEquals(room.missing({ ...configuration, learners: [4] }), []);
 });
 
-Deno.test("during a change of members both majorities need room", () => {
+Deno.test("during a joint configuration, both majorities need disk space", () => {
   const room = new PublishRoom();
   const joint = { ...configuration, voters: [1, 2, 3 + 4_096], votersOutgoing: [1, 2, 4] };
   room.note(3, true);
@@ -44,7 +44,7 @@ Deno.test("during a change of members both majorities need room", () => {
   assertEquals(room.missing(joint), [2, 3, 4]);
 });
 
-Deno.test("a node is spared while a majority with room is there without it", () => {
+Deno.test("a node may abstain while a reachable majority without it has disk space", () => {
   const there = new Set([1, 2, 3]);
   const room = new PublishRoom((node) => there.has(node));
   const isSpared = (isBehind = false) => room.canDoWithout(configuration, 3, isBehind);
@@ -54,6 +54,6 @@ Deno.test("a node is spared while a majority with room is there without it", () 
   assertEquals([isSpared(), isSpared(true)], [false, false]);
   there.add(2);
   room.note(2, true);
-  // The two others have the entries that it lacks, and so they can go on.
+  // The other two have the entries that it lacks, so they can continue.
   assertEquals([isSpared(), isSpared(true)], [false, true]);
 });

@@ -30,7 +30,7 @@ Deno.test("checkConfig() accepts a cluster that names its node", () => {
   checkConfig(config({ shards: 16 }));
 });
 
-Deno.test("checkConfig() refuses lists that contradict themselves, with the value", () => {
+Deno.test("checkConfig() rejects inconsistent cluster lists, and reports the value", () => {
   assertThrows(() => checkConfig(config({ nodeId: 3 })), TypeError, "node 3");
   assertThrows(
     () => checkConfig(config({ cluster: [member(1, 7402), member(1, 7412)] })),
@@ -54,16 +54,16 @@ Deno.test("clusterIdsOf() depends on members and shards, not on their order", ()
   assertEquals(others.filter((id) => ids.includes(id)), []);
 });
 
-Deno.test("clusterIdsOf() has the ids that version 0.1.0 gave, by which its data are known", () => {
+Deno.test("clusterIdsOf() includes the IDs that identify data from version 0.1.0", () => {
   const ids = [...clusterIdsOf([member(1, 7402), member(2, 7412)])];
   assertEquals(ids.slice(0, 2), ["584cb9ddfc3e30f7", "554cb524fd3e328a"]);
 });
 
-Deno.test("clusterIdOf() lets a cluster of one move to another address", () => {
+Deno.test("clusterIdOf() lets a single-node cluster move to another address", () => {
   assertEquals(clusterIdOf([member(1, 7402)], 3), clusterIdOf([member(1, 9999)], 3));
 });
 
-Deno.test("all shards share the memory for their logs, and clients leave files to them", () => {
+Deno.test("shards share the log caches, and have file descriptors reserved", () => {
   const sizes = (shards: number) => {
     const { recentBytesMax, loadedBytesMax } = storageLimits(config({}), shards);
     return [recentBytesMax, loadedBytesMax].map((bytes) => bytes! / 2 ** 20);

@@ -4,7 +4,7 @@ import { newDisk, runMicrotasks } from "../../storage/_testing.ts";
 import { DiskFullError } from "../../storage/mod.ts";
 import { DISK_CHECK_MS, DiskSpace } from "./disk_space.ts";
 
-/** A disk with room for so much, watched with a reserve of 1,000 bytes. */
+/** A disk with `freeBytes` of space, monitored with a reserve of 1,000 bytes. */
 function watch(freeBytes: number) {
   const { disk } = newDisk();
   const clock = new ManualClock();
@@ -27,7 +27,7 @@ function watch(freeBytes: number) {
 
 const full = new DiskFullError("write", "data/x", undefined);
 
-Deno.test("a disk is low below the reserve, and not any more with a little above it", () => {
+Deno.test("a disk is low below the reserve, and recovers slightly above it", () => {
   const { disk, space, lines, changes } = watch(1_000);
   space.check();
   assertEquals([space.isLow, space.freeBytes, changes()], [false, 1_000, 0]);
@@ -43,7 +43,7 @@ Deno.test("a disk is low below the reserve, and not any more with a little above
   assertEquals(lines, ["The disk is nearly full", "The disk has room again"]);
 });
 
-Deno.test("a disk is scarce before its reserve is used up, counting what is yet to be written", () => {
+Deno.test("a disk is scarce before its reserve is used up, counting pending writes", () => {
   const { disk, space } = watch(1_999);
   space.check();
   assertEquals([space.isScarce(1_099), space.isScarce(1_100)], [false, true]);
@@ -52,13 +52,13 @@ Deno.test("a disk is scarce before its reserve is used up, counting what is yet 
   assertEquals([space.isScarce(0), space.isLow], [true, true]);
 });
 
-Deno.test("what fits on a disk leaves a little more than the reserve", () => {
+Deno.test("the usable space leaves slightly more than the reserve", () => {
   const { space } = watch(5_000);
   space.check();
   assertEquals(space.roomBytes, 3_750);
 });
 
-Deno.test("a write that found the disk full is tried again after a while", async () => {
+Deno.test("a write that failed on a full disk is retried after a delay", async () => {
   const { clock, space, lines } = watch(0);
   let tries = 0;
   for (const _ of [1, 2]) void space.whenFull(full).then(() => tries++);
@@ -69,7 +69,7 @@ Deno.test("a write that found the disk full is tried again after a while", async
   assertEquals(lines, ["The disk is full: writing waits for room"]);
 });
 
-Deno.test("a node that stops waits for no room", async () => {
+Deno.test("a stopping node does not wait for disk space", async () => {
   const { space } = watch(0);
   const waiting = space.whenFull(full);
   space.close();
@@ -77,7 +77,7 @@ Deno.test("a node that stops waits for no room", async () => {
   await assertRejects(() => space.whenFull(full), DiskFullError);
 });
 
-Deno.test("a disk that takes hardly any more files is low, whatever room it has", () => {
+Deno.test("a disk that is nearly out of inodes is low, whatever its free space", () => {
   const { disk, space, lines } = watch(1_000_000);
   disk.filesMax = 15;
   space.check();
@@ -87,7 +87,7 @@ Deno.test("a disk that takes hardly any more files is low, whatever room it has"
   assertEquals([space.isLow, lines.length], [false, 2]);
 });
 
-Deno.test("a disk that refuses writes is low, whatever room it claims to have, until it takes one", async () => {
+Deno.test("a disk that rejects writes is low, whatever free space it reports, until a write succeeds", async () => {
   const { clock, space } = watch(1_000_000);
   const write = async (isOverQuota: () => boolean) => {
     while (isOverQuota()) await space.whenFull(full);

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { ManualClock } from "../../runtime/_testing.ts";
 import { LogThrottle } from "./log_throttle.ts";
 
-Deno.test("a message is logged once a minute, and of very many the oldest is forgotten", async () => {
+Deno.test("a message is logged once per minute, and the oldest is evicted at the limit", async () => {
   const clock = new ManualClock();
   const throttle = new LogThrottle(clock);
   assertEquals([throttle.allows("a"), throttle.allows("a")], [true, false]);

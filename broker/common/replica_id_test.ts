@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { newReplica, NODE_ID_MAX, nodeOf } from "./replica_id.ts";
 
-Deno.test("a replica's id says which node it is on, and a founding one is named like its node", () => {
+Deno.test("a replica ID encodes its node, and an initial replica has its node's ID", () => {
   assertEquals(nodeOf(3), 3);
   assertEquals(nodeOf(0), 0);
   for (const node of [1, 3, NODE_ID_MAX]) {
@@ -11,7 +11,7 @@ Deno.test("a replica's id says which node it is on, and a founding one is named 
   }
 });
 
-Deno.test("newReplica() is later than the one before, whatever the clock says", () => {
+Deno.test("newReplica() always increases, even if the clock goes back", () => {
   const first = newReplica(2, Date.UTC(2027, 0, 1));
   assert(newReplica(2, Date.UTC(2027, 0, 2)) > first);
   assert(newReplica(2, 0, first) > first);

@@ -11,7 +11,7 @@ function setUp() {
   return Object.assign(state, { rounds });
 }
 
-Deno.test("Rounds does each work as often as it should, with one timer", async () => {
+Deno.test("Rounds runs each job at its interval, with one timer", async () => {
   const { clock, counts, rounds } = setUp();
   await clock.advance(1_000);
   assertEquals([...counts, clock.timerCount], [50, 10, 1]);
@@ -19,7 +19,7 @@ Deno.test("Rounds does each work as often as it should, with one timer", async (
   assertEquals(clock.timerCount, 0);
 });
 
-Deno.test("Rounds does each work once in a round at rest, or less often", async () => {
+Deno.test("Rounds runs each job at most once per idle round", async () => {
   const rig = setUp();
   rig.restMs = 1_000;
   await rig.clock.advance(20);
@@ -32,7 +32,7 @@ Deno.test("Rounds does each work once in a round at rest, or less often", async 
   assertEquals(rig.counts, [5, 3]);
 });
 
-Deno.test("Rounds goes on with its next turn when something ends the rest", async () => {
+Deno.test("Rounds resumes at its next interval when woken", async () => {
   const rig = setUp();
   rig.restMs = 1_000;
   await rig.clock.advance(510);
@@ -47,7 +47,7 @@ Deno.test("Rounds goes on with its next turn when something ends the rest", asyn
   assertEquals(rig.counts, [5, 2]);
 });
 
-Deno.test("Rounds goes on as before when the node has something to do after a rest", async () => {
+Deno.test("Rounds returns to its normal intervals when an idle node has work", async () => {
   const rig = setUp();
   rig.restMs = 1_000;
   await rig.clock.advance(3_000);
@@ -58,7 +58,7 @@ Deno.test("Rounds goes on as before when the node has something to do after a re
   assertEquals(rig.counts, [50, 10]);
 });
 
-Deno.test("Rounds can be closed by the work that it does", async () => {
+Deno.test("Rounds can be closed by one of its jobs", async () => {
   const rig = setUp();
   rig.rounds.every(20, () => rig.rounds.close());
   await rig.clock.advance(1_000);

@@ -3,7 +3,7 @@ import { advertisedAddress, tellsWayIn } from "./advertise.ts";
 import type { NodeConfig } from "../common/config.ts";
 import { formatAddress, parseAddress } from "../../runtime/address.ts";
 
-Deno.test("a node that listens on all addresses is advertised where its peers reach it", () => {
+Deno.test("a node that listens on a wildcard address advertises its peer host", () => {
   const cases: [bound: string, advertise: string | undefined, peer: string, advertised: string][] =
     [
       ["10.0.0.1:7400", undefined, "10.0.0.1:7402", "10.0.0.1:7400"],
@@ -28,7 +28,7 @@ Deno.test("a node that listens on all addresses is advertised where its peers re
   }
 });
 
-Deno.test("a node with a certificate is advertised by its name, where it has one", () => {
+Deno.test("a node with a certificate advertises its hostname, if it has one", () => {
   const cases: [listen: string, bound: string, peer: string, advertised: string][] = [
     ["a.example:0", "10.0.0.1:7400", "10.0.0.1:7402", "a.example:7400"],
     ["0.0.0.0:0", "0.0.0.0:7400", "a.example:7402", "a.example:7400"],

@@ -26,10 +26,10 @@ const welcome = {
 const hello = encodeRequest({ kind: "hello", protocol: 1, clientName: "test" }, 0, 1);
 const ping = encodeRequest({ kind: "ping" }, 0, 2);
 
-/** Lets everything run that waits only for its turn. */
+/** Yields one turn of the event loop. */
 const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));
 
-/** A client at the other end, and a node whose time passes when the test says so. */
+/** A client connected to a node with a manual clock. */
 function connect(
   frameRoom = new FrameRoom(),
   logins: ConnectionEvents["logins"] = {
@@ -94,7 +94,7 @@ function connect(
       wake();
       await turn();
     },
-    /** Seconds pass; the node checks its connections in each of them. */
+    /** Advances time, checking the connection once per second. */
     async pass(seconds: number, each?: () => Promise<void>) {
       for (let i = 0; i < seconds; i++) {
         nowMs += 1_000;
@@ -116,7 +116,7 @@ Deno.test("a client that keeps sending after a malformed frame is disconnected e
   await client.running;
 });
 
-Deno.test("a client that pings, and takes nothing of what it is owed, is given up", async () => {
+Deno.test("a client that pings but reads none of its responses is disconnected", async () => {
   const client = connect();
   await client.send(hello);
   await client.pass(100, () => client.send(ping));
@@ -129,7 +129,7 @@ Deno.test("a client that pings, and takes nothing of what it is owed, is given u
   await client.running;
 });
 
-Deno.test("a client that keeps memory for a long frame, and sends nothing, makes way for others", async () => {
+Deno.test("a stalled client that holds memory for a large frame is disconnected when others wait", async () => {
   const room = new FrameRoom(1 << 20);
   const long = encodeFrame(20, 0, 3, new Uint8Array(1_000_000));
   const [stalled, slow] = [connect(room), connect(room)];
@@ -143,7 +143,7 @@ Deno.test("a client that keeps memory for a long frame, and sends nothing, makes
   const told = stalled.heard.at(-1)!;
   const reply = decodeReply(told.type, told.payload);
   assertEquals(reply.kind === "error" && reply.code, ErrorCode.overloaded);
-  // Meanwhile the client that had to wait has heard that its node is there.
+  // Meanwhile the waiting client has received liveness pongs.
   assertEquals(slow.heard.some(({ correlationId }) => correlationId === 0), true);
   await slow.pass(100, trickle);
   assertEquals(slow.isClosed(), false);
@@ -151,7 +151,7 @@ Deno.test("a client that keeps memory for a long frame, and sends nothing, makes
   await Promise.all([stalled.running, slow.running]);
 });
 
-Deno.test("what comes behind a hello waits until the token is known, and is dropped if it is not", async () => {
+Deno.test("frames after a hello wait for authentication, and are dropped if it fails", async () => {
   const token = encodeRequest({ kind: "hello", protocol: 1, clientName: "test", token: "t" }, 0, 1);
   for (const denial of [undefined, { name: "loginFailed", message: "Nobody has it" }] as const) {
     const login = Promise.withResolvers<typeof denial>();
@@ -172,7 +172,7 @@ Deno.test("what comes behind a hello waits until the token is known, and is drop
   }
 });
 
-Deno.test("a connection ends that has lost its login, but not before it could read the last answers", async () => {
+Deno.test("a connection whose token becomes invalid closes after it could read its last responses", async () => {
   let isLoggedIn = true;
   const client = connect(undefined, {
     holds: () => isLoggedIn,

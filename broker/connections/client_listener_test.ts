@@ -18,7 +18,7 @@ import { silentLogger } from "../common/logger.ts";
 
 const { clock, listen } = denoNodeRuntime();
 
-/** Serves clients that come to a listener, and ignores their requests. */
+/** Serves the clients of a listener, and ignores their requests. */
 function serve(listener: Listener, descriptors: number, warnings: string[] = []): ClientListener {
   const log = { ...silentLogger, warn: (message: string) => warnings.push(message) };
   const clients = new ClientListener({
@@ -47,9 +47,9 @@ function serve(listener: Listener, descriptors: number, warnings: string[] = [])
 }
 
 /**
- * The same on an address of this machine; it keeps its warnings.
+ * Like `serve`, on a local address, and collects warnings.
  *
- * @param refusal Why its listener refuses all connections.
+ * @param refusal If set, the listener rejects all connections with this reason.
  */
 function serveHere(descriptors: number, refusal?: string) {
   const warnings: string[] = [];
@@ -65,7 +65,7 @@ function serveHere(descriptors: number, refusal?: string) {
   return { address, warnings, [Symbol.asyncDispose]: () => clients.close() };
 }
 
-Deno.test("clients that are too many are told so at once, and the log says it once", async () => {
+Deno.test("clients beyond the limit are rejected immediately, and logged once", async () => {
   await using server = serveHere(2);
   const first = await TestClient.connect(server.address);
   for (let i = 0; i < 5; i++) {
@@ -93,7 +93,7 @@ Deno.test("clients that are too many are told so at once, and the log says it on
   }
 });
 
-Deno.test("a client whose certificate does not count is told so, and the log says it once", async () => {
+Deno.test("a client with an invalid certificate gets an error, and is logged once", async () => {
   await using server = serveHere(10, "The certificate has ended");
   const { hostname, port } = server.address;
   for (let i = 0; i < 3; i++) {
@@ -106,17 +106,18 @@ Deno.test("a client whose certificate does not count is told so, and the log say
   assertEquals(server.warnings, ["Refused a client's connection"]);
 });
 
-Deno.test("who has not said hello may send a few KiB, and hears why that is all", async () => {
+Deno.test("a client may send only a few KiB before its hello, and receives the error", async () => {
   await using server = serveHere(10);
   using client = await TestClient.connectSilently(server.address);
-  // While the node does not read, the system takes only a part of the frame: the end must not come before the answer.
+  // The OS buffers only part of the frame while the node is not reading. The error must arrive
+  // before the close.
   client.sendBytes(encodeFrame(1, 0, 1, new Uint8Array(12 << 20)));
   await client.ended;
   assertEquals(client.refusal?.code, ErrorCode.frameTooLarge);
   assertMatch(client.refusal!.message, /first frame over 4096 bytes/);
 });
 
-Deno.test("of too many strangers the oldest has to go, and not who has logged in", async () => {
+Deno.test("the oldest unauthenticated connection is evicted at the limit, not an authenticated one", async () => {
   const closed: number[] = [];
   const streamOf = (number: number, first?: Uint8Array): AcceptedStream => {
     const end = Promise.withResolvers<null>();

@@ -1,14 +1,14 @@
 import { assert, assertEquals } from "@std/assert";
 import { FrameRoom } from "./frame_room.ts";
 
-Deno.test("long frames wait for their turn when all of their memory is given out", async () => {
+Deno.test("large frames wait in order when the memory budget is exhausted", async () => {
   const room = new FrameRoom(100);
   const [a, b, c, d] = [{}, {}, {}, {}];
   assertEquals(room.want(a, 60), undefined);
   assertEquals(room.want(a, 60), undefined);
   const turns: string[] = [];
   const forB = room.want(b, 50)!.then(() => turns.push("b"));
-  // This frame would fit, but then a longer one might wait for ever.
+  // This frame would fit, but admitting it could starve a larger one.
   const forC = room.want(c, 10)!.then(() => turns.push("c"));
   assert(room.isWanted && room.isHeldBy(a) && room.isAwaitedBy(b));
   assertEquals(room.want(a, 0), undefined);
@@ -18,7 +18,7 @@ Deno.test("long frames wait for their turn when all of their memory is given out
   assert(!room.isWanted);
 });
 
-Deno.test("a connection that is closed gives back the memory of its frame, or its place in the line", async () => {
+Deno.test("a closed connection releases its reservation or its place in the queue", async () => {
   const room = new FrameRoom(100);
   const [a, b, c] = [{}, {}, {}];
   room.want(a, 100);

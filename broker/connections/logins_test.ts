@@ -7,7 +7,7 @@ import type { Denial } from "../clients/permissions.ts";
 import { accessKeyIdOf } from "../../queue/format/users.ts";
 import { Logins, type LoginsHost, NO_KEY, WRONG_KEY } from "./logins.ts";
 
-/** A node that listens for other machines, and has the users of one shard. */
+/** A remotely reachable node with the users of one shard. */
 function node({ adminTokenHash, hostname = "0.0.0.0" }: {
   readonly adminTokenHash?: string;
   readonly hostname?: string;
@@ -50,7 +50,7 @@ function node({ adminTokenHash, hostname = "0.0.0.0" }: {
   return { clock, logins, shards, shard, warnings, addUser };
 }
 
-Deno.test("an open cluster takes everybody, and one with users who has a token", () => {
+Deno.test("an open cluster accepts every client, and one with users requires a token", () => {
   const { logins, addUser } = node();
   const tokens = [undefined, "a", "b"].map((token) => token && hashToken(token));
   const taken = () => tokens.map((hash) => logins.holds(hash));
@@ -60,7 +60,7 @@ Deno.test("an open cluster takes everybody, and one with users who has a token",
   assertEquals(logins.userOf(hashToken("a")), "ann");
 });
 
-Deno.test("a token ends at its date", async () => {
+Deno.test("a token expires at its expiry date", async () => {
   const { clock, logins, addUser } = node();
   addUser("ann", "a");
   addUser("bob", "b", 1_000);
@@ -69,7 +69,7 @@ Deno.test("a token ends at its date", async () => {
   assertEquals([logins.holds(hashToken("a")), logins.holds(hashToken("b"))], [true, false]);
 });
 
-Deno.test("a node with the first admin's token takes nobody else before there are users", () => {
+Deno.test("a node with the first admin's token accepts only that token before there are users", () => {
   const { logins, addUser } = node({ adminTokenHash: hashToken("first") });
   const taken = () =>
     [undefined, "first", "a"].map((token) => logins.holds(token && hashToken(token)));
@@ -78,7 +78,7 @@ Deno.test("a node with the first admin's token takes nobody else before there ar
   assertEquals(taken(), [false, false, true]);
 });
 
-Deno.test("an unknown token gets a second, in which the node may learn of it", async () => {
+Deno.test("an unknown token gets one second to replicate to the node", async () => {
   const { clock, logins, addUser } = node();
   addUser("ann", "a");
   const late = outcomeOf(logins.denial(hashToken("b"), "10.0.0.1:1"));
@@ -92,7 +92,7 @@ Deno.test("an unknown token gets a second, in which the node may learn of it", a
   assertEquals([wrong.value?.name, logins.failed], ["loginFailed", 1]);
 });
 
-Deno.test("refused logins are logged once a minute for each address, and counted", async () => {
+Deno.test("failed logins are counted, and logged once per minute and host", async () => {
   const { clock, logins, warnings, addUser } = node();
   addUser("ann", "a");
   for (let i = 0; i < 10; i++) {
@@ -106,7 +106,7 @@ Deno.test("refused logins are logged once a minute for each address, and counted
   assertEquals([warnings.length, logins.failed], [3, 11]);
 });
 
-Deno.test("a key for SQS is found as soon as the node knows of it, and guessing takes long", async () => {
+Deno.test("an SQS access key is found as soon as it replicates, and wrong guesses are delayed", async () => {
   const { clock, logins, shard, warnings, addUser } = node();
   const find = (id: string | undefined) => outcomeOf(logins.findKey(id, "10.0.0.1:1"));
   const open = [find(undefined), find("FMQA")];
@@ -129,14 +129,14 @@ Deno.test("a key for SQS is found as soon as the node knows of it, and guessing 
   await clock.advance(1);
   assertEquals(logins.failed, 3);
 
-  // Whoever signs is not called wrong by a node that may not know all users.
+  // A node whose users may be stale does not report a key as invalid.
   Object.assign(shard, { leading: false, leader: 0 });
   const unsure = find("FMQA");
   await clock.advance(1_000);
   assertEquals((unsure.value as Denial).name, "noLeader");
 });
 
-Deno.test("a node that may not know all users sends clients on, instead of calling their tokens wrong", async () => {
+Deno.test("a node whose users may be stale returns a retryable error for unknown tokens", async () => {
   const { clock, logins, shards, addUser } = node();
   addUser("ann", "a");
   Object.assign(shards[0]!, { leading: false, leader: 0 });
@@ -145,14 +145,14 @@ Deno.test("a node that may not know all users sends clients on, instead of calli
   assertEquals([denial.value?.name, logins.failed], ["noLeader", 0]);
 });
 
-Deno.test("a node warns once if clients on other machines can do everything", () => {
+Deno.test("a node warns once if remote clients have full access", () => {
   const open = node();
   for (let i = 0; i < 3; i++) open.logins.warnIfOpen();
   assertEquals(open.warnings.length, 1);
   assertMatch(open.warnings[0]![0], /flowmq user add NAME --allow admin/);
 
   const closed = node();
-  // Before it has heard from a leader, it may just not know the users yet.
+  // Until it has a leader, it may simply not have the users yet.
   Object.assign(closed.shard, { leading: false, leader: 0 });
   closed.logins.warnIfOpen();
   closed.addUser("ann", "a");
@@ -162,7 +162,7 @@ Deno.test("a node warns once if clients on other machines can do everything", ()
   assertEquals(others.map(({ warnings }) => warnings), [[], [], []]);
 });
 
-Deno.test("a client is told who it is, and what it may do", () => {
+Deno.test("whoAmI returns the client's user and permissions", () => {
   const { logins, addUser } = node();
   assertEquals(logins.who(undefined), { kind: "whoAmIReply", allow: ["admin"], isOpen: true });
   addUser("ann", "a");

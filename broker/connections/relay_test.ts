@@ -27,7 +27,10 @@ import { OutgoingRelay } from "./outgoing_relay.ts";
 
 const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));
 
-/** One end of a connection: reads the bytes that a test gives it, and notes the types of the frames written to it. */
+/**
+ * One end of a connection. Reads bytes supplied by the test, and records the types of written
+ * frames.
+ */
 class End implements ByteStream {
   readonly remoteAddress = "peer";
   readonly taken: number[] = [];
@@ -81,7 +84,7 @@ const cluster = {
 const theirHello = { protocol: peerProtocolVersion, nodeId: 2, clientAddress, ...cluster.hello };
 const hello = encodePeerHello(theirHello);
 
-/** Node 1, which has a connection to node 2, and gets one from there when `accept` is called. */
+/** Node 1, connected to node 2. The reverse connection arrives when `accept` is called. */
 async function setUp() {
   const there = new End();
   const back = new End();
@@ -130,7 +133,7 @@ function connectClient(): ClientLink {
   };
 }
 
-Deno.test("a request is relayed only to a node whose answer can come back", async () => {
+Deno.test("a request is relayed only to a node that has a return connection", async () => {
   const { there, back, network, outgoing, accept, lost } = await setUp();
   const link = connectClient();
   const request = frameOf(encodeFrame(RequestType.ping, 0, 1, new Uint8Array([0xa0])));
@@ -157,7 +160,7 @@ Deno.test("a request is relayed only to a node whose answer can come back", asyn
   await turn();
 });
 
-Deno.test("clients wait for requests that are relayed, and not for what Raft sends the same way", async () => {
+Deno.test("relay backpressure counts relayed requests, not Raft messages on the same stream", async () => {
   const { there, back, network, outgoing, accept } = await setUp();
   accept();
   await turn();
@@ -197,7 +200,7 @@ Deno.test("clients wait for requests that are relayed, and not for what Raft sen
   await turn();
 });
 
-Deno.test("a link that goes on when a peer has closed its relay gets another one", () => {
+Deno.test("a link that outlives its closed relay gets a new one", () => {
   const sent: [type: number, connectionId: number][] = [];
   const peers = {
     connected: () => true,
@@ -220,7 +223,7 @@ Deno.test("a link that goes on when a peer has closed its relay gets another one
   assertEquals(sent, [[relayFrame, 1], [relayClose, 1], [relayFrame, 2]]);
 });
 
-Deno.test("a leader learns by which token a relayed client has logged in, before its first request", () => {
+Deno.test("a relayed client's token reaches the leader before its first request", () => {
   const levels = new Map<number, number>();
   const heard: [who: string | undefined, isNode: boolean][] = [];
   const host = {
@@ -247,7 +250,7 @@ Deno.test("a leader learns by which token a relayed client has logged in, before
   const outgoing = outgoingOver(peers, of);
   const request = frameOf(encodeFrame(RequestType.ping, 0, 1, new Uint8Array([0xa0])));
   const ann = { tokenHash: "a".repeat(64) } as ClientLink;
-  // It is not known yet whether that node understands logins.
+  // It is not known yet whether that node supports logins.
   assertEquals(outgoing.forward(ann, 2, request), false);
   levels.set(2, 1);
   for (const link of [ann, ann, {} as ClientLink, { isNode: true } as ClientLink]) {
@@ -265,7 +268,7 @@ Deno.test("a leader learns by which token a relayed client has logged in, before
   ]);
 });
 
-Deno.test("a leader holds back the deliveries of a relayed client that takes nothing", async () => {
+Deno.test("a leader pauses deliveries to a relayed client that is not reading", async () => {
   const connections = {
     connected: () => true,
     hears: () => true,

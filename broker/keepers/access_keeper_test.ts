@@ -11,12 +11,12 @@ import type { Shard } from "../shard/shard.ts";
 class Rig {
   readonly shards = [0, 1, 2].map((shard) => new ShardMachine({ shard }));
   readonly clock = new ManualClock();
-  /** Each copy that was asked for: the shard, since when, until when, and how many users. */
+  /** Each requested copy: the shard, the revision range, and the number of users. */
   readonly asked: string[] = [];
   readonly told: string[] = [];
   /** Shards that cannot be reached. */
   readonly lost = new Set<number>();
-  /** Shards that take copies, and whose answers are lost. */
+  /** Shards that apply copies, but whose responses are lost. */
   readonly silent = new Set<number>();
   readonly keeper: AccessKeeper;
   #index = 0;
@@ -41,7 +41,7 @@ class Rig {
     return this.shards[shard]!.apply(meta, command);
   }
 
-  /** Makes a user, and waits until all shards know. */
+  /** Creates a user, and waits until all shards have it. */
   make(name: string): void {
     const hash = this.#index.toString(16).padStart(64, "0");
     const addToken = { hash, createdAtMs: 0 };
@@ -54,7 +54,7 @@ class Rig {
     this.#wait(`no ${name}`);
   }
 
-  /** What the keeper has asked for since the last time. */
+  /** Advances time, and returns the keeper's requests since the last call. */
   async pass(ms = 0): Promise<string[]> {
     await this.clock.advance(ms);
     await runMicrotasks();
@@ -70,13 +70,13 @@ class Rig {
   }
 }
 
-Deno.test("AccessKeeper copies what has changed, and says when all shards have it", async () => {
+Deno.test("AccessKeeper copies changes, and calls back when all shards have them", async () => {
   const rig = new Rig();
   rig.keeper.lead(true);
   assertEquals(await rig.pass(), [], "Without users there is nothing to do");
   rig.make("ann");
   assertEquals(rig.told, []);
-  // First it asks how far the shards are.
+  // It first probes the revision of each shard.
   const first = ["1: 1-1, 0", "2: 1-1, 0", "1: 0-1, 1", "2: 0-1, 1"];
   assertEquals(await rig.pass(), first);
   rig.make("bob");
@@ -89,7 +89,7 @@ Deno.test("AccessKeeper copies what has changed, and says when all shards have i
   assertEquals([await rig.pass(1_000), rig.clock.timerCount], [[], 0]);
 });
 
-Deno.test("AccessKeeper waits for each shard, and takes lost answers as what they are", async () => {
+Deno.test("AccessKeeper waits for each shard, and tolerates lost responses", async () => {
   const rig = new Rig();
   rig.keeper.lead(true);
   rig.make("ann");
@@ -110,7 +110,7 @@ Deno.test("AccessKeeper waits for each shard, and takes lost answers as what the
   assertEquals([await rig.pass(1_000), rig.clock.timerCount], [[], 0]);
 });
 
-Deno.test("a new leader goes on from what the shards have", async () => {
+Deno.test("a new leader resumes from the shards' revisions", async () => {
   const rig = new Rig();
   rig.make("ann");
   assertEquals(rig.told, ["ann: false"], "This node does not lead");
@@ -129,14 +129,14 @@ Deno.test("a new leader goes on from what the shards have", async () => {
   assertEquals(rig.users, ["ann,bob", "ann,bob", "ann,bob"]);
 });
 
-Deno.test("when a change of users is answered, the leader of each shard goes by it", async () => {
+Deno.test("a user change is in effect on every shard's leader when it is acknowledged", async () => {
   const shards: Shard[] = [];
   const nothing = () => {};
   const opened = (shard: Shard) => void shards.push(shard);
   const observer = { opened, ready: nothing, durable: nothing, applied: nothing };
   await using cluster = await TestCluster.start(3, { shards: 4, observer });
   const servers = [1, 2, 3].map((id) => cluster.server(id));
-  /** What the leaders of the four shards let a user do. */
+  /** A user's permissions on the leaders of the four shards. */
   const allowed = (name: string) =>
     shards.filter(({ leading, isClosed }) => leading && !isClosed)
       .map(({ machine }) => machine.access.find(name)?.allow.join());
@@ -148,7 +148,7 @@ Deno.test("when a change of users is answered, the leader of each shard goes by 
   await ann.users.add("bob", ["publish"]);
   assertEquals(allowed("bob"), new Array(4).fill("publish"));
 
-  // The next leader of shard 0 does not know yet what the others have.
+  // The next leader of shard 0 does not know the other shards' revisions yet.
   await cluster.stopNode(shards.find(({ id, leading }) => id === 0 && leading)!.leader);
   await ann.users.edit("bob", ["consume"]);
   assertEquals(allowed("bob"), new Array(4).fill("consume"));

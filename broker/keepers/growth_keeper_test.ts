@@ -11,7 +11,7 @@ import { type EncodableCommand, fnv1a, partitionOfKey } from "../../wire/mod.ts"
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { GrowthKeeper } from "./growth_keeper.ts";
 
-/** A clock that moves on with each look at it. */
+/** A clock that advances with each read. */
 class SlowClock extends ManualClock {
   stepMs = 0;
   #passedMs = 0;
@@ -21,7 +21,10 @@ class SlowClock extends ManualClock {
   }
 }
 
-/** A shard with a partition of a queue that grows, and the commands that its keeper proposes in shard 0. */
+/**
+ * A shard with a partition of a growing queue. Records the commands that its keeper proposes in
+ * shard 0.
+ */
 class Rig {
   readonly machine = new ShardMachine({ shard: 1 });
   readonly clock = new SlowClock();
@@ -49,7 +52,7 @@ class Rig {
     this.keeper = new GrowthKeeper(runningShard(this), host);
   }
 
-  /** The time of the log. */
+  /** Log time. */
   readonly nowMs = 1_000;
 
   #inherit(shard: number, command: CommandOf<"inheritTexts">): Promise<void> {
@@ -58,7 +61,7 @@ class Rig {
     return this.isAvailable ? Promise.resolve() : Promise.reject(new Error("no leader"));
   }
 
-  /** Publishes messages that are unique for a time. */
+  /** Publishes messages with a deduplication window. */
   publishTexts(texts: readonly string[]): void {
     const at = (position: number) => {
       const unique = texts[position]!;
@@ -87,7 +90,7 @@ class Rig {
   }
 }
 
-Deno.test("GrowthKeeper tells once that a partition is drained, until it has been heard", async () => {
+Deno.test("GrowthKeeper reports a drained partition once, retrying until it succeeds", async () => {
   const rig = new Rig();
   rig.keeper.lead(true);
   assertEquals(rig.clock.timerCount, 0);
@@ -101,7 +104,7 @@ Deno.test("GrowthKeeper tells once that a partition is drained, until it has bee
   rig.isAvailable = true;
   await rig.pass(1_000);
   assertEquals(rig.said.length, 3);
-  // The queue has all that it needs, and then grows again: that has to be told anew.
+  // The queue finishes growing and then grows again, which must be reported anew.
   rig.update(2, 2);
   await rig.pass(1_000);
   assertEquals([rig.said.length, rig.clock.timerCount], [3, 0]);
@@ -110,7 +113,7 @@ Deno.test("GrowthKeeper tells once that a partition is drained, until it has bee
   assertEquals(rig.said.slice(3), ["drain 7 at 3"]);
 });
 
-Deno.test("GrowthKeeper is silent unless it leads, and a new leader tells again", async () => {
+Deno.test("GrowthKeeper is idle unless it leads, and a new leader reports again", async () => {
   const rig = new Rig();
   rig.update(1, 2, 1);
   rig.apply({ kind: "purgePartition", partitionId: 7 });
@@ -126,7 +129,7 @@ Deno.test("GrowthKeeper is silent unless it leads, and a new leader tells again"
   assertEquals(rig.clock.timerCount, 0);
 });
 
-Deno.test("GrowthKeeper looks less often where a look takes long", async () => {
+Deno.test("GrowthKeeper polls less often when polls are slow", async () => {
   const rig = new Rig();
   rig.clock.stepMs = 50;
   rig.isAvailable = false;
@@ -140,7 +143,7 @@ Deno.test("GrowthKeeper looks less often where a look takes long", async () => {
   rig.keeper.lead(false);
 });
 
-Deno.test("GrowthKeeper passes texts on to where they belong, and only then says that all is drained", async () => {
+Deno.test("GrowthKeeper hands deduplication keys to their new partitions before it reports a drain", async () => {
   const rig = new Rig();
   rig.apply({ kind: "raiseLevel", level: 2 });
   const texts = Array.from({ length: 5_000 }, (_, i) => `text-${i}`);
@@ -167,7 +170,7 @@ Deno.test("GrowthKeeper passes texts on to where they belong, and only then says
       6_000,
     ]);
   }
-  // Another leader knows nothing of that.
+  // A new leader does not know about the handover.
   rig.keeper.lead(false);
   rig.keeper.lead(true);
   await rig.pass(1_000);

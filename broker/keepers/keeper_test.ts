@@ -4,7 +4,7 @@ import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { silentLogger } from "../common/logger.ts";
 import { Keeper } from "./keeper.ts";
 
-/** A keeper whose state asks for some words, each until it is done. */
+/** A keeper whose tasks are words, each pending until it is done. */
 class WordKeeper extends Keeper<string> {
   protected override readonly failure = "Could not do a word yet";
   protected override readonly tasksMax = 2;
@@ -50,7 +50,7 @@ class WordKeeper extends Keeper<string> {
   }
 }
 
-Deno.test("a keeper does what its state asks for, while this node leads", async () => {
+Deno.test("a keeper executes pending tasks while this node leads", async () => {
   const keeper = new WordKeeper();
   keeper.ask("a", "b", "c");
   assertEquals(keeper.tried, []);
@@ -65,7 +65,7 @@ Deno.test("a keeper does what its state asks for, while this node leads", async 
   assertEquals(keeper.tried.length, 3);
 });
 
-Deno.test("a task that fails is tried again after a pause, in which others have their turn", async () => {
+Deno.test("a failed task is retried after a delay, during which other tasks run", async () => {
   const keeper = new WordKeeper();
   keeper.hard.add("a").add("b");
   keeper.lead(true);
@@ -85,7 +85,7 @@ Deno.test("a task that fails is tried again after a pause, in which others have 
   assertEquals([keeper.why("b"), keeper.clock.timerCount], [undefined, 0]);
 });
 
-Deno.test("those who wait for a keeper hear when all is done, or that this node leads no longer", async () => {
+Deno.test("waiters are notified on completion or on loss of leadership", async () => {
   const keeper = new WordKeeper();
   const told: string[] = [];
   const wait = (word: string) => keeper.whenDone(word, (isDone) => told.push(`${word} ${isDone}`));

@@ -19,13 +19,13 @@ import { MemberKeeper } from "./member_keeper.ts";
 /** The newest entry in any log. */
 let index = 0;
 
-/** A shard of three nodes, led by node 1, beside shard 0, which has the list. */
+/** A shard on three nodes, led by node 1, and shard 0 with the member list. */
 class Rig {
   readonly id: number;
   readonly replica = 1;
   readonly clock = new ManualClock();
   readonly machine: ShardMachine;
-  /** That of shard 0. */
+  /** The state machine of shard 0. */
   readonly first = new ShardMachine({ shard: 0 });
   readonly members = new Members(
     1,
@@ -35,7 +35,7 @@ class Rig {
   readonly keeper: MemberKeeper;
   readonly away = new Set<NodeId>();
   configuration: Configuration = bootstrapConfiguration([1, 2, 3]);
-  /** What the keeper has done since the last look. */
+  /** The keeper's actions since the last check. */
   done: string[] = [];
 
   constructor(id = 1, level = 2) {
@@ -63,7 +63,7 @@ class Rig {
     this.keeper.lead(true);
   }
 
-  /** Applies a command in shard 0, and lets this node know the list. */
+  /** Applies a command in shard 0, and updates this node's member list. */
   apply(command: Command): Reply {
     const reply = this.first.apply({ index: ++index, term: 1, timestampMs: 1 }, command);
     this.members.follow(this.first.members);
@@ -103,7 +103,7 @@ class Rig {
     this.apply(command as Command);
   }
 
-  /** Lets time pass, and says what was done. */
+  /** Advances time, and returns the keeper's actions. */
   async pass(ms = 1_000): Promise<string[]> {
     this.keeper.check();
     await this.clock.advance(ms);
@@ -115,7 +115,7 @@ class Rig {
 /** The new replica of a node. */
 const replicaOf = (node: NodeId) => 4_096 + node;
 
-Deno.test("MemberKeeper begins the list when all nodes understand it, and then has nothing to do", async () => {
+Deno.test("MemberKeeper creates the member list once all nodes support it, and is then idle", async () => {
   const rig = new Rig(0, 1);
   assertEquals(await rig.pass(), []);
   rig.apply({ kind: "raiseLevel", level: 2 });
@@ -130,7 +130,7 @@ Deno.test("MemberKeeper begins the list when all nodes understand it, and then h
   assertEquals(rig.clock.timerCount, 0);
 });
 
-Deno.test("MemberKeeper replaces a lost replica where there is no list", async () => {
+Deno.test("MemberKeeper replaces a lost replica without a member list", async () => {
   const rig = new Rig(1, 1);
   rig.keeper.asked(replicaOf(3));
   assertEquals(await rig.pass(), ["addLearner 3", "addVoter 3, remove 3"]);
@@ -138,7 +138,7 @@ Deno.test("MemberKeeper replaces a lost replica where there is no list", async (
   assertEquals([await rig.pass(), rig.clock.timerCount], [[], 0]);
 });
 
-Deno.test("MemberKeeper takes in the nodes that join, and tells shard 0", async () => {
+Deno.test("MemberKeeper admits joining nodes, and reports to shard 0", async () => {
   const rig = new Rig();
   rig.begin();
   rig.apply({ kind: "addNode", peerAddress: "n:4", incarnation: "d" });
@@ -151,13 +151,13 @@ Deno.test("MemberKeeper takes in the nodes that join, and tells shard 0", async 
   assertEquals(steps, ["addLearner 5", "follow 2 in 0", "addVoter 4, addVoter 5", "follow 3 in 0"]);
 });
 
-Deno.test("MemberKeeper does not go by a list that is older than the one that the shard has followed", async () => {
+Deno.test("MemberKeeper does not act on a list older than the one that the shard has followed", async () => {
   const rig = new Rig();
   rig.begin();
   const old = rig.first.members!;
   rig.apply({ kind: "removeNode", node: 3 });
   rig.apply({ kind: "followMembers", shard: 1, revision: 2 });
-  // Another leader has taken the vote, and this one has not heard of the change.
+  // Another leader has removed the vote, and this one has not seen the change.
   rig.configuration = bootstrapConfiguration([1, 2], [3]);
   const late = new Rig();
   Object.assign(late, { first: rig.first, configuration: rig.configuration });
@@ -166,12 +166,12 @@ Deno.test("MemberKeeper does not go by a list that is older than the one that th
   assertEquals(late.configuration.voters, [1, 2]);
 });
 
-Deno.test("MemberKeeper hands over what a drained node leads, again and again", async () => {
+Deno.test("MemberKeeper keeps transferring leadership away from a drained node", async () => {
   const rig = new Rig();
   rig.begin();
   rig.apply({ kind: "drainNode", node: 1, isDrained: true });
   assertEquals(await rig.pass(2_500), Array(3).fill("hand over to 3"));
-  // One whose disk is nearly full would hand over at once.
+  // A node with a nearly full disk would transfer leadership again immediately.
   rig.room.note(3, true);
   assertEquals(await rig.pass(), ["hand over to 2"]);
   rig.apply({ kind: "drainNode", node: 1, isDrained: false });
@@ -180,7 +180,7 @@ Deno.test("MemberKeeper hands over what a drained node leads, again and again", 
   assertEquals(rig.configuration.voters, [1, 2, 3]);
 });
 
-Deno.test("MemberKeeper does nothing where another node leads", async () => {
+Deno.test("MemberKeeper does nothing on a follower", async () => {
   const rig = new Rig(0);
   rig.keeper.lead(false);
   rig.done = [];
@@ -190,7 +190,7 @@ Deno.test("MemberKeeper does nothing where another node leads", async () => {
   assertEquals(await rig.pass(), []);
 });
 
-Deno.test("MemberKeeper hands over for a drain while a join hangs, at every feature level", async () => {
+Deno.test("MemberKeeper transfers leadership for a drain while a join hangs, at every feature level", async () => {
   for (const level of [2, 3]) {
     const rig = new Rig(1, level);
     rig.begin();

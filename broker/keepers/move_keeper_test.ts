@@ -32,15 +32,15 @@ class Rig {
   readonly machine = new ShardMachine({ shard: OLD });
   readonly target = new ShardMachine({ shard: NEW });
   readonly clock = new ManualClock();
-  /** What the keeper has said, in order. */
+  /** The keeper's requests, in order. */
   readonly said: string[] = [];
   /** By offset: the messages in the log of the new shard. */
   readonly arrived = new Map<number, string>();
-  /** How many commands the new shard still refuses, and of how many the answer is lost. */
+  /** How many more commands the new shard rejects, and how many more responses are lost. */
   refused = 0;
   answersLost = 0;
   isCatalogAway = false;
-  /** On the disk of this node, and on those of others. */
+  /** The free space on this node and on its peers. */
   readonly disk = { roomBytes: Infinity };
   readonly room = new PublishRoom();
   keeper!: MoveKeeper;
@@ -77,13 +77,13 @@ class Rig {
     return this.target.apply({ index: ++this.#targetIndex, term: 1, timestampMs: 5_000 }, command);
   }
 
-  /** The catalog has told the partition to move. */
+  /** Applies the catalog's command to move the partition. */
   send(revision = 1): void {
     this.apply(told(NEW, revision));
     this.keeper.check();
   }
 
-  /** Another node leads the old shard now. */
+  /** Simulates a failover of the old shard. */
   replaceLeader(): void {
     this.keeper?.lead(false);
     const source = runningShard({
@@ -130,7 +130,7 @@ class Rig {
   }
 }
 
-/** What the catalog tells a partition that has to move. */
+/** The catalog's command to move a partition. */
 function told(movingTo: number, revision: number): Command {
   const settings = queueSettings();
   return {
@@ -144,7 +144,7 @@ function told(movingTo: number, revision: number): Command {
 }
 
 const STEPS = [
-  // How far an earlier leader has come is asked with one message.
+  // A single message probes the progress of an earlier leader.
   "arriveMessages in 2",
   "arriveMessages in 2",
   "closePartition in 1",
@@ -153,7 +153,7 @@ const STEPS = [
   "leavePartition in 1",
 ];
 
-Deno.test("MoveKeeper brings a partition to its new shard, and tells the catalog and the old one", async () => {
+Deno.test("MoveKeeper moves a partition, and records that in the catalog and the old shard", async () => {
   const rig = new Rig(["a", "b", "c"]);
   const before = rig.machine.stats(P);
   rig.send();
@@ -166,19 +166,19 @@ Deno.test("MoveKeeper brings a partition to its new shard, and tells the catalog
   assertEquals(rig.keeper.progressOf(P), undefined);
 });
 
-Deno.test("MoveKeeper brings a partition that has never had a message", async () => {
+Deno.test("MoveKeeper moves a partition that has never had a message", async () => {
   const rig = new Rig([]);
   rig.disk.roomBytes = 0;
   rig.refused = 1;
   rig.send();
   await rig.clock.advance(0);
-  // It is of use where it is until the new shard takes it.
+  // The partition stays usable until the new shard accepts it.
   assertEquals(rig.said, ["arriveState in 2"]);
   await rig.clock.advance(1_000);
   assertEquals([rig.machine.whereabouts(P), rig.target.stats(P)?.published], [NEW, 0]);
 });
 
-Deno.test("MoveKeeper.progressOf() says how much of a partition has arrived", async () => {
+Deno.test("MoveKeeper.progressOf() reports the percentage that has arrived", async () => {
   const rig = new Rig(Array.from({ length: 5_000 }, () => ""));
   rig.send();
   while (rig.keeper.progressOf(P)?.percent === 0) await Promise.resolve();
@@ -186,7 +186,7 @@ Deno.test("MoveKeeper.progressOf() says how much of a partition has arrived", as
   assertEquals(rig.keeper.progressOf(P), { shard: NEW, percent: 81 });
 });
 
-Deno.test("MoveKeeper tries again after pauses that grow, and says what is in its way", async () => {
+Deno.test("MoveKeeper retries with backoff, and reports the error", async () => {
   const rig = new Rig(["a", "b"]);
   rig.refused = 4;
   rig.send();
@@ -204,7 +204,7 @@ Deno.test("MoveKeeper tries again after pauses that grow, and says what is in it
   assertEquals(rig.target.stats(P)?.ready, 2);
 });
 
-Deno.test("MoveKeeper leaves a partition where it is until all disks have room for all of it", async () => {
+Deno.test("MoveKeeper waits until all disks have space for the whole partition", async () => {
   const rig = new Rig(Array.from({ length: 10 }, () => "x".repeat(1_000)));
   rig.disk.roomBytes = 10_000;
   rig.room.note(2, false, 11_000);
@@ -222,7 +222,7 @@ Deno.test("MoveKeeper leaves a partition where it is until all disks have room f
   assertEquals(rig.target.stats(P)?.ready, 10);
 });
 
-Deno.test("MoveKeeper goes on where an earlier leader has stopped, at every step", async () => {
+Deno.test("MoveKeeper resumes an earlier leader's move, at every step", async () => {
   for (let step = 1; step <= STEPS.length; step++) {
     const rig = new Rig(["a", "b", "c"]);
     const before = rig.machine.stats(P);
@@ -235,7 +235,7 @@ Deno.test("MoveKeeper goes on where an earlier leader has stopped, at every step
   }
 });
 
-Deno.test("MoveKeeper brings a message once though answers are lost", async () => {
+Deno.test("MoveKeeper copies each message once despite lost responses", async () => {
   const rig = new Rig(["a", "b", "c"]);
   const before = rig.machine.stats(P);
   rig.answersLost = 3;
@@ -245,7 +245,7 @@ Deno.test("MoveKeeper brings a message once though answers are lost", async () =
   assertEquals(rig.machine.whereabouts(P), NEW);
 });
 
-Deno.test("MoveKeeper begins anew with a partition that has come back meanwhile", async () => {
+Deno.test("MoveKeeper restarts the move of a partition that has moved back meanwhile", async () => {
   const rig = new Rig(["a", "b"]);
   rig.isCatalogAway = true;
   rig.send();
@@ -264,7 +264,7 @@ Deno.test("MoveKeeper begins anew with a partition that has come back meanwhile"
   };
   carry(there, here, P);
   assertEquals(rig.machine.partition(P)?.needed(0, 9).length, 2);
-  // It has to go there once more, before the keeper has found out that it had arrived.
+  // It must move again, before the keeper has learned that the first move completed.
   rig.arrived.clear();
   rig.isCatalogAway = false;
   rig.send(3);
@@ -273,7 +273,7 @@ Deno.test("MoveKeeper begins anew with a partition that has come back meanwhile"
   assertEquals([...rig.arrived.keys()], [0, 1]);
 });
 
-Deno.test("MoveKeeper begins anew when its move is cancelled, and another one begins", async () => {
+Deno.test("MoveKeeper restarts when its move is canceled and another one begins", async () => {
   for (let step = 1; step <= 2; step++) {
     const rig = new Rig(["a", "b", "c"]);
     const before = rig.machine.stats(P);
@@ -290,7 +290,7 @@ Deno.test("MoveKeeper begins anew when its move is cancelled, and another one be
   }
 });
 
-Deno.test("MoveKeeper stops when its move is cancelled", async () => {
+Deno.test("MoveKeeper stops when its move is canceled", async () => {
   const rig = new Rig(["a", "b", "c"]);
   rig.send();
   while (rig.said.length < 1) await Promise.resolve();
@@ -300,7 +300,7 @@ Deno.test("MoveKeeper stops when its move is cancelled", async () => {
   assertEquals([rig.said, rig.machine.stats(P)?.ready], [STEPS.slice(0, 1), 3]);
 });
 
-Deno.test("MoveKeeper leaves out what has ended, and keeps the numbers of the rest", async () => {
+Deno.test("MoveKeeper skips finished messages, and preserves the offsets of the rest", async () => {
   const rig = new Rig(Array.from({ length: 200 }, (_, i) => `${i}`));
   for (let offset = 0; offset < 200; offset++) {
     if (![3, 5, 7, 190].includes(offset)) {
@@ -334,7 +334,7 @@ Deno.test("MoveKeeper opens a partition in its new shard only after its transfer
   assertEquals(rig.machine.whereabouts(P), NEW);
 });
 
-Deno.test("MoveKeeper keeps no partition closed for a transfer that was stuck before", async () => {
+Deno.test("MoveKeeper does not keep a partition closed for a transfer that was already stuck", async () => {
   const rig = new Rig(["a", "b", "c"]);
   rejectFirst(rig);
   rig.send();

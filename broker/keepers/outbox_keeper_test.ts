@@ -24,33 +24,33 @@ import type { ClusterClient, TransferAnswer } from "../cluster/internal_client.t
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { addTransferred, OutboxKeeper } from "./outbox_keeper.ts";
 
-/** Its calendar is a second ahead of the log. */
+/** Its cluster clock is one second ahead of log time. */
 const source = { dateOf: (logMs: number) => logMs + 1_000 };
 
-/** What a dead letter tells besides its death. */
+/** A dead letter's metadata, other than the cause. */
 const was = { publishedAtMs: 1_000, partitionId: 1 };
 
 /** A shard with messages in its outbox, and a cluster that is one other shard with one queue. */
 class Rig {
   readonly machine: ShardMachine;
   readonly target = new ShardMachine({ shard: 0 });
-  /** Settings of the queue that the keeper has made last. */
+  /** The settings of the queue that the keeper created last. */
   made: Partial<QueueSettings> = {};
   /** The requests of the keeper, in order. */
   readonly asked: string[] = [];
-  /** How many more times the target carries a request out, and its answer is lost. */
+  /** How many more requests the target applies with the response lost. */
   answersLost = 0;
   existing = new Set(["next"]);
   partitions = [{ id: 9, number: 0, shard: 0 }];
   bodies: string[] = [];
   notes: unknown[] = [];
-  /** Which requests the messages are, or answer. */
+  /** The request IDs that the messages carry or reply to. */
   requests: (string | undefined)[] = [];
   readonly keeper: OutboxKeeper;
   #index = 0;
   #sourceIndex = 50;
 
-  /** @param headers Those of the second message in each entry. */
+  /** @param headers The headers of the second message in each entry. */
   constructor(transfers: readonly Transfer[], headers: MessageHeaders = { a: "b" }, level = 2) {
     const [shard] = new ShardMachine({ shard: 1 }).capture().parts();
     const parts: SnapshotPart[] = [
@@ -152,14 +152,14 @@ function transfers(...ids: number[]): Transfer[] {
   return ids.map((id) => ({ id, target: next, entryIndex: 10 + id, position: id % 2 }));
 }
 
-Deno.test("OutboxKeeper brings messages to their partition as they are, and in order", async () => {
+Deno.test("OutboxKeeper transfers messages unchanged and in order", async () => {
   const rig = new Rig(transfers(1, 2, 5));
   await rig.finish();
   assertEquals(rig.asked, ["transfer 1 to 5 in 0", "transferDone in 1"]);
   assertEquals(rig.bodies, ["- 11/1", "k 12/0", "- 15/1"]);
 });
 
-Deno.test("OutboxKeeper looks a queue up again for a partition that it did not have", async () => {
+Deno.test("OutboxKeeper looks a queue up again for an unknown partition", async () => {
   const rig = new Rig([
     ...transfers(1),
     { id: 2, target: { queue: "next", partition: 1 }, entryIndex: 12, position: 0 },
@@ -182,7 +182,7 @@ Deno.test("OutboxKeeper looks a queue up again for a partition that it did not h
   assertEquals(rig.bodies.toSorted(), ["- 11/1", "k 12/0"]);
 });
 
-Deno.test("OutboxKeeper stores a message once though answers are lost", async () => {
+Deno.test("OutboxKeeper stores each message once despite lost responses", async () => {
   const rig = new Rig(transfers(1, 2));
   rig.answersLost = 2;
   await rig.finish();
@@ -190,9 +190,10 @@ Deno.test("OutboxKeeper stores a message once though answers are lost", async ()
   assertEquals(rig.target.partition(9)?.stats().published, 2);
 });
 
-Deno.test("OutboxKeeper goes on behind what another keeper has brought", async () => {
+Deno.test("OutboxKeeper resumes after the transfers of an earlier keeper", async () => {
   const rig = new Rig(transfers(1, 2, 3));
-  // Another keeper has stored the messages in the target, and was stopped before it noted that in the source.
+  // An earlier keeper stored the messages in the target, and stopped before it recorded that in the
+  // source.
   rig.applyAtTarget({
     kind: "transfer",
     partitionId: 9,
@@ -207,7 +208,7 @@ Deno.test("OutboxKeeper goes on behind what another keeper has brought", async (
   assertEquals(rig.target.partition(9)?.stats().published, 3);
 });
 
-Deno.test("OutboxKeeper makes a dead-letter queue that is missing, and tells how messages died", async () => {
+Deno.test("OutboxKeeper creates a missing dead-letter queue, and adds dead-letter headers", async () => {
   const death = {
     queue: "mail",
     partition: 3,
@@ -236,14 +237,14 @@ Deno.test("OutboxKeeper makes a dead-letter queue that is missing, and tells how
   assertEquals(shared.notes, [{ ...death, ...was }]);
   assertEquals(shared.made.forDeadLetters, true);
 
-  // A request has died, and who has asked is gone.
+  // A request was dead-lettered, and its reply queue is gone.
   const answers = { queue: `flowmq.replies.${"0f".repeat(16)}`, partition: 0 };
   const late = new Rig([{ id: 4, target: answers, entryIndex: 20, position: 0, death }]);
   await late.finish();
   assertEquals(late.asked, ["transferDone in 1"]);
 });
 
-Deno.test("OutboxKeeper sends a dead letter that was a request on to who has asked, if all nodes know that", async () => {
+Deno.test("OutboxKeeper forwards a dead-lettered request to its reply queue, if all nodes support that", async () => {
   const replyTo = `flowmq.replies.${"0f".repeat(16)}`;
   const request = { "flowmq-reply-to": replyTo, "flowmq-request-id": "7" };
   const death = {
@@ -261,7 +262,7 @@ Deno.test("OutboxKeeper sends a dead letter that was a request on to who has ask
   ];
   const rig = new Rig(letters, request);
   rig.existing.add(replyTo).add(target.queue);
-  // The keeper begins again when it does not know whether the letters have arrived.
+  // The keeper retries when it does not know whether the dead letters have arrived.
   rig.answersLost = 1;
   await rig.finish();
   assertEquals(rig.asked, [
@@ -275,7 +276,7 @@ Deno.test("OutboxKeeper sends a dead letter that was a request on to who has ask
   assertEquals(rig.bodies, ["k 20/0", "- 20/1", "- 20/1"]);
   const note = { ...death, ...was };
   assertEquals(rig.notes, [note, note, note]);
-  // In the dead-letter queue it is an ordinary message: nobody waits when it goes back.
+  // In the dead-letter queue it is an ordinary message, so no client waits for it after a redrive.
   assertEquals(rig.requests, [undefined, undefined, "7"]);
 
   const older = new Rig(letters, request, 1);
@@ -284,7 +285,7 @@ Deno.test("OutboxKeeper sends a dead letter that was a request on to who has ask
   assertEquals(older.asked, ["transfer 4 to 5 in 0", "transferDone in 1"]);
 });
 
-Deno.test("OutboxKeeper drops messages for a queue that was deleted", async () => {
+Deno.test("OutboxKeeper drops messages for a deleted queue", async () => {
   const rig = new Rig(transfers(1, 2));
   rig.existing.clear();
   await rig.finish();
@@ -292,7 +293,7 @@ Deno.test("OutboxKeeper drops messages for a queue that was deleted", async () =
   assertEquals(rig.bodies, []);
 });
 
-Deno.test("OutboxKeeper says what comes back to a queue, and that copies are not unique", async () => {
+Deno.test("OutboxKeeper flags returning messages, and strips the deduplication keys of copies", async () => {
   const rig = new Rig([
     ...transfers(1),
     { id: 2, target: next, entryIndex: 12, position: 0, as: "return" },
@@ -330,7 +331,7 @@ Deno.test("OutboxKeeper says what comes back to a queue, and that copies are not
   ]);
 });
 
-Deno.test("what was a request lives on without its time, wherever it goes but to who has asked", () => {
+Deno.test("a former request loses its TTL everywhere except in its reply queue", () => {
   const replyTo = `flowmq.replies.${"0f".repeat(16)}`;
   const request = { "flowmq-reply-to": replyTo, "flowmq-request-id": "7", a: "b" };
   const data = encodePublishCommand({ partitionId: 1, sessionId: 1, baseSequence: 0 }, [

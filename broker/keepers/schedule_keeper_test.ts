@@ -7,16 +7,16 @@ import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { ScheduleKeeper } from "./schedule_keeper.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
 
-/** Lets everything run that waits only for promises. It is called too often here for the one of `runtime/`. */
+/** Runs pending microtasks. The version in `runtime/` is too slow to call this often. */
 function runMicrotasks(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }
 
-/** A shard that this node leads, with a clock that moves only when the test says so. */
+/** A shard that this node leads, with a manual clock. */
 class FakeShard {
   readonly id = 0;
   readonly machine = new ShardMachine({ shard: 0 });
-  /** The time of the log. */
+  /** Log time. */
   nowMs = Date.UTC(2026, 0, 1);
   /** The bodies that were published, with the due times that they were for. */
   readonly published: string[] = [];
@@ -67,7 +67,7 @@ class FakeShard {
     this.#apply({ kind: "raiseLevel", level: FEATURE_LEVEL });
   }
 
-  /** The clocks are set, and the calendar follows. */
+  /** Sets the clocks, and the cluster clock follows. */
   setClocks(byMs: number): void {
     this.#aheadMs += byMs;
     this.#apply({ kind: "setCalendar", aheadMs: this.#aheadMs });
@@ -78,7 +78,7 @@ class FakeShard {
     this.proposals.push({ command, done });
   }
 
-  /** Time passes, and nothing is committed. */
+  /** Advances time without committing anything. */
   async pass(ms: number): Promise<void> {
     const end = this.nowMs + ms;
     for (;;) {
@@ -92,7 +92,7 @@ class FakeShard {
     this.nowMs = end;
   }
 
-  /** All that was proposed is committed and applied. */
+  /** Commits and applies all proposals. */
   async commit(): Promise<void> {
     for (const { command, done } of this.proposals.splice(0)) {
       const reply = this.#apply(decodeCommand(command));
@@ -109,7 +109,7 @@ class FakeShard {
     this.keeper.check();
   }
 
-  /** All proposals fail. */
+  /** Fails all proposals. */
   async lose(): Promise<void> {
     for (const { done } of this.proposals.splice(0)) done({ kind: "leadershipLost" });
     await runMicrotasks();
@@ -137,7 +137,7 @@ Deno.test("ScheduleKeeper fires a schedule at its due time, and again at the nex
   assertEquals(shard.published, ["beat 2026-01-01T00:01:00.000Z", "beat 2026-01-01T00:02:00.000Z"]);
 });
 
-Deno.test("ScheduleKeeper, when it begins to lead, fires the newest due time that was missed", async () => {
+Deno.test("ScheduleKeeper fires the latest missed due time when it becomes leader", async () => {
   const shard = new FakeShard();
   shard.add("cron", minutely, shard.calendarMs + 60_000);
   shard.add("every", { everyMs: 7_000 }, shard.calendarMs + 7_000);
@@ -152,7 +152,7 @@ Deno.test("ScheduleKeeper, when it begins to lead, fires the newest due time tha
   ]);
 });
 
-Deno.test("ScheduleKeeper proposes again what was lost, after a pause, while it leads", async () => {
+Deno.test("ScheduleKeeper retries lost proposals after a delay, while it leads", async () => {
   const shard = new FakeShard();
   shard.keeper.lead(true);
   shard.add("beat", minutely, shard.calendarMs + 60_000);
@@ -170,7 +170,7 @@ Deno.test("ScheduleKeeper proposes again what was lost, after a pause, while it 
   assertEquals([shard.proposals.length, shard.timers], [0, 0]);
 });
 
-Deno.test("ScheduleKeeper goes on when clocks are right again that were far ahead, or behind", async () => {
+Deno.test("ScheduleKeeper recovers after clocks that were far ahead or behind are corrected", async () => {
   for (const days of [100, -100]) {
     const shard = new FakeShard();
     shard.raiseLevel();
@@ -181,7 +181,7 @@ Deno.test("ScheduleKeeper goes on when clocks are right again that were far ahea
     const pass = async (minutes: number) => {
       for (let i = 0; i < minutes; i++) {
         await shard.pass(60_000);
-        // What is due is published, and what is to be planned anew is.
+        // Due schedules fire, and stale ones are replanned.
         for (let round = 0; round < 3; round++) await shard.commit();
       }
     };
@@ -194,13 +194,13 @@ Deno.test("ScheduleKeeper goes on when clocks are right again that were far ahea
     await pass(24 * 60 - 5);
     const daily = shard.published.filter((one) => one.startsWith("daily"));
     assertEquals(daily, ["daily 2026-01-02T06:00:00.000Z"]);
-    // The minute in which clocks were set forward to the right date was fired for the wrong date, too.
+    // The minute in which the clocks were corrected forward also fired for the wrong date.
     assertEquals(shard.published.length - daily.length, 24 * 60 - 5 + Number(days < 0));
     assertEquals(new Set(shard.published).size, shard.published.length);
   }
 });
 
-Deno.test("ScheduleKeeper waits for room", async () => {
+Deno.test("ScheduleKeeper waits while the shard cannot accept messages", async () => {
   const shard = new FakeShard();
   shard.keeper.lead(true);
   shard.hasRoom = false;
@@ -224,7 +224,7 @@ Deno.test("ScheduleKeeper notices that its clock was set forward", async () => {
   assertEquals(shard.published, ["beat 2026-01-01T01:00:00.000Z"]);
 });
 
-Deno.test("ScheduleKeeper fires many schedules that are due at once in rounds, and all of them", async () => {
+Deno.test("ScheduleKeeper fires many simultaneously due schedules in rounds, missing none", async () => {
   const shard = new FakeShard();
   shard.keeper.lead(true);
   const dueMs = shard.calendarMs + 60_000;
@@ -236,7 +236,7 @@ Deno.test("ScheduleKeeper fires many schedules that are due at once in rounds, a
   assertEquals(new Set(shard.published).size, 100);
 });
 
-Deno.test("ScheduleKeeper fires what it can, however many it cannot read", async () => {
+Deno.test("ScheduleKeeper fires valid schedules, however many others it cannot parse", async () => {
   const shard = new FakeShard();
   shard.keeper.lead(true);
   for (let i = 0; i < 20; i++) {

@@ -6,7 +6,7 @@ import type { ClusterClient } from "../cluster/internal_client.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { ShardsKeeper } from "./shards_keeper.ts";
 
-/** A node of a cluster that began with two shards, and what its keeper does, in order. */
+/** A node of a cluster that began with two shards. Records its keeper's actions. */
 class Rig {
   readonly machine = new ShardMachine({ shard: 0 });
   readonly clock = new ManualClock();
@@ -18,7 +18,7 @@ class Rig {
   count = 2;
   /** Shards that have no leader yet. */
   readonly leaderless = new Set<number>();
-  /** Lets the copying of the users end. */
+  /** Completes the copying of the users. */
   copied: (isCopied: boolean) => void = () => {};
   isClosed = false;
   #index = 0;
@@ -64,7 +64,7 @@ class Rig {
     return this.machine.apply({ index: ++this.#index, term: 1, timestampMs: 1 }, command);
   }
 
-  /** Lets time pass, and says what was done. */
+  /** Advances time, and returns the keeper's actions. */
   async pass(ms = 0): Promise<string[]> {
     this.keeper.check();
     await this.clock.advance(ms);
@@ -91,8 +91,9 @@ Deno.test("ShardsKeeper declares new shards ready when they have leaders and the
   assertEquals([rig.machine.shardNumbers!.count, told], [4, [true]]);
 });
 
-Deno.test("ShardsKeeper waits for a node that may found the new shards, and has not yet", async () => {
-  // Found by seed 2394 of the simulator: the node was killed in between, and one more disk was the end of the shard.
+Deno.test("ShardsKeeper waits for an initial member that has not created its replicas yet", async () => {
+  // Found by simulator seed 2394: the node was killed in between, and one more lost disk destroyed
+  // the shard.
   const rig = new Rig();
   rig.configuration = bootstrapConfiguration([1, 2]);
   rig.keeper.lead(true);
@@ -104,19 +105,19 @@ Deno.test("ShardsKeeper waits for a node that may found the new shards, and has 
   assertEquals(await rig.pass(), ["raiseLevel in 2", "copy users"]);
 });
 
-Deno.test("ShardsKeeper joins shards that worked before, and founds only the new ones", async () => {
+Deno.test("ShardsKeeper joins existing shards, and bootstraps only the new ones", async () => {
   const rig = new Rig();
   rig.count = 1;
   rig.apply({ kind: "addShards", from: 2, to: 4 });
   assertEquals(await rig.pass(), ["join up to 2", "found up to 4"]);
-  // Another node leads, and has the rest done.
+  // Another node leads, and completes the rest.
   rig.apply({ kind: "shardsAdded", count: 4 });
   assertEquals(await rig.pass(), []);
   rig.count = 3;
   assertEquals(await rig.pass(), ["join up to 4"]);
 });
 
-Deno.test("ShardsKeeper lets those wait at another node who ask one that leads no longer", () => {
+Deno.test("ShardsKeeper fails its waiters when it loses leadership", () => {
   const rig = new Rig();
   const told: boolean[] = [];
   rig.keeper.whenAdded(4, (areThere) => told.push(areThere));

@@ -6,14 +6,14 @@ import type { LastUse } from "../cluster/internal_client.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
 import { UnusedKeeper } from "./unused_keeper.ts";
 
-/** Shard 0 with its keeper, and other shards that say what the test has noted. */
+/** Shard 0 with its keeper, and fake shards that report the last uses set by the test. */
 class Rig {
   readonly machine = new ShardMachine({ shard: 0 });
   readonly clock = new ManualClock();
   /** By partition; `undefined` where its shard does not answer. */
   readonly uses = new Map<number, LastUse | undefined>();
   questions = 0;
-  /** Happens before a queue is deleted. */
+  /** Runs before a queue is deleted. */
   before = () => {};
   readonly keeper: UnusedKeeper;
   #index = 0;
@@ -53,14 +53,14 @@ class Rig {
     return ids;
   }
 
-  /** The queues that there are, and are not being deleted. */
+  /** The queues that exist and are not being deleted. */
   get left(): string {
     return this.machine.catalog!.list()
       .filter(({ state }) => state === "ready").map(({ name }) => name).join();
   }
 }
 
-Deno.test("UnusedKeeper deletes queues when their time is over, and asks about no others", async () => {
+Deno.test("UnusedKeeper deletes expired queues, and polls no others", async () => {
   const rig = new Rig();
   rig.make("stays", 0);
   await rig.clock.advance(600_000);
@@ -75,20 +75,20 @@ Deno.test("UnusedKeeper deletes queues when their time is over, and asks about n
   assertEquals(rig.left, "hour,stays");
   await rig.clock.advance(30_000);
   assertEquals(rig.left, "stays");
-  // One queue was asked about ten times, the other as often in three shards.
+  // One queue was polled about ten times, and the other as often in each of three shards.
   assertEquals(rig.questions <= 45, true, `${rig.questions}`);
   const { questions } = rig;
   await rig.clock.advance(600_000);
   assertEquals([rig.questions, rig.clock.timerCount], [questions, 0]);
 });
 
-Deno.test("UnusedKeeper begins anew when a partition was used, or its shard does not know", async () => {
+Deno.test("UnusedKeeper restarts the idle timer when a partition was used, or its shard does not know", async () => {
   const rig = new Rig();
   const [first, second] = rig.make("a", 60_000, 2);
   await rig.clock.advance(50_000);
   rig.uses.set(second!, 50_000);
   await rig.clock.advance(55_000);
-  // A consumer that came and left is seen by its note alone.
+  // A consumer that came and left is visible only through the last use.
   assertEquals(rig.left, "a");
   rig.uses.set(first!, null);
   await rig.clock.advance(300_000);
@@ -103,7 +103,7 @@ Deno.test("UnusedKeeper begins anew when a partition was used, or its shard does
   assertEquals(rig.left, "");
 });
 
-Deno.test("UnusedKeeper begins anew with each leader, and with each change of the queue", async () => {
+Deno.test("UnusedKeeper restarts the idle timer on each failover and queue change", async () => {
   const rig = new Rig();
   rig.make("a", 60_000);
   await rig.clock.advance(50_000);
@@ -118,7 +118,7 @@ Deno.test("UnusedKeeper begins anew with each leader, and with each change of th
   assertEquals(rig.left, "");
 });
 
-Deno.test("UnusedKeeper spares a queue that has changed, or was made anew, at the last moment", async () => {
+Deno.test("UnusedKeeper keeps a queue that was changed or recreated at the last moment", async () => {
   const rig = new Rig();
   rig.make("a", 10_000);
   rig.make("b", 10_000);

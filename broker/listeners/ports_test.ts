@@ -65,7 +65,7 @@ Deno.test("a flood of anonymous connections evicts only its own host's", async (
   assertEquals(time.nowMs, 700, "each batch of seven had its grace period");
 });
 
-Deno.test("a user who has all connections gives way to another one, down to an equal share", async () => {
+Deno.test("a user with all connections loses some to another user, down to an equal share", async () => {
   const connect = rig(16).open("client");
   const greedy = await fill(connect, "greedy");
   assertEquals(greedy.length, 12);

@@ -64,7 +64,7 @@ function node(settings: { readonly adminTokenHash?: string } = {}) {
   return { clock, machine, log, here, asked, set, make, check };
 }
 
-Deno.test("a token that was left on the machine becomes one of an admin, and counts once", async () => {
+Deno.test("a token left on the machine is added to an admin, exactly once", async () => {
   const { machine, log, here, make, check } = node();
   make("ann", ["admin"], hash("a"));
   make("bob", ["publish"], hash("b"));
@@ -81,7 +81,7 @@ Deno.test("a token that was left on the machine becomes one of an admin, and cou
   assertEquals(machine.access.login(hash("e"), 0), "admin");
 });
 
-Deno.test("the way back is there when the last token of an admin has ended", async () => {
+Deno.test("admin recovery works after the last admin token has expired", async () => {
   const { clock, machine, here, make, check } = node();
   make("ann", ["admin"], hash("a"), 1_000);
   await clock.advance(1_000);
@@ -90,7 +90,7 @@ Deno.test("the way back is there when the last token of an admin has ended", asy
   assertEquals(machine.access.login(hash("c"), clock.monotonic()), "ann");
 });
 
-Deno.test("a request waits until the users are known, and is repeated until it is done", async () => {
+Deno.test("a request waits until the users are known, and is retried until it succeeds", async () => {
   const { machine, here, asked, make, check } = node();
   make("ann", ["admin"], hash("a"));
   here.request = hash("c");
@@ -104,13 +104,13 @@ Deno.test("a request waits until the users are known, and is repeated until it i
   await check();
   assertEquals([here.request, machine.access.login(hash("c"), 0)], [undefined, "ann"]);
 
-  // The node ended before it could note that: nothing is asked again.
+  // The node stopped before it could mark the request as done. The change is not proposed again.
   here.request = hash("c");
   await check();
   assertEquals([here.request, asked.length], [undefined, 2]);
 });
 
-Deno.test("a request that cannot be read is no harm to the node, and is told once a minute", async () => {
+Deno.test("an unreadable request does not stop the node, and is logged once per minute", async () => {
   const { clock, log, here, make, check } = node();
   make("ann", ["admin"], hash("a"));
   here.isBroken = true;
@@ -121,7 +121,7 @@ Deno.test("a request that cannot be read is no harm to the node, and is told onc
   assertEquals(log.length, 2);
 });
 
-Deno.test("if an admin has as many tokens as possible, one that has ended makes room, or the oldest", async () => {
+Deno.test("at the token limit, an expired token is removed, or else the oldest", async () => {
   const { clock, machine, here, set, make, check } = node();
   make("ann", ["admin"], hash("0"));
   for (let i = 1; i < 16; i++) {
@@ -137,7 +137,7 @@ Deno.test("if an admin has as many tokens as possible, one that has ended makes 
   assertEquals(left.join(), "11,22,33,44,55,66,88,99,aa,bb,cc,dd,ee,ff,1a,1b");
 });
 
-Deno.test("an open cluster stays open, and one without its first admin gets that one first", async () => {
+Deno.test("an open cluster stays open, and a pending first admin is created first", async () => {
   const open = node();
   open.here.request = hash("c");
   await open.check();
@@ -150,7 +150,7 @@ Deno.test("an open cluster stays open, and one without its first admin gets that
   assertEquals([young.here.request, young.asked], [hash("c"), []]);
 });
 
-Deno.test("there is a warning a day before the last token of an admin ends, and after that", async () => {
+Deno.test("a warning is logged daily before and after the last admin token expires", async () => {
   const { clock, log, set, make, check } = node();
   make("ann", ["admin"], hash("a"), 20 * DAY_MS);
   make("bob", ["publish"], hash("b"));
@@ -168,7 +168,7 @@ Deno.test("there is a warning a day before the last token of an admin ends, and 
   assertEquals(log.length, 16);
 });
 
-Deno.test("a node that was started with another token than the admin has says so once", async () => {
+Deno.test("a node started with an invalid admin token logs that once", async () => {
   const { log, make, check } = node({ adminTokenHash: hash("a") });
   make("ann", ["admin"], hash("b"));
   await check();

@@ -93,7 +93,7 @@ Deno.test("LeaderBalancer waits until the cluster is stable, and backs off when 
   assertEquals(await rig.pass(STABLE_MS + 1_000), ["1 to 3"]);
 });
 
-Deno.test("LeaderBalancer gives nothing to a node that is drained, joining, silent, full or without a vote", async () => {
+Deno.test("LeaderBalancer skips nodes that are drained, joining, unreachable, full or non-voters", async () => {
   const harms: ((rig: Rig) => void)[] = [
     (rig) => rig.nodes[1] = { ...rig.nodes[1]!, isDrained: true },
     (rig) => rig.nodes[1] = { ...rig.nodes[1]!, change: "joining" },

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { ManualClock } from "../../runtime/_testing.ts";
 import { lockPatience } from "./lock_patience.ts";
 
-Deno.test("a node waits for the end of a process that was killed, and gives up on one that lives", async () => {
+Deno.test("a node waits for the lock of a killed process, and times out on a live one", async () => {
   const clock = new ManualClock();
   const whenLocked = lockPatience(clock);
   let tries = 0;

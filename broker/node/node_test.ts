@@ -37,7 +37,7 @@ function publish(sessionId: number, partitionId: number, baseSequence: number, t
   return { kind: "publish", command: encodePublishCommand(target, [{ body }]) } as const;
 }
 
-Deno.test("a node alone leads at once, stores and delivers", async () => {
+Deno.test("a single node leads immediately, and stores and delivers messages", async () => {
   await using cluster = await TestCluster.start(1);
   using client = await TestClient.connect(cluster.address(1));
   const partitionId = await makeQueue(client, "jobs");
@@ -64,7 +64,7 @@ Deno.test("a node alone leads at once, stores and delivers", async () => {
   assertEquals(offsets, [0]);
 });
 
-Deno.test("a consumer that attaches again gets only what it does not hold", async () => {
+Deno.test("a consumer that reattaches gets only the deliveries that it lacks", async () => {
   await using cluster = await TestCluster.start(1);
   using client = await TestClient.connect(cluster.address(1));
   const partitionId = await makeQueue(client, "jobs");
@@ -124,7 +124,7 @@ Deno.test("any node serves any client", async () => {
   }
 });
 
-Deno.test("a cluster goes on when its leader stops, and the node catches up", async () => {
+Deno.test("a cluster survives the stop of its leader, and the node catches up", async () => {
   await using cluster = await TestCluster.start(3);
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;
@@ -148,7 +148,7 @@ Deno.test("a cluster goes on when its leader stops, and the node catches up", as
   }
 });
 
-Deno.test("a malformed or oversized frame ends its connection and hurts nobody else", async () => {
+Deno.test("a malformed or oversized frame closes only its own connection", async () => {
   await using cluster = await TestCluster.start(1);
   using good = await TestClient.connect(cluster.address(1));
   await makeQueue(good, "jobs");
@@ -169,7 +169,7 @@ Deno.test("a malformed or oversized frame ends its connection and hurts nobody e
   assert((await good.request({ kind: "listQueues" })).kind === "queueList");
 });
 
-Deno.test("a connection begins with a hello of a protocol that is spoken here", async () => {
+Deno.test("a connection must begin with a hello of a supported protocol", async () => {
   await using cluster = await TestCluster.start(1);
   using silent = await TestClient.connectSilently(cluster.address(1));
   void silent.request({ kind: "metadata" });
@@ -182,7 +182,7 @@ Deno.test("a connection begins with a hello of a protocol that is spoken here", 
   assertEquals(foreign.refusal?.code, ErrorCode.unsupportedProtocol);
 });
 
-Deno.test("who only wants to know whether a node is there needs no login, and learns nothing else", async () => {
+Deno.test("a liveness ping needs no login, and reveals nothing else", async () => {
   await using cluster = await TestCluster.start(1, { adminTokenHash: "somebody's" });
   using stranger = await TestClient.connectSilently(cluster.address(1));
   assertEquals((await stranger.request({ kind: "ping" })).kind, "pong");
@@ -216,7 +216,7 @@ Deno.test("requests that cannot be served get an error and keep their connection
   assertEquals(await codeOf({ kind: "ping" }), "pong");
 });
 
-Deno.test("a node that has stopped leaves its addresses free for the next one", async () => {
+Deno.test("a stopped node releases its addresses", async () => {
   await using cluster = await TestCluster.start(2);
   for (let i = 0; i < 20; i++) {
     await cluster.stopNode(2);
@@ -236,7 +236,7 @@ function configOfOne(): NodeConfig {
   };
 }
 
-Deno.test("a node whose disk fails while it stops says so", async () => {
+Deno.test("a disk failure during shutdown is reported", async () => {
   const config = configOfOne();
   const runtime = denoNodeRuntime();
   const { files } = runtime;
@@ -252,7 +252,7 @@ Deno.test("a node whose disk fails while it stops says so", async () => {
   const node = await startNode(config, { ...runtime, files: failingFiles });
   using client = await TestClient.connect(node.clientAddress);
   await makeQueue(client, "jobs");
-  // From here on only the end of the shard writes anything.
+  // From here on, only closing the shard writes anything.
   isFailing = true;
   await node.stop();
   const failure = await Promise.race([node.failed, Promise.resolve(undefined)]);
@@ -260,7 +260,7 @@ Deno.test("a node whose disk fails while it stops says so", async () => {
   Deno.removeSync(config.dataDirectory, { recursive: true });
 });
 
-Deno.test("a node that looks into a queue and finds its log damaged says so, and ends", async () => {
+Deno.test("a node that finds its log corrupt during a peek reports that, and stops", async () => {
   const config = configOfOne();
   const node = await startNode(config);
   using client = await TestClient.connect(node.clientAddress);
@@ -281,7 +281,7 @@ Deno.test("a node that looks into a queue and finds its log damaged says so, and
   Deno.removeSync(config.dataDirectory, { recursive: true });
 });
 
-Deno.test("a schedule that is due after the end of time is refused, and ends no node", async () => {
+Deno.test("a schedule that is due beyond the maximum date is rejected without stopping the node", async () => {
   await using cluster = await TestCluster.start(1);
   using client = await TestClient.connect(cluster.address(1));
   const { failed } = cluster.nodes.get(1)!;
@@ -289,7 +289,7 @@ Deno.test("a schedule that is due after the end of time is refused, and ends no 
   const message = { headers: {}, body: new Uint8Array(1) };
   const timings = [
     { everyMs: Number.MAX_SAFE_INTEGER },
-    // To read all of it would take seconds.
+    // Parsing all of it would take seconds.
     { cron: "0-59,".repeat(1e6) + "0 * * * *", timeZone: "UTC" },
   ];
   for (const timing of timings) {
@@ -299,7 +299,7 @@ Deno.test("a schedule that is due after the end of time is refused, and ends no 
   }
 });
 
-Deno.test("a structured request may have few items, and a large one costs its client only the answer", async () => {
+Deno.test("an oversized structured request is rejected without closing the connection", async () => {
   await using cluster = await TestCluster.start(1);
   using client = await TestClient.connect(cluster.address(1));
   const answer = async (payload: Uint8Array) => {
@@ -319,7 +319,7 @@ Deno.test("a structured request may have few items, and a large one costs its cl
   assertEquals(await answer(pingWith(0)), "pong");
 });
 
-Deno.test("a client of a node that listens on all addresses is told the one by which it came", async () => {
+Deno.test("a node on a wildcard address advertises the address that the client connected to", async () => {
   await using cluster = await TestCluster.start(1, { listen: { hostname: "0.0.0.0", port: 0 } });
   const address = { hostname: "127.0.0.1", port: cluster.address(1).port };
   using client = await TestClient.connect(address);
@@ -327,7 +327,7 @@ Deno.test("a client of a node that listens on all addresses is told the one by w
   assertEquals(nodes[0]!.address, formatAddress(address));
 });
 
-Deno.test("a node tells how another one is, to clients that cannot reach that", async () => {
+Deno.test("a node relays status requests for a node that the client cannot reach", async () => {
   await using cluster = await TestCluster.start(3);
   using client = await TestClient.connect(cluster.address(1));
   for (const nodeId of [1, 2, 3]) {
@@ -335,7 +335,8 @@ Deno.test("a node tells how another one is, to clients that cannot reach that", 
     assertEquals(status.kind === "nodeStatusReply" && status.nodeId, nodeId);
   }
   await cluster.stopNode(3);
-  // A request might have been under way on the old connection of the node, so the client's connection ended with it.
+  // A request might have been in flight on the node's old connection, so the client's connection
+  // closed with it.
   await client.ended;
   using other = await TestClient.connect(cluster.address(1));
   const gone = await other.request({ kind: "nodeStatus", nodeId: 3 });
@@ -344,7 +345,7 @@ Deno.test("a node tells how another one is, to clients that cannot reach that", 
   assertEquals(nobody.kind === "error" && nobody.code, ErrorCode.invalidArgument);
 });
 
-Deno.test("a node that waits for the others of a new cluster says so", async () => {
+Deno.test("a node reports that it is waiting for the other initial members", async () => {
   const { hosts, ports } = ownPlaces(2);
   const [port] = ports;
   const listen = { hostname: hosts[0]!, port: port!.client };

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { FEATURE_LEVEL, LEVEL_VERSIONS } from "../../queue/mod.ts";
 import { OwnLevel } from "./own_level.ts";
 
-Deno.test("a node holds the newest level off until one of its logs has it", () => {
+Deno.test("a node defers the newest level until one of its logs has it", () => {
   let levels = [FEATURE_LEVEL - 1, 0];
   const own = new OwnLevel(true, () => levels);
   assertEquals([own.check(), own.told.level], [false, FEATURE_LEVEL - 1]);
@@ -11,7 +11,7 @@ Deno.test("a node holds the newest level off until one of its logs has it", () =
   assertEquals(own.check(), false);
 });
 
-Deno.test("a node is too old if it does not understand what the logs have", () => {
+Deno.test("a peer is too old if it does not support the level of the logs", () => {
   const own = new OwnLevel(false, () => [FEATURE_LEVEL]);
   assertEquals(own.told, { level: FEATURE_LEVEL });
   assertEquals(own.whyTooOld(2, { level: FEATURE_LEVEL }), undefined);

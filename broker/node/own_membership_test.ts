@@ -6,13 +6,13 @@ import { membersOf } from "../cluster/_testing.ts";
 import { silentLogger } from "../common/logger.ts";
 import { OwnMembership } from "./own_membership.ts";
 
-/** The list of a cluster in which these nodes are at `node-N:7402`, with one that is elsewhere. */
+/** A member list with these nodes at `node-N:7402`, except for those in `moved`. */
 function listOf(revision: number, ids: readonly number[], moved: Record<number, string> = {}) {
   const nodes = ids.map((id) => ({ id, peerAddress: moved[id] ?? `node-${id}:7402` }));
   return { uid: "u", revision, nodes, lastId: 3, followed: [revision] } satisfies MemberList;
 }
 
-/** Node 1, which others reach at an address. */
+/** Node 1, with the given peer hostname. */
 function node1(hostname = "node-1") {
   const clock = new ManualClock();
   const members = membersOf(1, 2, 3);
@@ -50,7 +50,7 @@ function node1(hostname = "node-1") {
 
 const settle = () => new Promise((resolve) => setTimeout(resolve));
 
-Deno.test("the newest list is noted, without most of those before it, and none after the end", async () => {
+Deno.test("the newest list is persisted, skipping most intermediate ones, and none after close", async () => {
   const { members, membership, done } = node1();
   for (let revision = 1; revision <= 9; revision++) members.follow(listOf(revision, [1, 2, 3]));
   await membership.close();
@@ -66,7 +66,7 @@ Deno.test("the newest list is noted, without most of those before it, and none a
   assertEquals(other.done, ["note 1", "note 9"]);
 });
 
-Deno.test("a node that has moved tells the cluster, unless the others cannot use the address", async () => {
+Deno.test("a node that has moved updates the member list, unless peers cannot use the address", async () => {
   for (
     const [hostname, told] of [["new", ["new:7402"]], ["127.0.0.1", []], ["0.0.0.0", []]] as const
   ) {
@@ -80,7 +80,7 @@ Deno.test("a node that has moved tells the cluster, unless the others cannot use
   }
 });
 
-Deno.test("a node that reaches nobody for a while asks where --join says", async () => {
+Deno.test("a node that reaches no peer for a while queries the --join addresses", async () => {
   const { clock, members, membership, connected } = node1();
   members.follow(listOf(2, [1, 2, 3]));
   const where = async (ms: number) => {
@@ -95,7 +95,7 @@ Deno.test("a node that reaches nobody for a while asks where --join says", async
   assertEquals([await where(4_000), await where(2_000)], ["node-2", "found"]);
 });
 
-Deno.test("a node that is not in the list any more ends", async () => {
+Deno.test("a node that is removed from the member list stops", async () => {
   const { members, done } = node1();
   members.follow(listOf(4, [2, 3]));
   await settle();

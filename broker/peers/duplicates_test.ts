@@ -17,14 +17,14 @@ Deno.test("a node at a new address is admitted only after its old address has fa
   assertEquals(detector.judge(moved, failing), "admit");
 });
 
-Deno.test("a second process that claims the same address is refused", () => {
+Deno.test("a second process that claims the same address is rejected", () => {
   const detector = new DuplicateDetector({ monotonic: () => 10 });
   assertEquals(detector.judge({ ...original, process: 8 }, answering(7, 9)), "wait");
   assertEquals(detector.judge({ ...original, process: 7 }, answering(7, 11)), "admit");
   assertEquals(detector.judge({ ...original, process: 8 }, answering(7, 11)), "refuse");
 });
 
-Deno.test("a copy that runs 0.3.0 stays refused while its original restarts", () => {
+Deno.test("a copy that runs 0.3.0 stays rejected while its original restarts", () => {
   let nowMs = 10;
   const detector = new DuplicateDetector({ monotonic: () => nowMs });
   assertEquals(detector.judge(copy, answering(undefined, 9), original), "wait");

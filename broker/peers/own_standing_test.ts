@@ -9,7 +9,7 @@ import { PeerNetwork } from "./peer_network.ts";
 
 const turn = () => new Promise<void>((resolve) => setTimeout(resolve, 0));
 
-Deno.test("a peer hears that a disk has room again, however much waits for it", async () => {
+Deno.test("a peer is notified that a disk has recovered, regardless of its backlog", async () => {
   const heard: boolean[] = [];
   const parser = new FrameParser(({ type, payload }) => {
     if (type === PeerFrameType.standing) heard.push(decodePeerStanding(payload).isDiskLow);

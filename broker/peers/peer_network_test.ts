@@ -21,7 +21,7 @@ class Incoming implements ByteStream {
   #bytes: Uint8Array[] = [];
   #wake: (() => void) | undefined;
 
-  /** The bytes that the peer has sent arrive now. */
+  /** Delivers bytes from the peer. */
   arrives(bytes: Uint8Array): Promise<void> {
     this.#bytes.push(bytes);
     this.#wake?.();
@@ -49,7 +49,7 @@ class Incoming implements ByteStream {
 }
 
 const clientAddress = "peer:7400";
-/** How often a node may have taught node 1 what cluster it belongs to. */
+/** How often node 1 was offered a peer's cluster identity. */
 let lessons = 0;
 const cluster = {
   hello: { clusterId: "c", shardCount: 1 },
@@ -60,11 +60,11 @@ const theirHello = { protocol: peerProtocolVersion, nodeId: 2, clientAddress, ..
 const hello = encodePeerHello(theirHello);
 const standing = (shard: number) => encodeFrame(PeerFrameType.standing, shard, 0);
 
-/** The other nodes, seen by a proof of their own. */
+/** The authenticator of another node. */
 const proofsOf = (node: number, secret = "secret") =>
   new PeerProofs(node, secret, denoNodeRuntime().secureRandom);
 
-/** Node 1, to which node 2 has made two connections, the second because it gave up the first. */
+/** Node 1, with two connections from node 2, which has abandoned the first. */
 async function setUp(proofs?: PeerProofs) {
   const heard: number[] = [];
   let lost = 0;
@@ -104,7 +104,7 @@ async function setUp(proofs?: PeerProofs) {
   return { network, members, moves, older, newer, heard, lost: () => lost };
 }
 
-Deno.test("a hello that comes in late does not replace a newer connection", async () => {
+Deno.test("a late hello does not replace a newer connection", async () => {
   const { network, older, newer, heard, lost } = await setUp();
   await newer.arrives(hello);
   await newer.arrives(standing(11));
@@ -116,7 +116,7 @@ Deno.test("a hello that comes in late does not replace a newer connection", asyn
   await delay(50);
 });
 
-Deno.test("a hello that comes in late is not heard even where the newer connection broke", async () => {
+Deno.test("a late hello is ignored even if the newer connection broke", async () => {
   const { network, older, newer, heard } = await setUp();
   await newer.arrives(hello);
   newer.close();
@@ -128,7 +128,7 @@ Deno.test("a hello that comes in late is not heard even where the newer connecti
   await delay(50);
 });
 
-Deno.test("a node that is too old is turned away if it can read why, and otherwise learns it from its log", async () => {
+Deno.test("a node that is too old is disconnected if it can read the reason, and otherwise stays", async () => {
   const { network, older, newer, heard, lost } = await setUp();
   const reason = "Node 2 is too old";
   assertEquals(network.turnAway(2, reason), false);
@@ -143,7 +143,7 @@ Deno.test("a node that is too old is turned away if it can read why, and otherwi
   await delay(50);
 });
 
-Deno.test("a newer connection takes the place of an older one", async () => {
+Deno.test("a newer connection replaces an older one", async () => {
   const { network, older, newer, heard, lost } = await setUp();
   await older.arrives(hello);
   await older.arrives(standing(11));
@@ -155,7 +155,7 @@ Deno.test("a newer connection takes the place of an older one", async () => {
   await delay(50);
 });
 
-Deno.test("a node says where it is, and has to seal that where nodes have a secret", async () => {
+Deno.test("a node announces its address, which must be signed if there is a peer secret", async () => {
   const open = await setUp();
   await open.older.arrives(encodePeerHello({ ...theirHello, peerAddress: "b:7402" }));
   await open.network.close();
@@ -172,7 +172,7 @@ Deno.test("a node says where it is, and has to seal that where nodes have a secr
   await delay(50);
 });
 
-Deno.test("a node that is removed is not heard any more, and one that is new is dialled", async () => {
+Deno.test("a removed node is disconnected, and a new one is dialed", async () => {
   const { network, members, older, newer, heard, lost } = await setUp();
   await older.arrives(hello);
   await older.arrives(standing(11));
@@ -186,7 +186,7 @@ Deno.test("a node that is removed is not heard any more, and one that is new is 
   await delay(50);
 });
 
-Deno.test("a stranger who says hello as a node is not heard, and does not take its place", async () => {
+Deno.test("an impostor is ignored, and does not replace the real node", async () => {
   const [own, other] = [proofsOf(1), proofsOf(2)];
   const { network, older: real, newer: stranger, heard, lost } = await setUp(own);
   lessons = 0;
@@ -208,7 +208,7 @@ Deno.test("a stranger who says hello as a node is not heard, and does not take i
   await delay(50);
 });
 
-Deno.test("a node that is to give a proof, and one that is not, do not talk", async () => {
+Deno.test("a node with peer authentication and one without do not connect", async () => {
   const { network, older, newer } = await setUp(proofsOf(1));
   await older.arrives(hello);
   assertEquals(older.closed, true);
@@ -222,7 +222,7 @@ Deno.test("a node that is to give a proof, and one that is not, do not talk", as
   await delay(50);
 });
 
-Deno.test("a peer may turn out to be elsewhere while it is dialled", async () => {
+Deno.test("a peer's address may change while it is being dialed", async () => {
   const dialled = Promise.withResolvers<ByteStream>();
   const up = Promise.withResolvers<number>();
   const runtime = { ...denoNodeRuntime(), dialer: { connect: () => dialled.promise } };

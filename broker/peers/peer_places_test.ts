@@ -3,7 +3,7 @@ import { formatAddress } from "../../runtime/address.ts";
 import { membersOf } from "../cluster/_testing.ts";
 import { PeerPlaces } from "./peer_places.ts";
 
-Deno.test("what a node says of its place beats the list, and the list beats --cluster", () => {
+Deno.test("an announced address takes priority over the member list, and the list over --cluster", () => {
   const members = membersOf(1, 2);
   const configured = [{ id: 2, peerAddress: { hostname: "old", port: 7402 } }];
   const places = new PeerPlaces(members, configured);

@@ -9,13 +9,13 @@ function bytesOf(node: number): (length: number) => Uint8Array {
 
 const [one, two] = [new PeerProofs(1, "s", bytesOf(1)), new PeerProofs(2, "s", bytesOf(2))];
 
-/** Whether `asker` takes one of the answers of `answerer`. */
+/** Whether `asker` accepts one of the responses of `answerer`. */
 function proves(answerer: PeerProofs, from: number, asker: PeerProofs, to: number): boolean {
   return answerer.answersTo(to)
     .some((answer) => asker.accepts(from, answer, answerer.challengeFor(to)));
 }
 
-Deno.test("who has heard the challenge, and knows the secret, proves it", () => {
+Deno.test("a node with the challenge and the secret authenticates", () => {
   assert(!proves(two, 2, one, 1));
   two.challenged(1, one.challengeFor(2));
   assert(proves(two, 2, one, 1));
@@ -27,7 +27,7 @@ Deno.test("who has heard the challenge, and knows the secret, proves it", () => 
   assert(!proves(stranger, 2, one, 1));
 });
 
-Deno.test("many strangers who say hello as a node do not keep that node out", () => {
+Deno.test("many impostors do not lock out the real node", () => {
   const flood = () => {
     for (let i = 0; i < 100; i++) two.challenged(1, new Uint8Array(32).fill(100 + i));
   };
@@ -42,7 +42,7 @@ Deno.test("many strangers who say hello as a node do not keep that node out", ()
   assertEquals(two.answersTo(1).length, 5);
 });
 
-Deno.test("only who has the secret can say where a node is, and that one was removed", () => {
+Deno.test("signing an address or a removal requires the secret", () => {
   const seal = two.sealPlace("b:7402")!;
   assert(one.provesPlace(2, "b:7402", seal));
   assert(!one.provesPlace(2, "c:7402", seal));

@@ -1,5 +1,5 @@
 /**
- * For tests: machines that can be lost, with whole nodes and real files.
+ * Test helpers: clusters of real nodes and files, whose machines can be lost.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import { lookAtSurvivor, type Survivor } from "./survivor.ts";
 
 const runtime = denoNodeRuntime();
 
-/** There are snapshots, and messages that live in rewritten segments. */
+/** Small limits, so that there are snapshots and rewritten segments. */
 const settings = {
   shards: 3,
   limits: { snapshotBytes: 20_000 },
@@ -26,7 +26,7 @@ const settings = {
 /** The length of a message. */
 const BYTES = 12_000;
 
-/** The nodes of a cluster, each with a directory that can be worked on while it is stopped. */
+/** The nodes of a cluster, each with a directory that can be modified while it is stopped. */
 export class Machines implements AsyncDisposable {
   readonly cluster: TestCluster;
   readonly members: readonly ClusterMember[];
@@ -58,7 +58,7 @@ export class Machines implements AsyncDisposable {
     return lookAtSurvivor(view, this.path(id));
   }
 
-  /** Waits until a node has so many messages: a majority without it may have confirmed them. */
+  /** Waits until a node has the messages, since a majority without it may have confirmed them. */
   async has(id: number, messages: number): Promise<void> {
     await until(`node ${id} has ${messages} messages`, () => {
       return this.look(id).shards.reduce((sum, one) => sum + one.messages, 0) === messages;
@@ -97,7 +97,7 @@ export async function publish(client: Client, text: string): Promise<void> {
   );
 }
 
-/** What is in the queues, which are empty afterwards. */
+/** Consumes and returns all messages in the queues. */
 export async function take(client: Client): Promise<string[]> {
   const texts: string[] = [];
   for (const queue of queues) {

@@ -6,7 +6,7 @@ type Command = Parameters<ShardMachine["apply"]>[1];
 
 const settings = queueSettings();
 
-/** A shard that a test sends commands. */
+/** A shard to which the test applies commands. */
 class Rig {
   machine: ShardMachine;
   #index = 0;
@@ -21,7 +21,7 @@ class Rig {
     return this.machine.apply({ index, term: 2, timestampMs: 1_700_000_000_000 + index }, command);
   }
 
-  /** Goes on from what a survivor had. */
+  /** Recovers from a survivor's state. */
   recover(survivor: ShardMachine, members?: Parameters<typeof machineAfterLoss>[2]): void {
     this.machine = machineAfterLoss(survivor, 2, members);
     assertEquals(this.machine.appliedIndex, survivor.appliedIndex);
@@ -29,7 +29,7 @@ class Rig {
   }
 }
 
-/** The state as it is now, for going back to it. */
+/** Copies the current state, to return to it later. */
 function copyOf(machine: ShardMachine): ShardMachine {
   const restorer = ShardMachine.restorer({ shard: machine.shard });
   for (const part of machine.capture().parts()) restorer.take(part);
@@ -44,7 +44,7 @@ const members = {
   followed: [1],
 };
 
-Deno.test("a queue that is made after a loss gets into no partition that is there already", () => {
+Deno.test("a queue created after a recovery does not reuse an existing partition", () => {
   const catalog = new Rig(0);
   const create = (name: string) => {
     const command = { name, settings, shardCount: 1, acceptExisting: false } as const;
@@ -60,7 +60,7 @@ Deno.test("a queue that is made after a loss gets into no partition that is ther
   assertEquals(catalog.machine.members, members);
 });
 
-Deno.test("shards follow changes of queues and users that are made after a loss", () => {
+Deno.test("shards apply queue and user changes made after a recovery", () => {
   const first = new Rig(0);
   first.apply({ kind: "createQueue", name: "q", settings, shardCount: 1, acceptExisting: false });
   const token = { hash: "0".repeat(64), createdAtMs: 0 };
@@ -80,7 +80,7 @@ Deno.test("shards follow changes of queues and users that are made after a loss"
   assertEquals(copy.machine.access.revision, access.revision);
 });
 
-Deno.test("what leaves the outbox after a loss is taken for no repeat", () => {
+Deno.test("outbox transfers after a recovery are not dropped as duplicates", () => {
   const source = new Rig(1);
   const partition = { partitionId: 1, queueId: 1, queueName: "q", partitionNumber: 0 };
   source.apply({ kind: "createPartition", ...partition, settings });
@@ -106,7 +106,7 @@ Deno.test("what leaves the outbox after a loss is taken for no repeat", () => {
   reject(1);
   assertEquals(source.machine.outbox.size, 1);
   assert(source.machine.outbox.newestId > taken);
-  // Once more, as the next loss may come.
+  // Repeat, because a second recovery may follow.
   source.recover(copyOf(source.machine));
   assertEquals(source.machine.outbox.size, 1);
 });

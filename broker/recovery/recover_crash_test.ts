@@ -68,7 +68,10 @@ async function recover(disk: SimulatedDisk, clock: TestClock): Promise<void> {
   await clock.run(recoverNode(runtime, "data", survivor, planRecovery([survivor])));
 }
 
-/** Cuts the power at a step of the disk. What it returns ends that, and gives the disk after the cut, if there was one. */
+/**
+ * Cuts the power at a disk step. The returned function disarms the cut, and returns the disk after
+ * it, if it happened.
+ */
 function cutAt(disk: SimulatedDisk, step: number): () => SimulatedDisk | undefined {
   let left = step;
   let heir: SimulatedDisk | undefined;
@@ -87,7 +90,7 @@ function cutAt(disk: SimulatedDisk, step: number): () => SimulatedDisk | undefin
   };
 }
 
-/** What a start would find: whether the node could vote by itself, shard by shard. */
+/** By shard: whether the node would be the sole voter after a restart. */
 async function isAlone(disk: SimulatedDisk, clock: TestClock): Promise<boolean[]> {
   const directory = await clock.run(DataDirectory.open(disk, "data", { nodeId: 1, random }));
   const found: boolean[] = [];
@@ -95,7 +98,7 @@ async function isAlone(disk: SimulatedDisk, clock: TestClock): Promise<boolean[]
     const store = await clock.run(openShard(disk, shard, directory.salt));
     const { configuration } = store.initialState();
     found.push(configuration.voters.length === 1);
-    // It has its old name and its old members, or a new name, and a vote only if there are no others.
+    // It has its old ID and members, or a new ID and a vote only if it is the sole voter.
     if (store.replica === 1) assertEquals(configuration, founders);
     else assertEquals(isVoter(configuration, store.replica), configuration.voters.length === 1);
     await clock.run(store.close());
@@ -104,7 +107,7 @@ async function isAlone(disk: SimulatedDisk, clock: TestClock): Promise<boolean[]
   return found;
 }
 
-Deno.test("a power cut leaves each shard as it was, or recovered, and the next attempt ends it", async () => {
+Deno.test("a power cut leaves each shard unchanged or recovered, and a rerun completes the recovery", async () => {
   let halves = 0;
   let step = 0;
   for (;; step++) {

@@ -1,13 +1,11 @@
-/**
- * Recovering with whole nodes and real files.
- */
+/** Recovery tests with real nodes and files. */
 
 import { assert, assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { DataDirectoryLockedError, RemovedNodeError } from "../../storage/mod.ts";
 import { each, Machines, publish, take } from "./_testing.ts";
 
-Deno.test("one of three goes on with all it has, and old members learn that they are lost", async () => {
+Deno.test("one of three nodes recovers with all of its data, and old members learn that they were left out", async () => {
   await using machines = await Machines.start(3);
   const { cluster } = machines;
   {
@@ -29,7 +27,7 @@ Deno.test("one of three goes on with all it has, and old members learn that they
   assert(names.some((name) => name.endsWith(".snap")), "there are older snapshots");
   const plan = machines.plan(survivor);
   await machines.recover(plan, survivor);
-  // Whoever does not know whether that was all does it again.
+  // An operator who is unsure whether the recovery finished can run it again.
   await machines.recover(machines.plan(machines.look(1)), survivor);
 
   await cluster.startNode(1);
@@ -37,7 +35,7 @@ Deno.test("one of three goes on with all it has, and old members learn that they
   await publish(client, "third");
   assertEquals(await take(client), each("first", "second", "third"));
 
-  // They would be a majority of their own. Before that, they learn that they were left out.
+  // They would form a majority of their own, but first learn that they were left out.
   const lost = await Promise.all([cluster.startNode(2), cluster.startNode(3)]);
   for (const { failed } of lost) assertInstanceOf(await failed, RemovedNodeError);
   await machines.stop(2, 3);
@@ -47,7 +45,7 @@ Deno.test("one of three goes on with all it has, and old members learn that they
   assertEquals(await take(client), each("fourth"));
 });
 
-Deno.test("a majority that works does not end for a survivor that was recovered by mistake", async () => {
+Deno.test("a working majority keeps running when a survivor was recovered by mistake", async () => {
   await using machines = await Machines.start(3);
   const { cluster } = machines;
   await using client = await cluster.connect(2);
@@ -65,7 +63,7 @@ Deno.test("a majority that works does not end for a survivor that was recovered 
   assertEquals(await take(other), each("first"));
 });
 
-Deno.test("of two of five the one goes on that has more, and after the next loss the other", async () => {
+Deno.test("of two survivors of five, the more current one is the source, and the other after a second loss", async () => {
   await using machines = await Machines.start(5);
   const { cluster } = machines;
   {
@@ -96,7 +94,7 @@ Deno.test("of two of five the one goes on that has more, and after the next loss
   assertEquals(await take(client), each("first", "second", "third", "fourth"));
 });
 
-Deno.test("survivors get from each other the shards that they gave up", async () => {
+Deno.test("survivors rebuild their discarded shards from each other", async () => {
   await using machines = await Machines.start(3);
   const { cluster } = machines;
   {

@@ -26,14 +26,14 @@ function survivor(node: number, ends: readonly [number, number][], more = {}): S
   };
 }
 
-Deno.test("the latest last term counts, then the longest log, then the lowest number", () => {
+Deno.test("the latest last term wins, then the longest log, then the lowest node ID", () => {
   const of = (...survivors: Survivor[]) => planRecovery(survivors).sources;
   assertEquals(of(survivor(4, [[3, 90], [2, 10]]), survivor(2, [[2, 99], [2, 11]])), [4, 2]);
   assertEquals(of(survivor(4, [[3, 90], [2, 10]]), survivor(2, [[3, 90], [2, 10]])), [2, 2]);
   assertEquals(of(survivor(4, [[3, 90], [0, 0]]), survivor(2, [[4, 1], [1, 1]])), [2, 2]);
 });
 
-Deno.test("lost nodes go from the list, which gets another uid", () => {
+Deno.test("lost nodes are removed from the member list, which gets a new uid", () => {
   const both = [survivor(4, [[3, 90], [2, 10]]), survivor(2, [[2, 99], [2, 11]])];
   const plan = planRecovery(both);
   assertEquals(plan.leftOut.map(({ id }) => id), [1, 3, 5]);
@@ -41,17 +41,17 @@ Deno.test("lost nodes go from the list, which gets another uid", () => {
   assertEquals(rest, { revision: 8, nodes: [nodes[1]!, nodes[3]!], lastId: 6, followed: [7, 7] });
   assertNotEquals(uid, "u");
   assertEquals(planRecovery(both.toReversed()), plan);
-  // Whoever forgets a survivor gets another cluster.
+  // Omitting a survivor yields a different cluster.
   assertNotEquals(planRecovery(both.slice(1)).members.uid, uid);
 });
 
-Deno.test("a survivor that is late follows those that have done their part", () => {
+Deno.test("a late survivor follows those that are already recovered", () => {
   const [first, second] = [survivor(1, [[3, 90], [2, 10]]), survivor(2, [[2, 99], [2, 11]])];
   const plan = planRecovery([first, second]);
   assertEquals([plan.sources, plan.pending], [[1, 2], [1, 2]]);
   const recovered = survivor(1, [[3, 90], [0, 0]], { members: plan.members });
   assertEquals(planRecovery([recovered, second]), { ...plan, pending: [2] });
-  // Also if it has more than the others knew.
+  // Even if it has more entries than the others knew.
   const more = survivor(2, [[4, 99], [2, 11]]);
   assertEquals(planRecovery([recovered, more]).sources, [1, 2]);
   assertNotEquals(planRecovery([first, more]).members.uid, plan.members.uid);
@@ -63,7 +63,7 @@ Deno.test("a survivor that is late follows those that have done their part", () 
   assertEquals([alone.leftOut.map(({ id }) => id), alone.pending], [[2], [1]]);
 });
 
-Deno.test("a survivor that was leaving stays, one that was joining goes on with it", () => {
+Deno.test("a survivor that was leaving stays, and one that was joining keeps joining", () => {
   const changing: ListedNode[] = [
     { ...nodes[0]!, change: "leaving", since: 7 },
     { ...nodes[1]!, change: "joining", since: 6 },
@@ -74,7 +74,7 @@ Deno.test("a survivor that was leaving stays, one that was joining goes on with 
   assertEquals(plan.members.nodes, [nodes[0]!, changing[1]!]);
 });
 
-Deno.test("a cluster without a list gets one, of the nodes that it was started with", () => {
+Deno.test("a cluster without a member list gets one from --cluster", () => {
   const cluster: ClusterMember[] = [3, 1, 2].map((id) => ({
     id,
     peerAddress: { hostname: `10.0.0.${id}`, port: 7402 },
@@ -100,7 +100,7 @@ Deno.test("a cluster without a list gets one, of the nodes that it was started w
   assertThrows(() => planRecovery([old], cluster.slice(1)), RecoveryError, "another --cluster");
 });
 
-Deno.test("what does not belong together is refused", () => {
+Deno.test("inconsistent survivors are rejected", () => {
   const one = survivor(1, [[1, 1], [1, 1]]);
   const refused = (other: Survivor, reason: string) => {
     assertThrows(() => planRecovery([one, other]), RecoveryError, reason);
@@ -116,7 +116,7 @@ Deno.test("what does not belong together is refused", () => {
   assertThrows(() => planRecovery([half]), RecoveryError, "anything of shard 1");
 });
 
-Deno.test("a survivor as text is read only as a whole", () => {
+Deno.test("an encoded survivor is parsed only if it is complete", () => {
   const one = survivor(1, [[1, 1], [1, 1]]);
   const text = writeSurvivor(one);
   assertEquals(parseSurvivor(` ${text.slice(0, 30)}\n${text.slice(30)}\n`), one);

@@ -1,19 +1,19 @@
 import { assertEquals } from "@std/assert";
 import { Abstention } from "./abstention.ts";
 
-Deno.test("a node writes the log again when the others commit nothing without it", () => {
+Deno.test("a node accepts entries again when the others commit nothing without it", () => {
   const abstention = new Abstention();
   assertEquals(abstention.mayGoOn(5, false, 0), true);
   assertEquals(abstention.mayGoOn(6, true, 4_999), true);
   assertEquals(abstention.mayGoOn(6, false, 10_000), true);
   assertEquals(abstention.mayGoOn(6, false, 14_999), true);
   assertEquals(abstention.mayGoOn(6, false, 15_000), false);
-  // The entries that it takes now are committed with its help, and prove nothing.
+  // The entries that it accepts now are committed with its help, so they prove nothing.
   assertEquals(abstention.mayGoOn(7, false, 34_999), false);
   // It may not be needed any more.
   assertEquals(abstention.mayGoOn(7, false, 35_000), true);
   assertEquals(abstention.mayGoOn(7, false, 40_000), false);
-  // The others went on without it.
+  // The others committed without it.
   assertEquals(abstention.mayGoOn(9, true, 40_010), true);
   assertEquals(abstention.mayGoOn(9, false, 40_020), true);
 });

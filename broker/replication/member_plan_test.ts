@@ -37,7 +37,7 @@ class FollowedList {
     this.group.elect(1);
   }
 
-  /** Whether a node runs with this replica. One that is gone from the list has ended. */
+  /** Whether a node is running this replica. A node that is no longer listed has stopped. */
   isThere(replica: ReplicaId): boolean {
     const node = nodeOf(replica);
     const isListed = this.nodes?.some(({ id }) => id === node) ?? true;
@@ -59,12 +59,12 @@ class FollowedList {
     return this.leader!.configuration;
   }
 
-  /** Who votes, by node. */
+  /** The voting nodes. */
   get voters(): NodeId[] {
     return this.configuration.voters.map(nodeOf).sort();
   }
 
-  /** A node gets a replica with nothing on its disk. */
+  /** Gives a node a new, empty replica. */
   renew(node: NodeId): void {
     const replica = newReplica(node, 0, this.replicas.get(node));
     this.replicas.set(node, replica);
@@ -114,7 +114,7 @@ class FollowedList {
     return step.kind;
   }
 
-  /** Steps until nothing is to do. */
+  /** Takes steps until there is nothing to do. */
   settle(): void {
     for (let i = 0; i < 200; i++) {
       const { nodes } = this;
@@ -129,7 +129,7 @@ class FollowedList {
   }
 }
 
-/** Whether each majority of one configuration has a replica in common with each of the other. */
+/** Whether every majority of one configuration intersects every majority of the other. */
 function quorumsMeet(a: Configuration, b: Configuration): boolean {
   const all = [...new Set([...members(a), ...members(b)])];
   const isQuorum = ({ voters, votersOutgoing }: Configuration, some: ReadonlySet<number>) =>
@@ -166,14 +166,14 @@ Deno.test("nextMemberStep() goes from one node to three and back to one", () => 
   assertEquals(shard.voters, [1, 2, 3]);
   shard.remove(1);
   shard.settle();
-  // The one that left has led until then.
+  // The node that left was the leader until then.
   assertEquals(shard.voters, [2, 3]);
   shard.remove(3);
   shard.settle();
   assertEquals(shard.voters, [2]);
 });
 
-Deno.test("nextMemberStep() has a node that leaves hand over, and takes its replica when it is gone", () => {
+Deno.test("nextMemberStep() makes a leaving node transfer leadership, and removes its replica last", () => {
   const shard = new FollowedList(3);
   shard.remove(1);
   assertEquals([shard.step(), shard.leader!.id !== 1], ["handOver", true]);
@@ -201,7 +201,7 @@ Deno.test("nextMemberStep() replaces a dead node in one joint change", () => {
   assertEquals([...seen].at(-1), "1,2,4");
 });
 
-Deno.test("nextMemberStep() takes no vote away while another node is catching up", () => {
+Deno.test("nextMemberStep() removes no vote while another node is catching up", () => {
   const shard = new FollowedList(3);
   shard.join();
   shard.step();
@@ -219,7 +219,7 @@ Deno.test("nextMemberStep() takes no vote away while another node is catching up
   );
 });
 
-Deno.test("nextMemberStep() never gives the votes to nodes that are away", () => {
+Deno.test("nextMemberStep() never moves the quorum to unreachable nodes", () => {
   const shard = new FollowedList(5);
   shard.away.add(2).add(3);
   shard.group.tick(40);
@@ -242,14 +242,14 @@ Deno.test("nextMemberStep() waits while the group has a node that the list does 
   assertEquals(nextMemberStep({ ...status, list, asking: [] }).kind, "wait");
 });
 
-Deno.test("nextMemberStep() replaces a lost replica, also where there is no list", () => {
+Deno.test("nextMemberStep() replaces a lost replica, even without a member list", () => {
   for (const hasList of [false, true]) {
     const shard = new FollowedList(3, hasList);
     shard.renew(3);
     assertEquals(shard.step(), "change");
     const replica = shard.replicas.get(3)!;
     assertEquals(shard.configuration.learners, [replica]);
-    // It is lost as well before it has a vote.
+    // The replacement is lost too, before it has a vote.
     shard.renew(3);
     shard.settle();
     const later = shard.replicas.get(3)!;
@@ -258,7 +258,7 @@ Deno.test("nextMemberStep() replaces a lost replica, also where there is no list
   }
 });
 
-Deno.test("nextMemberStep() gives a vote under load, but none to a replica that lacks a lot", () => {
+Deno.test("nextMemberStep() promotes a replica under load, but not one that lags far behind", () => {
   const shard = new FollowedList(3, false);
   shard.renew(3);
   shard.step();
@@ -276,7 +276,7 @@ Deno.test("nextMemberStep() gives a vote under load, but none to a replica that 
   assertEquals(none, { kind: "inLine", isFinal: false });
 });
 
-Deno.test("nextMemberStep() leaves four votes to four nodes where there is no list", () => {
+Deno.test("nextMemberStep() keeps four voters on four nodes without a member list", () => {
   const shard = new FollowedList(4, false);
   shard.settle();
   assertEquals(shard.voters, [1, 2, 3, 4]);
@@ -318,7 +318,7 @@ Deno.test("nextMemberStep() loses no entry, elects no second leader and ends wit
   );
 });
 
-/** Lets something happen, unless a shard cannot survive it. */
+/** Applies a random event, unless the shard could not survive it. */
 function happen(shard: FollowedList, kind: string, number: number): void {
   const ids = shard.nodes!.map(({ id }) => id);
   const node = ids[number % ids.length]!;
@@ -327,7 +327,7 @@ function happen(shard: FollowedList, kind: string, number: number): void {
   else if (kind === "remove" && staying.some(({ id }) => id !== node)) shard.remove(node);
   else if (kind === "lose" && canLose(shard, node)) {
     shard.renew(node);
-    // Who gets a vote at this very moment is missed, and of two nodes none can be.
+    // A node that is just being promoted would be needed, and a two-node group cannot lose any.
     shard.group.tick(25);
   } else if (kind === "away") shard.away.add(node);
   else if (kind === "back") shard.away.delete(node);
@@ -337,7 +337,9 @@ function happen(shard: FollowedList, kind: string, number: number): void {
   else if (kind === "lead") shard.leader?.transferLeadership(shard.replicas.get(node)!);
 }
 
-/** Whether the disk of a node may be lost: whatever configuration counts, it must have a majority without it. */
+/**
+ * Whether a node's disk may be lost: every configuration in use must have a majority without it.
+ */
 function canLose(shard: FollowedList, node: NodeId): boolean {
   return [...shard.group.nodes.values()].every(({ raft: { configuration } }) => {
     if (isJoint(configuration)) return false;

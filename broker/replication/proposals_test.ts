@@ -4,7 +4,7 @@ import { assertEquals } from "@std/assert";
 import type { Raft } from "../../raft/mod.ts";
 import { Proposals } from "./proposals.ts";
 
-/** Lists the values that some work puts into any `Map`. Former tables of a map keep them all. */
+/** Lists the values that `work` puts into any `Map`. A map's old backing tables retain them all. */
 function valuesSetBy(work: () => void): unknown[] {
   const values: unknown[] = [];
   const { set } = Map.prototype;
@@ -20,7 +20,7 @@ function valuesSetBy(work: () => void): unknown[] {
   return values;
 }
 
-Deno.test("an applied proposal lets go of its frame, even if a former table of the map still has it", async () => {
+Deno.test("an applied proposal releases its frame, even if an old table of the map still references it", async () => {
   setFlagsFromString("--expose-gc");
   const collectGarbage = runInNewContext("gc") as () => void;
   const proposals = new Proposals();
@@ -33,7 +33,7 @@ Deno.test("an applied proposal lets go of its frame, even if a former table of t
   });
   const formerTable = valuesSetBy(() => proposals.proposeTo(raft, 0));
   proposals.applied(1, 1, { kind: "ok" });
-  // What a WeakRef refers to lives until the end of the turn.
+  // A WeakRef's target survives until the end of the turn.
   await new Promise((resolve) => setTimeout(resolve));
   collectGarbage();
   assertEquals(frames.map((frame) => frame.deref()?.length), [undefined, 200]);

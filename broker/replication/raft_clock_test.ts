@@ -4,11 +4,11 @@ import type { Raft } from "../../raft/mod.ts";
 import { shardHost } from "../cluster/_testing.ts";
 import { RaftClock } from "./raft_clock.ts";
 
-/** A Raft that only notes how much time it is told has passed. */
+/** A fake Raft core that records its ticks. */
 class Rig {
   readonly time = new ManualClock();
   readonly levels = { common: 1 };
-  /** As many ticks as Raft was told of at a time; negative if it may rest. */
+  /** The tick count of each call; negative if it may quiesce. */
   readonly told: number[] = [];
   readonly raft = {
     quietTicks: 0,
@@ -26,14 +26,14 @@ class Rig {
     this.clock.idleTicks = 0;
   }
 
-  /** Lets ticks pass, and tells of the last one. */
+  /** Advances time by some ticks, and runs only the last one. */
   async tickAfter(ticks: number): Promise<void> {
     await this.time.advance(20 * ticks);
     this.clock.tick();
   }
 }
 
-Deno.test("ticks that only have to be counted are left out, and counted with the next one", async () => {
+Deno.test("ticks without an effect are skipped, and counted with the next one", async () => {
   const rig = new Rig();
   await rig.tickAfter(1);
   assertEquals([rig.told, rig.clock.quietMs], [[1], 0]);
@@ -44,7 +44,7 @@ Deno.test("ticks that only have to be counted are left out, and counted with the
   assertEquals(rig.told, [1, 1, 5]);
 });
 
-Deno.test("when something happens, Raft first counts the ticks that were left out until then", async () => {
+Deno.test("before an event, Raft catches up on the skipped ticks", async () => {
   const rig = new Rig();
   rig.raft.quietTicks = 4;
   await rig.tickAfter(1);
@@ -52,13 +52,13 @@ Deno.test("when something happens, Raft first counts the ticks that were left ou
   rig.clock.catchUp();
   rig.clock.catchUp();
   assertEquals([rig.told, rig.clock.quietMs], [[1, 2], 55]);
-  // The tick after the quiet ones is not for it to count, however late that is.
+  // Catching up never includes the first tick after the skipped ones, however overdue.
   await rig.time.advance(1_000);
   rig.clock.catchUp();
   assertEquals([rig.told, rig.clock.quietMs], [[1, 2, 2], 0]);
 });
 
-Deno.test("time in which the process was asleep does not count", async () => {
+Deno.test("time in which the process was paused does not count", async () => {
   const rig = new Rig();
   await rig.tickAfter(500);
   rig.raft.quietTicks = 2;
@@ -67,7 +67,7 @@ Deno.test("time in which the process was asleep does not count", async () => {
   assertEquals(rig.told, [1, 1, 3]);
 });
 
-Deno.test("at most half of a time-out is left out, and nothing while there is work", async () => {
+Deno.test("at most half of an election timeout is skipped, and nothing while there is work", async () => {
   const rig = new Rig();
   rig.raft.quietTicks = 30;
   await rig.tickAfter(1);
@@ -77,7 +77,7 @@ Deno.test("at most half of a time-out is left out, and nothing while there is wo
   assertEquals(rig.clock.quietMs, 0);
 });
 
-Deno.test("a shard may rest when nobody has asked for long, and all nodes understand that", async () => {
+Deno.test("a shard may quiesce after a long idle period, if all nodes support that", async () => {
   const rig = new Rig(2);
   for (let i = 0; i < 3; i++) await rig.tickAfter(1);
   rig.levels.common = 0;
@@ -88,7 +88,7 @@ Deno.test("a shard may rest when nobody has asked for long, and all nodes unders
   assertEquals(rig.told, [1, 1, -1, 1, 1]);
 });
 
-Deno.test("the clock of a shard that rests stands still until there is work", () => {
+Deno.test("the clock of a quiesced shard stops until there is work", () => {
   const rig = new Rig();
   rig.raft.isResting = true;
   assertEquals(rig.clock.quietMs, Infinity);

@@ -5,13 +5,13 @@ import { isSettled, isSole, laterReplica } from "./replacement.ts";
 
 const replacement = newReplica(3, 0);
 
-Deno.test("laterReplica() finds what has taken a replica's place, and nothing else", () => {
+Deno.test("laterReplica() finds only a replica's replacement", () => {
   const configuration = bootstrapConfiguration([1, 2, 3], [replacement]);
   const later = [1, 3, replacement].map((replica) => laterReplica(configuration, replica));
   assertEquals(later, [0, replacement, 0]);
 });
 
-Deno.test("isSettled() holds for the only replica of its node, with a vote or without", () => {
+Deno.test("isSettled() holds for a node's only replica, voter or not", () => {
   const settled = (configuration: ReturnType<typeof bootstrapConfiguration>) =>
     [1, replacement].map((replica) => isSettled(configuration, replica));
   assertEquals(settled(bootstrapConfiguration([1, 2, 3])), [true, false]);
@@ -21,7 +21,7 @@ Deno.test("isSettled() holds for the only replica of its node, with a vote or wi
   assertEquals(settled(joint), [false, false]);
 });
 
-Deno.test("isSole() does not hold before the lost replica of a node has lost its vote for good", () => {
+Deno.test("isSole() does not hold until a node's lost replica has left the configuration", () => {
   const voters = bootstrapConfiguration([1, 2, replacement]);
   const sole = (votersOutgoing: number[]) => {
     return [1, replacement].map((replica) => isSole({ ...voters, votersOutgoing }, replica));

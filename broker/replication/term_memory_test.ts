@@ -4,7 +4,7 @@ import { TermMemory } from "./term_memory.ts";
 const heartbeat = (from: number, term: number) =>
   ({ kind: "heartbeat", from, to: 1, term, commit: 0, round: 0 }) as const;
 
-Deno.test("TermMemory notices a replica that knows of less than it said before", () => {
+Deno.test("TermMemory detects a replica whose term has gone back", () => {
   const memory = new TermMemory();
   memory.heard(heartbeat(2, 5));
   memory.heard(heartbeat(2, 4));
@@ -14,7 +14,7 @@ Deno.test("TermMemory notices a replica that knows of less than it said before",
   assertEquals(memory.forgotten({ replica: 3, term: 1 }), 0);
 });
 
-Deno.test("TermMemory does not count on a term that may not have been durable yet", () => {
+Deno.test("TermMemory ignores a term that may not have been durable", () => {
   const memory = new TermMemory();
   const head = { from: 2, to: 1, term: 9 };
   const log = { lastIndex: 0, lastTerm: 0 };

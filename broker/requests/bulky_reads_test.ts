@@ -3,7 +3,7 @@ import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { BulkyReads } from "./bulky_reads.ts";
 import type { ClientLink } from "../cluster/client_link.ts";
 
-/** A client that takes the bytes that wait for it when the test says so. */
+/** A client that reads its pending bytes only when the test says so. */
 function slowClient() {
   let taken = Promise.withResolvers<void>();
   const link = {
@@ -24,7 +24,7 @@ async function runMicrotasks(): Promise<void> {
   for (let i = 0; i < 20; i++) await new Promise((resolve) => setTimeout(resolve, 0));
 }
 
-Deno.test("who does not take large answers is worked for no further", async () => {
+Deno.test("reads pause while the client does not read its large responses", async () => {
   const reads = new BulkyReads(denoClock);
   const { link, take } = slowClient();
   let count = 0;
@@ -39,14 +39,14 @@ Deno.test("who does not take large answers is worked for no further", async () =
   take();
   await runMicrotasks();
   assertEquals(count, 8);
-  // Nothing is done for a client that has left.
+  // Reads of a disconnected client are dropped.
   link.closed = true;
   take();
   await runMicrotasks();
   assertEquals(count, 8);
 });
 
-Deno.test("small answers follow each other, and too many questions are refused", async () => {
+Deno.test("small responses do not block, and requests beyond the queue limit are rejected", async () => {
   const reads = new BulkyReads(denoClock);
   const { link } = slowClient();
   const seen: number[] = [];

@@ -7,7 +7,7 @@ import type { Shard } from "../shard/shard.ts";
 
 const ASKER = { closed: false };
 
-/** A leader with one partition, which has so many consumers. */
+/** A leader with one partition and the given number of consumers. */
 function shardWith(consumers: number): Shard {
   const machine = new ShardMachine({ shard: 0 });
   let index = 0;
@@ -30,7 +30,7 @@ function shardWith(consumers: number): Shard {
   } as unknown as Shard;
 }
 
-Deno.test("what goes on in many partitions with many consumers fits into an answer", async () => {
+Deno.test("an inspection of many partitions with many consumers fits into one response", async () => {
   const shard = shardWith(200);
   const [one] = await inspectPartitions(shard, [5], denoClock, ASKER);
   assertEquals([one?.consumerCount, one?.consumers.length], [200, 200]);

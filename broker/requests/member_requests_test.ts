@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { ListedNode, MemberList } from "../../queue/mod.ts";
 import { drainObstacle, joinObstacle, lostNodeAt, removalObstacle } from "./member_requests.ts";
 
-/** A list of nodes, where some are not simply members. */
+/** A member list, with overrides for some nodes. */
 function listOf(count: number, others: { [id: number]: Partial<ListedNode> } = {}): MemberList {
   const nodes = Array.from({ length: count }, (_, at) => ({
     id: at + 1,
@@ -12,7 +12,7 @@ function listOf(count: number, others: { [id: number]: Partial<ListedNode> } = {
   return { uid: "u", revision: 1, nodes, lastId: count, followed: [1] };
 }
 
-Deno.test("a node leaves only if a majority of those that stay is there", () => {
+Deno.test("a node can be removed only if a majority of the remaining nodes is reachable", () => {
   const isFree = (list: MemberList, node: number, ...there: number[]) =>
     removalObstacle(list, node, new Set(there)) === undefined;
   const joining = { change: "joining", since: 1 } as const;
@@ -56,7 +56,7 @@ Deno.test("a node is drained only if another one can lead", () => {
   ], [true, false, false, false, false]);
 });
 
-Deno.test("a node with an empty disk gets its number back, unless the node at its address is there", () => {
+Deno.test("a node with an empty disk gets its ID back, unless the node at its address is reachable", () => {
   const list = listOf(3, { 2: { incarnation: "i2" }, 3: { change: "joining", since: 1 } });
   const found = (address: string, incarnation: string, ...there: number[]) =>
     lostNodeAt(list, address, incarnation, new Set(there));
@@ -70,7 +70,7 @@ Deno.test("a node with an empty disk gets its number back, unless the node at it
   ], [1, 2, undefined, undefined, undefined, undefined]);
 });
 
-Deno.test("a node on another machine cannot join one that only its own machine reaches", () => {
+Deno.test("a remote node cannot join a node with a local-only address", () => {
   const alone = (peerAddress: string) => listOf(1, { 1: { peerAddress } });
   const local = alone("127.0.0.1:7402");
   assertEquals([

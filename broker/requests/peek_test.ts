@@ -7,7 +7,9 @@ import type { Shard } from "../shard/shard.ts";
 
 const BATCH = 100;
 
-/** A leader with a partition in which so many batches wait, and the indexes of the entries that were read. */
+/**
+ * A leader with one partition of waiting batches, and the indexes of the entries that were read.
+ */
 function shardWith(batches: number): { shard: Shard; read: number[] } {
   const machine = new ShardMachine({ shard: 0 });
   let index = 0;
@@ -31,7 +33,7 @@ function shardWith(batches: number): { shard: Shard; read: number[] } {
   return { shard: { machine, store: { entry } } as unknown as Shard, read };
 }
 
-Deno.test("peek() reads each entry once, and no more of them than it shows", async () => {
+Deno.test("peek() reads each entry once, and only those that it returns", async () => {
   const { shard, read } = shardWith(300);
   const query = { partitionId: 5, fromOffset: BATCH, count: 3 * BATCH };
   const page = await peek(shard, query, denoClock, { closed: false });
@@ -39,7 +41,7 @@ Deno.test("peek() reads each entry once, and no more of them than it shows", asy
   assertEquals(read, [4, 5, 6]);
 });
 
-Deno.test("peek() ends when the client that asked has left", async () => {
+Deno.test("peek() stops when the client disconnects", async () => {
   const batches = 1_000;
   const { shard, read } = shardWith(batches);
   const query = { partitionId: 5, fromOffset: 0, count: 10, key: "other" };

@@ -5,7 +5,7 @@ import { queuePage } from "./queue_page.ts";
 
 const number = Number.MAX_SAFE_INTEGER;
 
-/** Queues that take as many bytes as they can, but for their names. */
+/** Queues with the largest possible encoding, apart from their names. */
 function queuesNamed(names: readonly string[], partitions = 1): QueueInfo[] {
   const settings = queueSettings({ maxBytes: 1e15, maxMessages: 1e12, historyMs: 2_000_000_000 });
   const partition = { id: number, number: 1_023, shard: 255 };
@@ -23,7 +23,7 @@ function queuesNamed(names: readonly string[], partitions = 1): QueueInfo[] {
 
 const all = queuesNamed(Array.from({ length: 60_000 }, (_, at) => `ü${100_000 + at}`));
 
-Deno.test("queuePage() lists each queue once, page by page, and only those that may be seen", () => {
+Deno.test("queuePage() lists each visible queue once, across pages", () => {
   const listed: string[] = [];
   const sees = (name: string) => !name.endsWith("7");
   let pages = 0;
@@ -36,20 +36,20 @@ Deno.test("queuePage() lists each queue once, page by page, and only those that 
   assertEquals(pages > 10, true);
 });
 
-Deno.test("queuePage() goes on behind a queue that is gone", () => {
+Deno.test("queuePage() continues after a deleted queue", () => {
   const queues = queuesNamed(["a", "c"]);
   assertEquals(queuePage(queues, "b", () => true).queues.map(({ name }) => name), ["c"]);
   assertEquals(queuePage(queues, "c", () => true), { queues: [] });
 });
 
-Deno.test("queuePage() leaves out the queues that clients get answers in", () => {
+Deno.test("queuePage() omits reply queues", () => {
   const queues = queuesNamed(["a", replyQueueOf("0".repeat(32), "ann"), "z"]);
   for (const after of ["", undefined]) {
     assertEquals(queuePage(queues, after, () => true).queues.map(({ name }) => name), ["a", "z"]);
   }
 });
 
-Deno.test("queuePage() gives clients that know no pages what fits into a frame, with all settings", () => {
+Deno.test("queuePage() gives clients without pagination one full frame, with all settings", () => {
   for (const queues of [all, queuesNamed(all.map(({ name }) => name).slice(0, 2_000), 1_024)]) {
     const page = queuePage(queues, undefined, () => true);
     assertEquals(page.queues[0], queues[0]);

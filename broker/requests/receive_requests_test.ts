@@ -78,7 +78,7 @@ class Rig {
     return this.machine.apply({ index, term: 1, timestampMs: 1_000 + index }, command);
   }
 
-  /** @returns The answer: its kind, or the message of an error. */
+  /** @returns The kind of the response, or the message of an error. */
   ask(request: ClientRequest): string {
     this.#handler.handle(this.link, decodeFrame(encodeRequest(request, 0, 1)));
     const reply = this.replies.pop()!;
@@ -97,7 +97,7 @@ const command = encodeSettle({
   deliveryCounts: [1],
 });
 
-Deno.test("nothing about leases without a session is written before all nodes understand it", () => {
+Deno.test("sessionless leases are not written before all nodes support them", () => {
   const rig = new Rig();
   const needed =
     "overloaded: This can be done when all nodes are there and have FlowMQ 0.3.0 or later";
@@ -111,7 +111,7 @@ Deno.test("nothing about leases without a session is written before all nodes un
   assertEquals([rig.ask({ kind: "settle", command }), rig.proposed], ["settled", ["settle"]]);
 });
 
-Deno.test("a consumer releases nothing before all nodes understand it, and is told as an older node does", () => {
+Deno.test("a release is rejected before all nodes support it, with the same error as on an older node", () => {
   const rig = new Rig();
   const words = { operation: SettleOperation.return, offsets: [0], deliveryCounts: [1] };
   const consumer = { sessionId: 5, consumerId: 1, partitionId: 1 };
@@ -120,12 +120,12 @@ Deno.test("a consumer releases nothing before all nodes understand it, and is to
     if (level > 0) rig.apply({ kind: "raiseLevel", level });
     return rig.ask({ kind: "settle", command }).split(":")[0];
   });
-  // At level 1, all nodes have just agreed to go on: the client asks again.
+  // At level 1, all nodes have just agreed to upgrade, so the client retries.
   assertEquals(answers, ["unknownRequest", "overloaded", "sessionNotFound"]);
   assertEquals(rig.proposed, ["settle"]);
 });
 
-Deno.test("who asks a partition without messages gets an answer, and the log hears nothing of it", () => {
+Deno.test("a receive from an empty partition is answered without a log entry", () => {
   const rig = new Rig();
   rig.apply({ kind: "raiseLevel", level: 2 });
   assertEquals([rig.ask(receive), rig.proposed], ["received", []]);

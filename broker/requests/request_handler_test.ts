@@ -20,7 +20,7 @@ import type { Shard } from "../shard/shard.ts";
 import { ShardClients } from "../shard/shard_clients.ts";
 import { ShardCounters } from "../shard/shard_counters.ts";
 
-/** A handler of a leader whose machine would refuse every publish as its queue is full. */
+/** A leader's handler whose state machine would reject every publish because the queue is full. */
 function fullQueue(hasBegunTerm: boolean) {
   const told = { proposed: 0, refused: 0 };
   const refusal = { kind: "refused", reason: "queueFull", message: "It is full" };
@@ -58,7 +58,7 @@ function publish() {
   return decodeFrame(encodeFrame(RequestType.publish, 0, 1, command));
 }
 
-Deno.test("a leader refuses nothing by what it has applied before its term has begun", () => {
+Deno.test("a leader rejects nothing early before its term has begun", () => {
   for (const hasBegunTerm of [false, true]) {
     const { handler, link, told } = fullQueue(hasBegunTerm);
     handler.handle(link, publish());
@@ -66,7 +66,7 @@ Deno.test("a leader refuses nothing by what it has applied before its term has b
   }
 });
 
-Deno.test("a malformed request that had to wait ends its connection, and not the shard", () => {
+Deno.test("a malformed request that had to wait closes its connection without stopping the shard", () => {
   const { handler, link, shard } = fullQueue(true);
   const waiting: (() => void)[] = [];
   const whenOpen = (goOn: () => void) => void waiting.push(goOn);
@@ -86,7 +86,7 @@ Deno.test("a malformed request that had to wait ends its connection, and not the
   assertEquals([errors, isClosed], [[ErrorCode.malformedFrame], true]);
 });
 
-Deno.test("a consumer is not attached over a connection that another one takes the session from", () => {
+Deno.test("a consumer is not attached over a connection that is losing its session to another", () => {
   const proposed: string[] = [];
   const waiting: OutcomeCallback[] = [];
   const shard = {

@@ -6,7 +6,10 @@ import { addSchedule } from "./schedule_requests.ts";
 import type { Shard } from "../shard/shard.ts";
 import { type ServingHost, ShardCall } from "./shard_call.ts";
 
-/** The command that is proposed when a client adds a schedule. There may be one with the same id already. */
+/**
+ * The command proposed when a client adds a schedule. `there` is an existing schedule with the same
+ * ID.
+ */
 function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"addSchedule"> {
   const commands: CommandOf<"addSchedule">[] = [];
   const shard = {
@@ -24,13 +27,13 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
   return commands[0]!;
 }
 
-Deno.test("a schedule is put on record in words that nodes of the first release read the same", () => {
+Deno.test("a schedule is stored in a form that the first release interprets the same way", () => {
   const { timing, nextMs } = proposed({ cron: "0 12 ? * MON", timeZone: "UTC" });
   assertEquals(timing, { cron: "0 12 * * MON", timeZone: "UTC" });
   assertEquals(nextMs, Date.UTC(2027, 0, 4, 12));
 });
 
-Deno.test("a schedule of the first release stays what it was when it is asked for again", () => {
+Deno.test("a schedule from the first release is unchanged when it is redeclared", () => {
   const every = { cron: "0 12 ? * MON", timeZone: "UTC" };
   assertEquals(proposed(every, every).timing, every);
   assertEquals(proposed(every, { ...every, timeZone: "Asia/Tokyo" }).timing, {
@@ -39,7 +42,7 @@ Deno.test("a schedule of the first release stays what it was when it is asked fo
   });
 });
 
-Deno.test("what older nodes would leave out of a schedule is refused until all are new", () => {
+Deno.test("schedule fields that older nodes would ignore are rejected until all are upgraded", () => {
   const commands: CommandOf<"addSchedule">[] = [];
   const refusals: string[] = [];
   const link = {
@@ -70,7 +73,7 @@ Deno.test("what older nodes would leave out of a schedule is refused until all a
   const wanted = { partitionId: 1, id: "a", timing: { everyMs: 1_000 } };
   const message: ScheduledMessage = { headers: {}, body: new Uint8Array() };
   ask({ kind: "addSchedule", ...wanted, message: { ...message, unique: "u" } });
-  // In a moment it can be done: the client tries again.
+  // The level is about to be raised, so the client retries.
   agreed = 2;
   ask({ kind: "ensureSchedule", ...wanted, message, replace: true });
   const needed = "This can be done when all nodes are there and have FlowMQ 0.3.0 or later";

@@ -3,7 +3,7 @@ import { runningShard } from "../cluster/_testing.ts";
 import { Deadlines } from "./deadlines.ts";
 import type { Outcome, OutcomeCallback } from "../common/running_shard.ts";
 
-/** A shard whose machine has one deadline, and what it was asked to propose. */
+/** A shard with one deadline, which records its proposals. */
 function setUp() {
   const state = {
     hasBegunTerm: true,
@@ -26,7 +26,7 @@ function setUp() {
 
 const APPLIED = { kind: "applied" } as Outcome;
 
-Deno.test("the time is proposed when a deadline has come, again while more is due, and never twice at once", () => {
+Deno.test("a tick is proposed at a deadline and while more is due, but never two at once", () => {
   const { state, deadlines } = setUp();
   deadlines.check();
   assertEquals([deadlines.nextMs, state.proposed.length], [1_500, 0]);
@@ -41,7 +41,7 @@ Deno.test("the time is proposed when a deadline has come, again while more is du
   assertEquals([deadlines.nextMs, state.proposed.length], [undefined, 2]);
 });
 
-Deno.test("deadlines are left to the leader, and a lost proposal is made again in its next term", () => {
+Deno.test("only the leader proposes ticks, and it retries a lost one in its next term", () => {
   const { state, deadlines } = setUp();
   state.nowMs = 2_000;
   deadlines.check();

@@ -26,7 +26,7 @@ function setUp() {
   return {
     create,
     arrived: (partitionId: number) => meter.arrived(machine, partitionId),
-    /** Which of the partitions 1 to 3 have changed after an entry, and the entry to go on from. */
+    /** Which of the partitions 1 to 3 have changed after an entry, and the entry to resume from. */
     changesAfter(entry: number) {
       const { index, includes } = meter.changesAfter(machine, entry);
       return { index, changed: [1, 2, 3].filter(includes) };
@@ -73,7 +73,7 @@ function setUp() {
   };
 }
 
-Deno.test("a rate is the average since the node began to lead, while that is short", async () => {
+Deno.test("a new leader's rate is the average since the start of its term", async () => {
   const { begin, publish, pass, published } = setUp();
   publish(1_000);
   assertEquals(published(), [0, 0]);
@@ -83,7 +83,7 @@ Deno.test("a rate is the average since the node began to lead, while that is sho
   assertEquals(published(), [10, 2_000]);
 });
 
-Deno.test("what comes at once when a node begins to lead makes no high rate", async () => {
+Deno.test("a burst at the start of a term does not inflate the rate", async () => {
   const { begin, publish, pass, published } = setUp();
   begin();
   publish(100);
@@ -92,7 +92,7 @@ Deno.test("what comes at once when a node begins to lead makes no high rate", as
   assertEquals(published(), [25, 4_000]);
 });
 
-Deno.test("what is longer ago than ten seconds does not count any more", async () => {
+Deno.test("traffic older than ten seconds does not count", async () => {
   const { begin, publish, pass, published } = setUp();
   begin();
   publish(1_000);
@@ -104,7 +104,7 @@ Deno.test("what is longer ago than ten seconds does not count any more", async (
   assertEquals(published(), [2, 5_500]);
 });
 
-Deno.test("a partition that was made since begins with nothing, and one that is not there has no rate", async () => {
+Deno.test("a new partition starts at zero, and a missing one has no rate", async () => {
   const { begin, create, publish, pass, published } = setUp();
   begin();
   create(2);
@@ -114,7 +114,7 @@ Deno.test("a partition that was made since begins with nothing, and one that is 
   assertEquals(published(3), [0, 0]);
 });
 
-Deno.test("what went through a partition before it came from another shard does not count", async () => {
+Deno.test("traffic from before a partition moved here does not count", async () => {
   const { arrived, begin, create, publish, pass, published } = setUp();
   begin();
   create(2);
@@ -125,13 +125,13 @@ Deno.test("what went through a partition before it came from another shard does 
   assertEquals(published(2), [5, 1_000]);
 });
 
-Deno.test("whoever asks again hears which partitions have changed since", async () => {
+Deno.test("a repeated query returns the partitions that have changed since the last", async () => {
   const { attach, detach, begin, create, publish, pass, changesAfter } = setUp();
   create(2);
   create(3);
   begin();
   publish(1, 2);
-  // Nobody has asked before, so that nothing is known.
+  // Changes are not tracked before the first query.
   const first = changesAfter(0);
   assertEquals(first.changed, [1, 2, 3]);
   await pass(1_000);
@@ -149,7 +149,7 @@ Deno.test("whoever asks again hears which partitions have changed since", async 
   assertEquals(fourth.changed, [3]);
   await pass(1_000);
   assertEquals(changesAfter(fourth.index).changed, []);
-  // What a leader knew before does not count for the next one.
+  // Tracked changes do not carry over to the next term.
   begin();
   assertEquals(changesAfter(second.index).changed, [1, 2, 3]);
 });

@@ -41,7 +41,7 @@ function newJoining() {
   };
 }
 
-Deno.test("Joining asks everybody until the replica has its vote for good", () => {
+Deno.test("Joining sends requests to all peers until the replica is admitted", () => {
   const { pass, asked, joined, setConfiguration } = newJoining();
   pass(JOIN_MS);
   assertEquals(asked, [2, 3]);
@@ -54,11 +54,11 @@ Deno.test("Joining asks everybody until the replica has its vote for good", () =
   assertEquals([asked.length, joined], [4, [0]]);
 });
 
-Deno.test("Joining gives up when every node asks for a vote, and only then", () => {
+Deno.test("Joining fails only when every node is requesting to join", () => {
   const { joining, pass, failures } = newJoining();
   pass(60_000, () => joining.noteAsked(0, 2));
   assertEquals(failures, []);
-  // The third node does not ask any more: it may have its vote.
+  // The third node has stopped requesting, so it may have been admitted.
   joining.noteAsked(0, 3);
   pass(60_000, () => joining.noteAsked(0, 2));
   assertEquals(failures, []);

@@ -4,7 +4,7 @@ import { ManualClock } from "../../runtime/_testing.ts";
 import { runningShard, shardHost } from "../cluster/_testing.ts";
 import { LeaderSearch } from "./leader_search.ts";
 
-/** Node 2 of some, whose Raft only notes when it is told to campaign. */
+/** Node 2, with a fake Raft core that records its campaigns. */
 class Rig {
   readonly clock = new ManualClock();
   readonly campaignsMs: number[] = [];
@@ -30,13 +30,13 @@ class Rig {
     this.search = new LeaderSearch(runningShard(this.shard), this.raft as unknown as Raft, host);
   }
 
-  /** Another node leads, as far as this one knows. */
+  /** Makes this node follow another one. */
   follow(node: number): void {
     this.shard.leader = this.raft.leader = node;
   }
 }
 
-Deno.test("a node that is alone campaigns at its start, and others when it is their turn", async () => {
+Deno.test("a single node campaigns at startup, and other nodes in staggered order", async () => {
   const alone = new Rig([2]);
   alone.search.start();
   assertEquals(alone.campaignsMs, [0]);
@@ -47,7 +47,7 @@ Deno.test("a node that is alone campaigns at its start, and others when it is th
   assertEquals(rig.campaignsMs, [22.5]);
 });
 
-Deno.test("a leader whose connection breaks is forgotten, and another node's is not", async () => {
+Deno.test("a disconnect clears the leader only if it is the leader's connection", async () => {
   const rig = new Rig([1, 2, 3]);
   rig.follow(1);
   rig.search.disconnected(3);
@@ -63,7 +63,7 @@ Deno.test("a leader whose connection breaks is forgotten, and another node's is 
   assertEquals(rig.campaignsMs.length, 1);
 });
 
-Deno.test("a node campaigns again until there is a leader, but gives a vote its time", async () => {
+Deno.test("a node campaigns until there is a leader, but does not interrupt a vote", async () => {
   const rig = new Rig([1, 2, 3]);
   rig.search.leaderSilent(1);
   await rig.clock.advance(50);
@@ -71,7 +71,7 @@ Deno.test("a node campaigns again until there is a leader, but gives a vote its 
   rig.shard.isVoting = true;
   await rig.clock.advance(20);
   rig.shard.isVoting = false;
-  // Somebody has passed the pre-vote.
+  // Another node has passed the pre-vote.
   rig.raft.term = 2;
   await rig.clock.advance(140);
   assertEquals(rig.campaignsMs, [20, 40, 200]);

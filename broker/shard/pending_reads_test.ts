@@ -29,7 +29,7 @@ Deno.test("PendingReads serves a read once it is confirmed and its index is appl
   assertEquals(answers, ["second true", "first true"]);
 });
 
-Deno.test("PendingReads fails what Raft refuses, and everything when leadership is lost", () => {
+Deno.test("PendingReads fails a read that Raft rejects, and all reads when leadership is lost", () => {
   const reads = new PendingReads();
   const answers: string[] = [];
   reads.ask(() => false, (current) => answers.push(`refused ${current}`));

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { Clock } from "../../runtime/runtime.ts";
 import { type StartedNode, whenServing } from "./readiness.ts";
 
-/** A shard that changes as the test says, at a clock that goes as fast as it is asked. */
+/** A shard controlled by the test, with a clock that skips every wait. */
 function nodeWith(hasPeers: boolean) {
   let nowMs = 0;
   const shard = { leading: false, hasBegunTerm: false, leader: 0, appliedIndex: 0, commitIndex: 0 };
@@ -24,7 +24,7 @@ function nodeWith(hasPeers: boolean) {
   return { shard, steps, wait };
 }
 
-Deno.test("a lone node is ready when it has applied its log, however long that takes", async () => {
+Deno.test("a single node is ready when it has applied its log, however long that takes", async () => {
   const { shard, steps, wait } = nodeWith(false);
   Object.assign(shard, { leading: true, leader: 1 });
   steps.push((atMs) => shard.hasBegunTerm = atMs >= 30_000);
@@ -40,10 +40,10 @@ Deno.test("a follower is ready when it knows the leader and has caught up", asyn
   assertEquals(await wait(), 4_980);
 });
 
-Deno.test("a node whose others are not there says that it is ready after two seconds", async () => {
+Deno.test("a node without reachable peers reports ready after two seconds", async () => {
   assertEquals(await nodeWith(true).wait(), 2_000);
 });
 
-Deno.test("a node that stops waits for nothing", async () => {
+Deno.test("a stopping node does not wait", async () => {
   assertEquals(await nodeWith(false).wait(), 60_010);
 });

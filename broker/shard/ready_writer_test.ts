@@ -6,10 +6,10 @@ import { shardHost } from "../cluster/_testing.ts";
 import { ReadyWriter } from "./ready_writer.ts";
 import type { Shard } from "./shard.ts";
 
-/** A shard whose writes end when a test says so, and what its writer does. */
+/** A shard whose writes the test completes explicitly. Records its writer's actions. */
 class Rig {
   readonly events: string[] = [];
-  /** The writes that the disk has been given. */
+  /** The writes submitted to the disk. */
   readonly writes: PromiseWithResolvers<void>[] = [];
   readonly shard = {
     leading: true,
@@ -34,14 +34,14 @@ class Rig {
     (error) => void this.events.push(`failed: ${(error as Error).message}`),
   );
 
-  /** Hands over a ready, and returns what that has caused. */
+  /** Submits a ready, and returns the resulting events. */
   take(name: string, parts: Partial<Ready>): string[] {
     const nothing = { mustPersist: false, messages: [], messagesAfterPersist: [], entries: [] };
     this.writer.take({ ...nothing, ...parts, name } as unknown as Ready);
     return this.events.splice(0);
   }
 
-  /** Ends a write, and returns what that has caused. */
+  /** Completes a write, and returns the resulting events. */
   async end(write: number): Promise<string[]> {
     this.writes[write]!.resolve();
     await runMicrotasks();
@@ -57,14 +57,14 @@ function messages(...names: string[]): Message[] {
   return names as unknown as Message[];
 }
 
-Deno.test("a leader's entries go out at once, and a vote once it is on disk", async () => {
+Deno.test("a leader's entries are sent immediately, and a vote once it is durable", async () => {
   const rig = new Rig();
   const parts = { messages: messages("entries"), messagesAfterPersist: messages("vote") };
   assertEquals(rig.take("one", { mustPersist: true, ...parts }), ["sent entries"]);
   assertEquals(await rig.end(0), ["durable one", "sent vote"]);
 });
 
-Deno.test("readies count in their order, whichever is on disk first", async () => {
+Deno.test("readies are reported in order, whichever is durable first", async () => {
   const rig = new Rig();
   rig.take("one", { mustPersist: true, messagesAfterPersist: messages("ack 1") });
   rig.take("two", { mustPersist: true, messagesAfterPersist: messages("ack 2") });
@@ -72,7 +72,7 @@ Deno.test("readies count in their order, whichever is on disk first", async () =
   assertEquals(await rig.end(0), ["durable one", "sent ack 1", "durable two", "sent ack 2"]);
 });
 
-Deno.test("an answer with nothing to write waits for what was handed out before, a heartbeat does not", async () => {
+Deno.test("a response with nothing to write waits for earlier readies, and a heartbeat does not", async () => {
   const rig = new Rig();
   rig.take("one", { mustPersist: true });
   assertEquals(rig.take("two", { messagesAfterPersist: messages("ack") }), []);
@@ -87,7 +87,7 @@ Deno.test("an answer with nothing to write waits for what was handed out before,
   ]);
 });
 
-Deno.test("what the disk fails to write is never acknowledged", async () => {
+Deno.test("a failed write is never acknowledged", async () => {
   const rig = new Rig();
   rig.take("one", { mustPersist: true, messagesAfterPersist: messages("ack") });
   rig.writes[0]!.reject(new Error("the disk is broken"));
@@ -106,7 +106,7 @@ Deno.test("a node is voting until its vote is on disk", async () => {
   assertEquals(rig.writer.isVoting, false);
 });
 
-Deno.test("a leader lags behind that has more to write than can wait for a majority", () => {
+Deno.test("a leader lags when its write backlog exceeds what can be uncommitted", () => {
   const { shard, writer } = new Rig();
   const lagsWith = (pendingBytes: number) => {
     shard.store.pendingBytes = pendingBytes;

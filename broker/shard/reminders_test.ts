@@ -3,7 +3,7 @@ import { decodeForgot, decodeFrame, type PeerStanding, type ReplicaTerm } from "
 import { Reminders } from "./reminders.ts";
 import { TermMemory } from "../replication/term_memory.ts";
 
-Deno.test("a disk that was rolled back is recognised, though connections break at the wrong time", () => {
+Deno.test("a rolled-back disk is detected despite badly timed disconnects", () => {
   const terms = new TermMemory();
   const hear = (term: number) => {
     terms.heard({ kind: "heartbeat", from: 2, to: 1, commit: 0, round: 0, term });
@@ -11,7 +11,7 @@ Deno.test("a disk that was rolled back is recognised, though connections break a
   const sent: Uint8Array[] = [];
   const reminders = new Reminders((_, frames) => sent.push(...frames) > 0);
   const take = () => sent.splice(0).map((bytes) => decodeForgot(decodeFrame(bytes).payload));
-  /** Node 2 tells with which term its replica has begun a life. */
+  /** Node 2 announces the initial term of its replica in one run. */
   const tell = (life: number, replicas: ReplicaTerm[]) => {
     reminders.heard(2, { life, replicas } as unknown as PeerStanding, [{
       id: 0,
@@ -21,18 +21,18 @@ Deno.test("a disk that was rolled back is recognised, though connections break a
   };
   hear(7);
   assertEquals(tell(1, [{ replica: 2, term: 7 }]), []);
-  // It learns later terms in this life, and repeats what it began with.
+  // It reaches later terms in this run, and repeats its initial term.
   hear(9);
   assertEquals(tell(1, [{ replica: 2, term: 7 }]), []);
 
   assertEquals(tell(2, []), [], "its replicas do not run yet");
   assertEquals(tell(2, [{ replica: 2, term: 5 }]), [{ replica: 2, term: 9 }]);
-  // The reminder was lost: the next standing and the next connection repeat it.
+  // The reminder was lost. The next node state and the next connection repeat it.
   assertEquals(tell(2, [{ replica: 2, term: 5 }]), [{ replica: 2, term: 9 }]);
   reminders.remind(2);
   assertEquals(take(), [{ replica: 2, term: 9 }]);
 
-  // In its next life, the disk is as it was.
+  // In its next run, the disk is current again.
   assertEquals(tell(3, [{ replica: 2, term: 9 }]), []);
   assertEquals(tell(1, [{ replica: 2, term: 7 }]), [], "late news of an earlier life");
   assertEquals(tell(3, [{ replica: 2, term: 9 }]), []);

@@ -6,7 +6,7 @@ import type { ShardHost } from "../cluster/shard_host.ts";
 import type { Shard } from "./shard.ts";
 import { ShardClients } from "./shard_clients.ts";
 
-Deno.test("a session whose client goes while the leader tries to hand over is detached afterwards", () => {
+Deno.test("a session whose client disconnects during a failed leadership transfer is detached afterwards", () => {
   const detached: EncodableCommand[] = [];
   let isHandingOver = true;
   const shard = {

@@ -6,7 +6,7 @@ import type { StagedShard } from "../../storage/mod.ts";
 import { runningShard } from "../cluster/_testing.ts";
 import { SnapshotInstaller } from "./snapshot_installer.ts";
 
-/** A shard with a log up to index 9 of term 2, committed up to index 5, and what became of snapshots. */
+/** A shard with a log up to index 9 of term 2, committed up to index 5. Records snapshot events. */
 class Rig {
   readonly events: string[] = [];
   readonly shard = {
@@ -27,7 +27,7 @@ class Rig {
     (error) => void this.events.push(`failed: ${(error as Error).message}`),
   );
 
-  /** Hands over a snapshot, and returns it with its machine. */
+  /** Offers a snapshot, and returns it with its state machine. */
   offer(name: string, discard = () => Promise.resolve()) {
     const snapshot = { metadata: { index: 20, term: 2 } } as Snapshot;
     const machine = { name } as unknown as ShardMachine;
@@ -45,13 +45,13 @@ class Rig {
   }
 }
 
-Deno.test("a snapshot is of no use if all of it is committed here, or the log has its last entry", () => {
+Deno.test("a snapshot is not needed if it is committed here, or the log has its last entry", () => {
   const { installer } = new Rig();
   const covered = ([index, term]: number[]) => installer.covers(index!, term!);
   assertEquals([[5, 1], [9, 2], [9, 3], [10, 2]].map(covered), [true, true, false, false]);
 });
 
-Deno.test("a snapshot that the core wants takes the place of log and machine", () => {
+Deno.test("an accepted snapshot replaces the log and the state machine", () => {
   const rig = new Rig();
   const { snapshot, machine } = rig.offer("one");
   assertEquals(rig.installer.install(snapshot, undefined), machine);
@@ -60,7 +60,7 @@ Deno.test("a snapshot that the core wants takes the place of log and machine", (
   assertThrows(() => rig.installer.install(snapshot, undefined), Error, "has not arrived");
 });
 
-Deno.test("a snapshot that the core does not want is removed, and so is one before a newer one", async () => {
+Deno.test("a declined snapshot is removed, and so is one that a newer one supersedes", async () => {
   const rig = new Rig();
   rig.offer("one");
   rig.offer("two", () => Promise.reject(new Error("the disk is broken")));
@@ -76,7 +76,7 @@ Deno.test("a snapshot that the core does not want is removed, and so is one befo
   ]);
 });
 
-Deno.test("a shard that closes leaves what has arrived to the next start", () => {
+Deno.test("a closing shard leaves a received snapshot for the next start to remove", () => {
   const rig = new Rig();
   rig.offer("one");
   rig.shard.isClosed = true;

@@ -6,10 +6,10 @@ import { Slices } from "../common/slices.ts";
 import { FlowMeter } from "./flow_meter.ts";
 import { packChanges, sumOfChanges } from "./trend_changes.ts";
 
-/** The calendar of these tests begins 20 s after a full minute. */
+/** The cluster clock in these tests starts 20 s after a full minute. */
 const FIRST_MINUTE = 28_333_333;
 
-/** Reading ends each pause at once. */
+/** A clock that skips the pauses between slices. */
 const hasty = Object.assign(new ManualClock(), {
   setTimeout(callback: () => void) {
     queueMicrotask(callback);
@@ -66,13 +66,13 @@ function setUp() {
   };
 }
 
-Deno.test("a trend tells what was there at the end of each minute, and what came in it", async () => {
+Deno.test("a trend reports each minute's final counts and its traffic", async () => {
   const { lead, publish, purge, pass, trend } = setUp();
   publish(100);
   lead();
   publish(1);
   await pass(40);
-  // The minute in which this node began to lead is not whole.
+  // The first minute of the term is incomplete.
   assertEquals(await trend(), []);
   publish(10);
   await pass(60);
@@ -86,7 +86,7 @@ Deno.test("a trend tells what was there at the end of each minute, and what came
   assertEquals(await trend(), [[1, 111, 10], [2, 0, 5], [3, 7, 7]]);
 });
 
-Deno.test("partitions are added up", async () => {
+Deno.test("partitions are summed", async () => {
   const { lead, publish, pass, trend } = setUp();
   lead();
   await pass(40);
@@ -100,7 +100,7 @@ Deno.test("partitions are added up", async () => {
   assertEquals(await trend([3]), [[1, 0, 0], [2, 0, 0]]);
 });
 
-Deno.test("a trend has one hour, also of a shard that rests", async () => {
+Deno.test("a trend covers one hour, even for a quiesced shard", async () => {
   const { lead, publish, pass, trend } = setUp();
   lead();
   await pass(40);
@@ -116,7 +116,7 @@ Deno.test("a trend has one hour, also of a shard that rests", async () => {
   assertEquals(later.find(([, , published]) => published !== 0), [60, 5, 2]);
 });
 
-Deno.test("a new leader knows nothing of the time before", async () => {
+Deno.test("a new leader has no earlier history", async () => {
   const { lead, follow, publish, pass, trend } = setUp();
   lead();
   await pass(120);
@@ -129,7 +129,7 @@ Deno.test("a new leader knows nothing of the time before", async () => {
   assertEquals(await trend(), [[3, 5, 0]]);
 });
 
-Deno.test("nothing is known of a partition before it came from another shard, but of the others", async () => {
+Deno.test("a moved partition has no history before its arrival, but other partitions keep theirs", async () => {
   const { lead, arrived, publish, pass, trend } = setUp();
   lead();
   publish(1);
@@ -156,7 +156,7 @@ Deno.test("changes are packed without loss", () => {
   );
 });
 
-Deno.test("a busy partition takes a few bytes a minute", () => {
+Deno.test("a busy partition takes a few bytes per minute", () => {
   const packed = packChanges(new Map([[9_000, [1, 0, 0, 0, 60, 59]]]));
   assertEquals(packed.length, 2 + 1 + 1 + 1 + 1);
 });

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { WriteTimes } from "./write_times.ts";
 
-Deno.test("WriteTimes counts writes by how long they took, and knows how long the disk stands still", () => {
+Deno.test("WriteTimes records write latencies, and how long the disk has stalled", () => {
   let nowMs = 1_000;
   const clock = {
     now: () => nowMs,

@@ -6,7 +6,7 @@ import { liveSetOf } from "./live_set.ts";
 const settings = queueSettings({ backoffFirstMs: 0 });
 const identity = { queueId: 1, queueName: "jobs", partitionNumber: 0, settings };
 
-/** A machine with one partition and one consumer, and beside it a plain list of what must be true. */
+/** A state machine with one partition and one consumer, and a simple reference model. */
 class Rig {
   readonly machine = new ShardMachine({ shard: 0 });
   /** By offset: the entry, and whether it was acked. */
@@ -34,7 +34,7 @@ class Rig {
     for (let i = 0; i < count; i++) this.messages.push({ entryIndex: this.#index, acked: false });
   }
 
-  /** Acks (0) or gives back (1) some of what the consumer holds. */
+  /** Acks (0) or nacks (1) some of the consumer's leased messages. */
   settle(operation: 0 | 1, picks: readonly number[]): void {
     const held = this.machine.partition(5)!.leases(2, 1);
     const chosen = [...new Set(picks.map((pick) => held[pick % held.length]))]
@@ -59,7 +59,7 @@ class Rig {
   }
 }
 
-Deno.test("liveSetOf() has the entries of all messages that a partition does not show as acked", () => {
+Deno.test("liveSetOf() has the entries of all unacked messages", () => {
   const step = fc.oneof(
     fc.record({ publish: fc.integer({ min: 1, max: 5 }) }),
     fc.record({ operation: fc.constantFrom(0 as const, 1 as const), picks: fc.array(fc.nat(9)) }),

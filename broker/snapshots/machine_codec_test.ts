@@ -63,7 +63,7 @@ function decoded(shard: number, bytes: Uint8Array, pieceBytes = bytes.length): S
   return decoder.finish();
 }
 
-Deno.test("settings that have their defaults are left out when no node of 0.1.0 compares the bytes", () => {
+Deno.test("default settings are omitted once no 0.1.0 node compares the bytes", () => {
   const machine = new ShardMachine({ shard: 0 });
   const meta = (index: number) => ({ index, term: 1, timestampMs: index });
   const partition = { partitionId: 1, queueId: 1, queueName: "jobs", partitionNumber: 0 };
@@ -78,7 +78,7 @@ Deno.test("settings that have their defaults are left out when no node of 0.1.0 
   assertEquals(decoded(0, encoded(machine)).stateHash(), machine.stateHash());
 });
 
-Deno.test("MachineDecoder makes the machine again, in whatever pieces its bytes come", () => {
+Deno.test("MachineDecoder restores the state machine, however its bytes are chunked", () => {
   const machine = busyMachine();
   const bytes = encoded(machine);
   for (const pieceBytes of [1, 3, 100, bytes.length]) {
@@ -89,7 +89,7 @@ Deno.test("MachineDecoder makes the machine again, in whatever pieces its bytes 
   }
 });
 
-Deno.test("MachineDecoder throws on bytes that are cut off, too long, or of another kind", () => {
+Deno.test("MachineDecoder throws on truncated, oversized or foreign bytes", () => {
   const bytes = encoded(busyMachine());
   for (let length = 0; length < bytes.length; length += 7) {
     assertThrows(() => decoded(0, bytes.slice(0, length), 1_000), MalformedStateError);
@@ -104,7 +104,7 @@ Deno.test("MachineDecoder throws on bytes that are cut off, too long, or of anot
   assertThrows(() => decoded(0, huge), MalformedStateError, "of 4294967");
 });
 
-Deno.test("MachineDecoder takes the largest schedules, sessions and histories that there may be", () => {
+Deno.test("MachineDecoder accepts the largest possible schedules, sessions and histories", () => {
   const machine = new ShardMachine({ shard: 0 });
   let index = 0;
   const apply = (command: Parameters<ShardMachine["apply"]>[1]) =>
@@ -120,14 +120,14 @@ Deno.test("MachineDecoder takes the largest schedules, sessions and histories th
     const { kind } = apply({ kind: "addSchedule", partitionId, id: `${id}`, ...schedule });
     assertEquals(kind, "schedule");
   }
-  // Very many clients have done something within the window.
+  // Very many clients were active within the window.
   for (let client = 0; client < 25_000; client++) {
     const sessionId = index + 1;
     apply({ kind: "openSession", timeoutMs: 10_000, clientName: "€".repeat(255) });
     apply({ kind: "publish", sessionId, partitionId, baseSequence: 0, count: 1, bytes: 9 });
     if (client >= 40) apply({ kind: "closeSession", sessionId });
   }
-  // So many acks that publish have come after one that is not answered yet.
+  // Many acks that publish have followed one that is still unanswered.
   const settles = { floor: 0, done: Float64Array.from({ length: 65_536 }, (_, at) => at) };
   const restorer = ShardMachine.restorer({ shard: 0 });
   for (const part of machine.capture().parts()) {
@@ -142,10 +142,10 @@ Deno.test("MachineDecoder takes the largest schedules, sessions and histories th
   assertEquals(again.partition(partitionId)?.history, busy.partition(partitionId)?.history);
 });
 
-Deno.test("openMachine() refuses the state of another version, and that is no damage", () => {
+Deno.test("openMachine() rejects the state of another version without treating it as corruption", () => {
   const state = encoded(busyMachine());
   state[0] = 3;
   const error = assertThrows(() => openMachine(0, [state]), ForeignStateError);
-  // Taken for damage, it would make every node that goes back to an older program give up its replica.
+  // Otherwise every node that is downgraded would discard its replica.
   assertEquals(isDamage(error), false);
 });

@@ -8,9 +8,9 @@ import { until } from "../../tests/waiting.ts";
 
 const lastIndex = 200;
 
-/** The keeper of a leader with 20 intervals of log, 100 bytes an entry, and one follower. */
+/** The keeper of a leader with 20 intervals of log, 100 bytes per entry, and one follower. */
 class Rig {
-  /** The last index that was given back, for each time. */
+  /** The last index of each compaction. */
   readonly given: number[] = [];
   readonly keeper: SnapshotKeeper;
 
@@ -38,13 +38,13 @@ async function givenBack(follower: Partial<ProgressStatus>): Promise<number> {
   return given[0]!;
 }
 
-Deno.test("a leader keeps what a follower lacks, up to half of its log", async () => {
+Deno.test("a leader keeps the entries that a follower lacks, up to half of its log", async () => {
   assertEquals(await givenBack({ matchIndex: 195 }), 195);
   assertEquals(await givenBack({ matchIndex: 100 }), 100);
   assertEquals(await givenBack({ matchIndex: 99 }), Infinity);
 });
 
-Deno.test("a leader keeps what a follower lacks although it has not been heard from since a moment", async () => {
+Deno.test("a leader keeps entries for a follower that has been briefly inactive", async () => {
   assertEquals(await givenBack({ matchIndex: 195, recentlyActive: false }), 195);
   assertEquals(
     await givenBack({ matchIndex: 195, recentlyActive: false, state: "probe" }),
@@ -53,7 +53,7 @@ Deno.test("a leader keeps what a follower lacks although it has not been heard f
   assertEquals(await givenBack({ matchIndex: 195, state: "snapshot" }), Infinity);
 });
 
-Deno.test("what was kept for a follower is given back when room gets short, also where nothing goes on", async () => {
+Deno.test("entries kept for a follower are reclaimed when disk space gets low, even while idle", async () => {
   const { keeper, given } = new Rig({ matchIndex: 100 });
   await keeper.reclaim();
   for (let turn = 0; turn < 3; turn++) keeper.check({} as ShardMachine, true);
@@ -61,7 +61,7 @@ Deno.test("what was kept for a follower is given back when room gets short, also
   assertEquals(given, [100, Infinity]);
 });
 
-Deno.test("a snapshot that is given up for that of another node is due again at once", async () => {
+Deno.test("a snapshot that is abandoned for another node's is due again immediately", async () => {
   let begun = 0;
   const writer = { write: () => {}, finish: () => Promise.resolve(false) };
   const store = {

@@ -1,13 +1,11 @@
-/**
- * Snapshots, compaction and catching up by snapshot, with whole nodes and real files.
- */
+/** Snapshots, compaction and catch-up by snapshot, with real nodes and files. */
 
 import { assert, assertEquals } from "@std/assert";
 import { type Client, connect, type NodeStatus } from "../../client/mod.ts";
 import { TestClient, TestCluster } from "../../tests/cluster/test_cluster.ts";
 import type { NodeConfig, ShardObserver } from "../mod.ts";
 
-/** What the nodes of a cluster did, by their ids. */
+/** Records the snapshot events of a cluster's nodes, by ID. */
 class Watcher {
   readonly taken: number[] = [];
   readonly compacted: number[] = [];
@@ -75,7 +73,7 @@ async function until(holds: () => Promise<boolean>): Promise<void> {
   while (!await holds()) await new Promise((resolve) => setTimeout(resolve, 20));
 }
 
-Deno.test("a node gives back the log that its snapshot stands for, and starts from there", async () => {
+Deno.test("a node compacts the log that its snapshot covers, and restarts from the snapshot", async () => {
   const watcher = new Watcher();
   await using cluster = await TestCluster.start(1, small(watcher));
   await using client = await connectTo(cluster);
@@ -95,7 +93,7 @@ Deno.test("a node gives back the log that its snapshot stands for, and starts fr
   assertEquals(await textsOf(again, "jobs"), []);
 });
 
-Deno.test("one message that nobody acks keeps no log behind it, on any node, nor on one that comes late", async () => {
+Deno.test("one unacked message does not pin later log entries on any node, including a late one", async () => {
   const watcher = new Watcher();
   await using cluster = await TestCluster.start(3, small(watcher));
   const leader = await cluster.leader();
@@ -116,7 +114,7 @@ Deno.test("one message that nobody acks keeps no log behind it, on any node, nor
     await cluster.startNode(id);
     await cluster.leader();
   }
-  // Nodes that start again take clients on other ports.
+  // Restarted nodes have different client ports.
   await using again = await connectTo(cluster);
   const [held] = await again.queue("waiting").storage();
   assertEquals([held!.records, held!.segments, held!.node], [1, 1, await cluster.leader()]);
@@ -127,7 +125,7 @@ Deno.test("one message that nobody acks keeps no log behind it, on any node, nor
   assertEquals([empty!.records, empty!.bytes, empty!.oldestAtMs], [0, 0, 0]);
 });
 
-Deno.test("a follower behind the log catches up by a snapshot, and leads with all of it", async () => {
+Deno.test("a follower behind the log catches up by snapshot, and can lead with all data", async () => {
   const watcher = new Watcher();
   await using cluster = await TestCluster.start(3, small(watcher));
   const leader = await cluster.leader();

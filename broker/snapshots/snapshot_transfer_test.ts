@@ -1,5 +1,6 @@
 /**
- * Transfers of snapshots between two stores. The test is the network, and holds, loses or damages frames.
+ * Snapshot transfers between two stores. The test acts as the network, and delays, drops or
+ * corrupts frames.
  */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
@@ -50,7 +51,7 @@ function machineWithMessages(): ShardMachine {
   return machine;
 }
 
-/** Time that passes only during pauses, and when the test says so. */
+/** A clock that advances only during pauses, or explicitly. */
 class TestClock implements Clock {
   pauseMs = 0;
   #nowMs = 0;
@@ -88,7 +89,7 @@ class TestClock implements Clock {
   }
 }
 
-/** A leader with a snapshot, a follower without anything, and the frames between them. */
+/** A leader with a snapshot, an empty follower, and the frames between them. */
 class Pair implements AsyncDisposable {
   readonly clock = new TestClock();
   readonly directory = Deno.makeTempDirSync();
@@ -102,9 +103,9 @@ class Pair implements AsyncDisposable {
   arrived: { staged: StagedShard; machine: ShardMachine } | undefined;
   readonly chunkPositions: number[] = [];
   readonly ackPositions: number[] = [];
-  /** Most chunks that were not acked at a time. */
+  /** The maximum number of unacked chunks observed. */
   underWayMax = 0;
-  /** Called with each chunk, which it may change; `false` loses the chunk. */
+  /** Called with each chunk, which it may change; `false` drops the chunk. */
   onChunk: (frame: Uint8Array, number: number) => boolean = () => true;
   connected = true;
   leads = true;
@@ -173,7 +174,7 @@ class Pair implements AsyncDisposable {
     return this.outcomes.at(-1)!;
   }
 
-  /** The connection breaks: frames that are under way are lost. */
+  /** Breaks the connection, losing the frames in flight. */
   disconnect(): void {
     this.connected = false;
     queueMicrotask(() => {
@@ -242,7 +243,7 @@ function checkArrived({ arrived, leaderStore, followerStore }: Pair): void {
   }
 }
 
-Deno.test("a snapshot and its log arrive as they were, few chunks at a time", async () => {
+Deno.test("a snapshot and its log arrive intact, with few chunks in flight", async () => {
   await using pair = await new Pair().open();
   assertEquals(await pair.send(), true);
   checkArrived(pair);
@@ -251,7 +252,7 @@ Deno.test("a snapshot and its log arrive as they were, few chunks at a time", as
   assertEquals(await pair.send(), true, "who has it all says so at once");
 });
 
-Deno.test("a snapshot goes on where the connection broke, and nothing is sent twice", async () => {
+Deno.test("a snapshot resumes after a disconnect, and nothing is sent twice", async () => {
   await using pair = await new Pair().open();
   pair.onChunk = (_, number) => {
     if (number === 8) pair.disconnect();
@@ -266,7 +267,7 @@ Deno.test("a snapshot goes on where the connection broke, and nothing is sent tw
   assert(pair.chunkPositions[sent]! >= acked, `${pair.chunkPositions[sent]}, after ${acked}`);
 });
 
-Deno.test("a snapshot that is damaged on its way is refused, and comes well the next time", async () => {
+Deno.test("a snapshot that is corrupted in transit is rejected, and succeeds on retry", async () => {
   await using pair = await new Pair().open();
   for (const damaged of [1, 5]) {
     pair.chunkPositions.length = 0;
@@ -282,7 +283,7 @@ Deno.test("a snapshot that is damaged on its way is refused, and comes well the 
   checkArrived(pair);
 });
 
-Deno.test("what a snapshot needs stays on disk until its transfer is over", async () => {
+Deno.test("a snapshot's entries stay on disk until its transfer ends", async () => {
   await using pair = await new Pair().open();
   let compacted = false;
   pair.onChunk = (_, number) => {
@@ -311,7 +312,7 @@ async function compactBehind(store: ShardStore, index: number): Promise<void> {
   });
 }
 
-Deno.test("a follower that checks a snapshot for long is not taken for silent", async () => {
+Deno.test("a long verification on the follower does not time out the transfer", async () => {
   await using first = await new Pair().open();
   await first.send();
   await using pair = await new Pair().open();
@@ -323,7 +324,7 @@ Deno.test("a follower that checks a snapshot for long is not taken for silent", 
   checkArrived(pair);
 });
 
-Deno.test("what has come of a snapshot goes when its leader does not lead any more", async () => {
+Deno.test("a partial snapshot is removed after its sender loses leadership", async () => {
   await using pair = await new Pair().open();
   pair.onChunk = (_frame, number) => {
     pair.leads = number < 10;
@@ -339,7 +340,7 @@ Deno.test("what has come of a snapshot goes when its leader does not lead any mo
   assertEquals(parts(), []);
 });
 
-Deno.test("a leader finds out that its snapshot is damaged, however long that takes", async () => {
+Deno.test("a leader detects that its own snapshot is corrupt, however long the check takes", async () => {
   await using pair = await new Pair().open();
   const names = [...Deno.readDirSync(`${pair.directory}/1`)].map(({ name }) => name);
   const path = `${pair.directory}/1/${names.find((name) => name.endsWith(".snap"))}`;

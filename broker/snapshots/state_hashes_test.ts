@@ -39,14 +39,14 @@ async function hashAt(machine: ShardMachine): Promise<MarkedHash | undefined> {
   return await clock.run(promise);
 }
 
-Deno.test("StateHashes gives the same hash for the same state, and another one for another", async () => {
+Deno.test("StateHashes returns equal hashes for equal states, and different ones otherwise", async () => {
   const one = await hashAt(machineWith(3));
   assertEquals(one, { index: 9, term: 2, hash: one!.hash });
   assertEquals(await hashAt(machineWith(3)), one);
   assertNotEquals((await hashAt(machineWith(4)))!.hash, one!.hash);
 });
 
-Deno.test("StateHashes hashes the state at the mark, whatever comes while it does so", async () => {
+Deno.test("StateHashes hashes the state at the mark, despite concurrent changes", async () => {
   const { clock, hashes } = newRig();
   const machine = machineWith(3);
   const { promise, resolve } = Promise.withResolvers<MarkedHash | undefined>();
@@ -60,7 +60,7 @@ Deno.test("StateHashes hashes the state at the mark, whatever comes while it doe
   assertEquals((await clock.run(promise))!.hash, (await hashAt(machineWith(3)))!.hash);
 });
 
-Deno.test("StateHashes does not look at the state for a mark that nobody waits for", () => {
+Deno.test("StateHashes does not read the state for a mark that was not requested", () => {
   const { hashes } = newRig();
   const untouchable = {
     snapshot(): never {
@@ -70,7 +70,7 @@ Deno.test("StateHashes does not look at the state for a mark that nobody waits f
   hashes.applied(5, 9, 2, untouchable);
 });
 
-Deno.test("StateHashes answers all who wait for a mark, once", async () => {
+Deno.test("StateHashes calls each waiter of a mark once", async () => {
   const { clock, hashes } = newRig();
   const machine = machineWith(1);
   const answers: (MarkedHash | undefined)[] = [];
@@ -90,7 +90,7 @@ Deno.test("StateHashes answers all who wait for a mark, once", async () => {
   assertEquals(answers.map((hash) => hash?.index), [9, 9]);
 });
 
-Deno.test("StateHashes gives marks up that do not come, and those that are too many", async () => {
+Deno.test("StateHashes times out marks that never arrive, and rejects those beyond the limit", async () => {
   const { clock, hashes } = newRig();
   const answers: (MarkedHash | undefined)[] = [];
   for (let mark = 1; mark <= 8; mark++) hashes.want(mark, (hash) => answers.push(hash));

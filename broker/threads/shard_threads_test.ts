@@ -18,7 +18,7 @@ const order = {
   firstShards: 1,
 };
 
-/** The threads of a node that has none but its first yet, and what the next one will be told. */
+/** A node that has only thread 0 so far. Records the messages to the next thread. */
 function threadsToCome() {
   const clock = new ManualClock();
   const said: MessageToShards[] = [];
@@ -33,7 +33,7 @@ function threadsToCome() {
   return { clock, said, threads };
 }
 
-Deno.test("a thread that starts late knows the other nodes, and what their clocks say by now", async () => {
+Deno.test("a thread that starts late gets the peer states and current clock readings", async () => {
   const { clock, said, threads } = threadsToCome();
   const standing = { isDiskLow: true, level: 1, clockMs: 5_000 } as PeerStanding;
   for (const node of [2, 3]) {
@@ -52,7 +52,7 @@ Deno.test("a thread that starts late knows the other nodes, and what their clock
   assertEquals(said.slice(2).map(({ kind }) => kind), ["open"]);
 });
 
-Deno.test("a thread that starts after the clock was set knows what the clocks of other nodes say", () => {
+Deno.test("a thread that starts after a clock change gets correct peer clock offsets", () => {
   const { clock, said, threads } = threadsToCome();
   threads.clockIs(2, { clockMs: 5, calendarMs: 7 });
   const setByMs = 3_600_000;
@@ -63,7 +63,7 @@ Deno.test("a thread that starts after the clock was set knows what the clocks of
   assertEquals(said[0], { kind: "clock", node: 2, difference });
 });
 
-Deno.test("threads do not open where the disk fails that they wait for", async () => {
+Deno.test("opening fails if a disk write that the threads wait for fails", async () => {
   let tell: (message: unknown) => void;
   const port = {
     post: (message: unknown) => {
@@ -82,7 +82,7 @@ Deno.test("threads do not open where the disk fails that they wait for", async (
   await threads.close();
 });
 
-Deno.test("a thread that has failed may still write until it says that it is closed, or has ended", async () => {
+Deno.test("a failed thread may keep writing until it reports closed or exits", async () => {
   for (const isAlive of [true, false]) {
     const calls: string[] = [];
     let tell: (message: unknown) => void;

@@ -3,7 +3,7 @@ import { decodeFrame, encodeFrame } from "../../wire/mod.ts";
 import { unwrapPeerFrame, wrapPeerFrame } from "./thread_frames.ts";
 import { type FramesMessage, ThreadConnection } from "./thread_connection.ts";
 
-/** Two ends whose messages go over when `carry` is called. */
+/** Two ends whose messages are delivered when `carry` is called. */
 function joined() {
   const taken: string[] = [];
   const messages: { readonly to: "a" | "b"; readonly message: FramesMessage }[] = [];
@@ -38,7 +38,7 @@ Deno.test("the frames of one turn go to the other thread in one message, in orde
   assertEquals(taken.sort(), ["a 3 0", "b 1 5", "b 2 100000"]);
 });
 
-Deno.test("a thread knows about how much the other one has not taken", async () => {
+Deno.test("a thread tracks approximately how many bytes are in flight", async () => {
   const { a, carry } = joined();
   for (let i = 0; i < 10; i++) a.send([encodeFrame(1, 0, 0, new Uint8Array(100_000))]);
   assert(a.waitingBytes > 900_000);
@@ -46,14 +46,14 @@ Deno.test("a thread knows about how much the other one has not taken", async () 
   void a.flushed().then(() => isFlushed = true);
   await carry();
   assert(!isFlushed);
-  // The answer, though nothing else goes back.
+  // The acknowledgment is sent even without return traffic.
   await carry();
   await Promise.resolve();
   assertEquals([a.waitingBytes, isFlushed], [0, true]);
   await a.flushed();
 });
 
-Deno.test("a frame of another node keeps its sender between threads", () => {
+Deno.test("a peer's frame keeps its sender between threads", () => {
   const inner = encodeFrame(2, 3, 4, new Uint8Array(9));
   const parts = wrapPeerFrame(7, [inner.subarray(0, 12), inner.subarray(12)]);
   const [node, frame] = unwrapPeerFrame(

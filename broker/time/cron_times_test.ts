@@ -17,7 +17,7 @@ function timesIn(timeZone: string, expression: string, fromMs: number, count: nu
   return found;
 }
 
-Deno.test("a schedule that repeats goes on through the hour that comes twice", () => {
+Deno.test("a repeating schedule keeps firing through a repeated hour", () => {
   const oneOClock = Date.UTC(2026, 9, 25, 0, 0) - 1;
   assertEquals(timesIn("Europe/Berlin", "*/20 * * * *", oneOClock, 7), [
     "2026-10-25T00:00Z",
@@ -35,7 +35,7 @@ Deno.test("a schedule that repeats goes on through the hour that comes twice", (
   ]);
 });
 
-Deno.test("a schedule that is due once a day is due once on the day with an hour that comes twice", () => {
+Deno.test("a daily schedule fires once on a day with a repeated hour", () => {
   for (const at of [Date.UTC(2026, 9, 24, 12), Date.UTC(2026, 9, 25, 0, 30) - 1]) {
     assertEquals(timesIn("Europe/Berlin", "30 2 * * *", at, 2), [
       "2026-10-25T00:30Z",
@@ -48,7 +48,7 @@ Deno.test("a schedule that is due once a day is due once on the day with an hour
   ]);
 });
 
-Deno.test("an expression that is never due ends the search, also where clocks are about to change", () => {
+Deno.test("the search ends for an expression that is never due, even near an offset change", () => {
   const times = new CronTimes("0 0 30 2 *", new TimeZone("Europe/Berlin"));
   for (
     const ms of [Date.UTC(2026, 5, 1), Date.UTC(2026, 9, 24, 12), Date.UTC(2026, 9, 25, 1, 10)]
@@ -57,13 +57,13 @@ Deno.test("an expression that is never due ends the search, also where clocks ar
   }
 });
 
-Deno.test("a schedule that is made in the hour that comes twice is due after that", () => {
+Deno.test("a schedule created during a repeated hour is next due in the future", () => {
   const secondTenPastOne = Date.UTC(2026, 10, 1, 6, 10);
   const times = new CronTimes("*/10 * * * * *", new TimeZone("America/New_York"));
   assertEquals(times.after(secondTenPastOne), secondTenPastOne + 10_000);
 });
 
-Deno.test("what the clock passes over when it is set forward is due once, as much later", () => {
+Deno.test("a due time that a forward change skips fires once, shifted by the change", () => {
   const before = Date.UTC(2026, 2, 29, 0, 50);
   assertEquals(timesIn("Europe/Berlin", "30 2 * * *", before, 2), [
     "2026-03-29T01:30Z",
@@ -80,7 +80,7 @@ Deno.test("what the clock passes over when it is set forward is due once, as muc
   ]);
 });
 
-/** The time shown by the clocks of a zone, worked out in another way than by the code under test. */
+/** A zone's local time, computed independently of the code under test. */
 class SlowClock {
   readonly #format: Intl.DateTimeFormat;
 
@@ -96,7 +96,7 @@ class SlowClock {
     });
   }
 
-  /** In milliseconds since the clock showed 1970. */
+  /** In milliseconds since local 1970. */
   shownAt(ms: number): number {
     const [month, day, year, hours, minutes] = this.#format.format(ms).match(/\d+/g)!.map(Number);
     return Date.UTC(year!, month! - 1, day, hours, minutes);
@@ -116,12 +116,13 @@ function fits({ minutes, hours, weekdays }: Fields, shownMs: number): boolean {
     weekdays.has(shown.getUTCDay());
 }
 
-/** Looks at the clock every minute. */
+/** Finds due times by checking the clock every minute. */
 function dueSlowly(fields: Fields, clock: SlowClock, fromMs: number, toMs: number): number[] {
   const repeats = fields.text.split(" ").slice(0, 2).some((field) => field.startsWith("*"));
   const due = new Set<number>();
   const seen = new Set<number>();
-  // Begins some hours earlier, for due times that are made up for after `fromMs`, and for hours that come twice.
+  // Start some hours early, to cover skipped due times that fire after `fromMs`, and repeated
+  // hours.
   let lastMs = clock.shownAt(fromMs - 5 * hour - minute);
   for (let ms = fromMs - 5 * hour; ms <= toMs; ms += minute) {
     const shownMs = clock.shownAt(ms);
@@ -179,7 +180,7 @@ const ZONES = [
   "UTC",
 ];
 
-Deno.test("due times are those that a look at the clock every minute finds, and no others", () => {
+Deno.test("due times match those of a minute-by-minute search", () => {
   const zone = fc.constantFrom(...ZONES);
   const year = fc.integer({ min: 2020, max: 2036 });
   let changes = 0;

@@ -1,7 +1,7 @@
 import { assertEquals, assertStrictEquals } from "@std/assert";
 import { withDates } from "./dates.ts";
 
-Deno.test("times of an answer are told as dates, and durations, counts and bytes stay", () => {
+Deno.test("times in a response are converted to dates, and durations, counts and bytes are unchanged", () => {
   const record = new Uint8Array([1, 2]);
   const answer = {
     nowMs: 1_000,

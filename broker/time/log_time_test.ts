@@ -6,7 +6,7 @@ const START_MS = 1_900_000_000_000;
 
 const logged = (timestampMs: number, calendarAheadMs = 0) => ({ timestampMs, calendarAheadMs });
 
-/** A calendar that can be set. */
+/** A cluster clock that can be set. */
 function setUp() {
   let [calendarMs, monotonicMs, jumpedByMs] = [START_MS, 50, 0];
   const clock = { monotonic: () => monotonicMs } as Clock;
@@ -28,7 +28,7 @@ function setUp() {
   return { time, pass, set };
 }
 
-Deno.test("LogTime begins with the calendar, and goes on in whole milliseconds", () => {
+Deno.test("LogTime starts at the cluster clock, and advances in whole milliseconds", () => {
   const { time, pass } = setUp();
   time.begin(logged(0));
   assertEquals(time.now(logged(0)), START_MS);
@@ -38,14 +38,14 @@ Deno.test("LogTime begins with the calendar, and goes on in whole milliseconds",
   assertEquals(time.now(logged(0)), START_MS + 500);
 });
 
-Deno.test("LogTime goes on evenly when the calendar is set, and makes up for it slowly", () => {
+Deno.test("LogTime advances steadily when the cluster clock is set, and slews toward it", () => {
   const { time, pass, set } = setUp();
   time.begin(logged(0));
   for (const ms of [3_600_000, -7_200_000]) {
     const startMs = time.now(logged(0));
     set(ms);
     assertEquals(time.now(logged(0)), startMs);
-    // However often the time is asked for, nothing is lost by rounding.
+    // Frequent reads lose nothing to rounding.
     for (let i = 0; i < 16_000; i++) {
       pass(0.125);
       time.now(logged(0));
@@ -61,7 +61,7 @@ Deno.test("LogTime goes on evenly when the calendar is set, and makes up for it 
   assertEquals(time.now(logged(0)), START_MS + 4_000 + 31 * 3_600_000);
 });
 
-Deno.test("LogTime does not jump when the calendar is set after nobody asked for an hour", () => {
+Deno.test("LogTime does not jump when the cluster clock is set after an hour without reads", () => {
   const { time, pass, set } = setUp();
   time.begin(logged(0));
   pass(3_600_000);
@@ -69,7 +69,7 @@ Deno.test("LogTime does not jump when the calendar is set after nobody asked for
   assertEquals(time.now(logged(0)), START_MS + 3_600_000 + 125);
 });
 
-Deno.test("LogTime begins at the right time just after the calendar has jumped, whether the log knows of that or not", () => {
+Deno.test("LogTime starts correctly just after a cluster clock jump, whether or not the log reflects it", () => {
   for (const byMs of [3_600_000, -3_600_000, 8_640_000_000]) {
     for (const [isKnown, idleMs] of [[false, 500], [true, 500], [false, 30_000]] as const) {
       const { time, pass, set } = setUp();
@@ -81,7 +81,7 @@ Deno.test("LogTime begins at the right time just after the calendar has jumped, 
   }
 });
 
-Deno.test("LogTime goes on from a log that is ahead", () => {
+Deno.test("LogTime continues from a log that is ahead", () => {
   const { time, pass } = setUp();
   time.begin(logged(START_MS + 10_000));
   assertEquals(time.now(logged(0)), START_MS + 10_000);
@@ -90,7 +90,7 @@ Deno.test("LogTime goes on from a log that is ahead", () => {
   assertEquals(time.now(logged(START_MS + 13_000)), START_MS + 13_000);
 });
 
-Deno.test("LogTime stays as far from the calendar as the shard has written down", () => {
+Deno.test("LogTime keeps the offset from the cluster clock that the shard has recorded", () => {
   const { time, pass } = setUp();
   time.begin(logged(0, 86_400_000));
   assertEquals(time.now(logged(0, 86_400_000)), START_MS - 86_400_000);

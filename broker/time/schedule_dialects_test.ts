@@ -20,7 +20,7 @@ function assertRefuses(cases: Readonly<Record<string, string>>): void {
   }
 }
 
-Deno.test("an expression of the crontab stays as it is", () => {
+Deno.test("a crontab expression is unchanged", () => {
   const expressions = [
     "* * * * *",
     "*/5 0-23/2 1,15 jan-MAR Mon-Fri",
@@ -38,7 +38,7 @@ Deno.test("an expression of the crontab stays as it is", () => {
   for (const text of expressions) assertEquals(read(text), text);
 });
 
-Deno.test("names and ranges of the crontab are read as people write them", () => {
+Deno.test("crontab names and ranges are parsed in their common spellings", () => {
   assertReads({
     "0 9 * * monday": "0 9 * * 1",
     "0 9 1 september *": "0 9 1 9 *",
@@ -68,7 +68,7 @@ Deno.test("names and ranges of the crontab are read as people write them", () =>
   );
 });
 
-Deno.test("a question mark stands for any day, and does not make the other one so", () => {
+Deno.test("a question mark matches any day, and does not affect the other day field", () => {
   assertReads({
     "0 12 ? * MON": "0 12 * * MON",
     "0 0 1 * ?": "0 0 1 * *",
@@ -94,7 +94,7 @@ Deno.test("AWS has the year last, and Sunday is its day 1", () => {
   });
 });
 
-Deno.test("Quartz has seconds first, and Sunday is its day 1 where the expression can be no other", () => {
+Deno.test("Quartz has seconds first, and Sunday is day 1 if the expression is unambiguously Quartz", () => {
   assertReads({
     "0 0 12 * * ?": "0 0 12 * * *",
     "0 15 10 ? * MON-FRI": "0 15 10 * * MON-FRI",
@@ -110,7 +110,7 @@ Deno.test("Quartz has seconds first, and Sunday is its day 1 where the expressio
   });
 });
 
-Deno.test("calendar times of systemd are read", () => {
+Deno.test("systemd calendar events are parsed", () => {
   assertReads({
     "Mon..Fri 09:00": "0 9 * * Mon-Fri",
     "Mon,Wed *-*-* 09:05:30": "30 5 9 * * Mon,Wed",
@@ -129,7 +129,7 @@ Deno.test("calendar times of systemd are read", () => {
   });
 });
 
-Deno.test("whatever text a client sends is read or refused, and breaks nothing", () => {
+Deno.test("any input is parsed or rejected, without a crash", () => {
   const word = fc.constantFrom(
     ...[
       "constructor",
@@ -184,7 +184,7 @@ Deno.test("whatever text a client sends is read or refused, and breaks nothing",
 
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
-/** The days that Quartz means by a field, worked out in another way than by the code under test. */
+/** The days that a Quartz field matches, computed independently of the code under test. */
 const DAY_FIELDS: Readonly<Record<string, (day: Date) => boolean>> = {
   "L * ?": (day) => isLast(day),
   "LW * ?": (day) => isWorkday(day) && !daysUntilEnd(day).some(isWorkday),
@@ -207,7 +207,7 @@ function isWorkday(day: Date): boolean {
   return day.getUTCDay() % 6 !== 0;
 }
 
-/** Whether so many days later it is another month. */
+/** Whether the month changes within `days` days. */
 function isLast(day: Date, days = 1): boolean {
   return new Date(day.getTime() + days * DAY_MS).getUTCMonth() !== day.getUTCMonth();
 }
@@ -218,7 +218,7 @@ function daysUntilEnd(day: Date): Date[] {
   return rest;
 }
 
-/** Whether a day is the workday of its month that is nearest to a date of it. */
+/** Whether a day is the weekday of its month that is nearest to the given date. */
 function isNearest(day: Date, date: number): boolean {
   const wanted = new Date(Date.UTC(day.getUTCFullYear(), day.getUTCMonth(), date));
   if (!isWorkday(day) || wanted.getUTCMonth() !== day.getUTCMonth()) return false;
@@ -227,7 +227,7 @@ function isNearest(day: Date, date: number): boolean {
   return near?.getTime() === day.getTime();
 }
 
-Deno.test("the days of Quartz are those that a walk through the calendar finds", () => {
+Deno.test("Quartz day fields match a day-by-day search", () => {
   const field = fc.constantFrom(...Object.keys(DAY_FIELDS));
   fc.assert(
     fc.property(field, fc.integer({ min: 2020, max: 2060 }), (field, year) => {

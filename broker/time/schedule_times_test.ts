@@ -8,13 +8,13 @@ function cron(expression: string, timeZone = "UTC"): ScheduleTimes {
 const may = Date.UTC(2026, 4, 1);
 const day = 24 * 60 * 60 * 1_000;
 
-Deno.test("ScheduleTimes.upTo() finds the newest of many due times, as counting through them does", () => {
+Deno.test("ScheduleTimes.upTo() finds the latest of many due times, matching a linear search", () => {
   const times = [
     ["* * * * *", 2 * 60 * 60 * 1_000],
     ["*/7 3 * * *", 3 * day],
     ["15,45 * 8-9 * * *", day],
     ["0 0 1 * *", 400 * day],
-    // This takes in the nights in which clocks are set back and forward.
+    // This includes the nights of both daylight saving transitions.
     ["*/20 * * * *", day / 4, "Europe/Berlin", Date.UTC(2026, 9, 24, 22)],
     ["30 2 * * *", 3 * day, "Europe/Berlin", Date.UTC(2026, 9, 24)],
     ["0,30 2-3 * * *", 3 * day, "Europe/Berlin", Date.UTC(2026, 2, 28)],
@@ -32,21 +32,21 @@ Deno.test("ScheduleTimes.upTo() finds the newest of many due times, as counting 
   }
 });
 
-Deno.test("ScheduleTimes.upTo() keeps the beat of a schedule with equal distances", () => {
+Deno.test("ScheduleTimes.upTo() keeps the phase of an interval schedule", () => {
   const times = new ScheduleTimes({ everyMs: 5_000 });
   assertEquals(times.upTo(1_200, 1_200), { dueMs: 1_200, nextMs: 6_200 });
   assertEquals(times.upTo(1_200, 6_199), { dueMs: 1_200, nextMs: 6_200 });
   assertEquals(times.upTo(1_200, 1_000_000), { dueMs: 996_200, nextMs: 1_001_200 });
 });
 
-Deno.test("ScheduleTimes.planAnew() goes on from now when the calendar has gone back", () => {
+Deno.test("ScheduleTimes.planAnew() resumes from now when the cluster clock has gone back", () => {
   const noon = may + day / 2;
   const daily = cron("0 6 * * *");
   const six = may + day + day / 4;
   const plan = (times: ScheduleTimes, lastMs: number, nowMs = noon) =>
     times.planAnew({ nextMs: lastMs + day, lastMs }, nowMs);
   assertEquals(plan(daily, six + 100 * day), six);
-  // What was fired too early by a little is not fired again; what was fired by much is.
+  // A due time that fired slightly early is not fired again; one that fired much too early is.
   assertEquals(plan(daily, six, six - 60_000), six + day);
   assertEquals(plan(daily, six, six - 61_000), six);
   assertEquals(plan(cron("* * * * *"), noon + 3_600_000, noon + 1), noon + 60_000);
@@ -58,7 +58,7 @@ Deno.test("ScheduleTimes.planAnew() goes on from now when the calendar has gone 
   }
 });
 
-Deno.test("ScheduleTimes goes forward where clocks are set forward and back", () => {
+Deno.test("ScheduleTimes always advances across offset changes", () => {
   for (const expression of ["*/15 * * * *", "30 2 * * *", "0 1-3 * * *"]) {
     const times = cron(expression, "Europe/Berlin");
     for (const change of [Date.UTC(2026, 2, 29), Date.UTC(2026, 9, 25)]) {
@@ -72,18 +72,18 @@ Deno.test("ScheduleTimes goes forward where clocks are set forward and back", ()
   }
 });
 
-Deno.test("ScheduleTimes reads expressions in their time zone", () => {
+Deno.test("ScheduleTimes evaluates expressions in their time zone", () => {
   assertEquals(cron("0 9 * * *", "Asia/Tokyo").after(may), may + day);
   assertEquals(cron("@daily").after(may), may + day);
   assertEquals(cron("*/10 * * * * *").after(may), may + 10_000);
 });
 
-Deno.test("ScheduleTimes says that there is no due time", () => {
+Deno.test("ScheduleTimes reports when there is no due time", () => {
   assertEquals(cron("0 0 30 2 *").after(may), 0);
   assertEquals(cron("0 0 31 4,6,9,11 *").after(may), 0);
 });
 
-Deno.test("ScheduleTimes tells people what it cannot read", () => {
+Deno.test("ScheduleTimes explains invalid input", () => {
   const cases = [
     [
       "61 * * * *",
