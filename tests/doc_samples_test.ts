@@ -1,0 +1,63 @@
+/**
+ * Type-checks the TypeScript samples of the user guide. They are marked `ts ignore`, because they
+ * need a broker and so cannot run under `deno test --doc`.
+ *
+ * @module
+ */
+
+import { assert } from "@std/assert";
+import { repositoryRoot } from "./paths.ts";
+
+const PAGES = [
+  "DEDUPLICATION",
+  "FAN_OUT",
+  "GETTING_STARTED",
+  "ORDERING",
+  "PUBLISHING",
+  "QUEUES",
+  "RATE_LIMITS",
+  "REQUEST_REPLY",
+  "RETRIES",
+  "SCHEDULES",
+  "WORKERS",
+];
+
+/** The names that a sample may use without declaring them. */
+const GLOBALS = `
+import type { Client } from "@flowmq/flowmq";
+declare global {
+  const client: Client;
+  const queue: typeof untyped;
+  function send(to: string, text: string, options?: { signal: AbortSignal }): Promise<void>;
+}
+const untyped = client.queue("jobs");
+`;
+
+Deno.test("the samples of the user guide type-check", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    const files = new Map([["globals.ts", GLOBALS]]);
+    for (const page of PAGES) {
+      const markdown = await Deno.readTextFile(`${repositoryRoot}docs/${page}.md`);
+      const samples = [...markdown.matchAll(/^```ts ignore\n(.*?)^```/gms)];
+      assert(samples.length > 0, `docs/${page}.md has no samples`);
+      for (const [index, [, code]] of samples.entries()) {
+        files.set(`${page}_${index + 1}.ts`, `${code}import "./globals.ts";\n`);
+      }
+    }
+    for (const [name, code] of files) {
+      await Deno.writeTextFile(
+        `${folder}/${name}`,
+        code.replace('"@flowmq/flowmq"', `"file://${repositoryRoot}mod.ts"`)
+          .replace('"zod"', '"npm:zod@4"'),
+      );
+    }
+    const { success, stderr } = await new Deno.Command(Deno.execPath(), {
+      args: ["check", "--config=deno.json", ...files.keys().map((name) => `${folder}/${name}`)],
+      cwd: repositoryRoot,
+    }).output();
+    assert(success, new TextDecoder().decode(stderr));
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
