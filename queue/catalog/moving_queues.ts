@@ -3,8 +3,8 @@
  * independently:
  *
  * ```text
- *   moveQueue ─▶ in the catalog: `movingTo` ── the keeper of its shard brings it there ─▶ `shard` is the new one
- *                     └── cancelMove ─▶ its shard is told ── not closed yet ─▶ the new shard forgets it: it stays
+ *   moveQueue ─▶ in the catalog: `movingTo` ── the move keeper copies it ─▶ `shard` is the new one
+ *                     └── cancelMove ─▶ its shard is updated ── not closed yet ─▶ the target discards it: it stays
  * ```
  *
  * @module

@@ -16,7 +16,7 @@ Deno.test("a reply queue belongs to the user in its name, and to no other", () =
     const name = replyQueueOf(secret, user);
     assertEquals([queueNameProblem(name), isReplyQueue(name)], [undefined, true]);
     assertEquals(users.filter((other) => isReplyQueueOf(other, name)), [user]);
-    // Missing dead-letter queues are created automatically.
+    // It must not count as a dead-letter queue, because those are created when missing.
     assertEquals(isDeadLetterQueue(name), false);
   }
   const ofNobody = replyQueueOf(secret);

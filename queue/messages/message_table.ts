@@ -3,9 +3,9 @@
  *
  * ```text
  *   page of 4,096 offsets                row
- *   8 to 4,096 rows, as are needed       state, priority, place in the page
- *                                        how often it was delivered ┐ only on pages
- *                                        where it is in its list    │ where a row has
+ *   8 to 4,096 rows, as needed           state, priority, position in the page
+ *                                        delivery count             ┐ only on pages
+ *                                        due time, lease or link    │ where a row has
  *                                        the hash of its key        │ needed it
  *                                        when it was requeued       ┘
  * ```

@@ -8,8 +8,8 @@
  *
  * ```text
  *          start                                        end
- *   …swept │ oldest, looked at next … │ … newest         │
- *          └──── places, in chunks that are only appended to ────┘
+ *   …swept │ oldest, checked next …   │ … newest         │
+ *          └──────── entries, in append-only chunks ─────┘
  * ```
  *
  * The order of the list is determined by the log, and is part of the state.

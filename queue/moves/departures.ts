@@ -2,7 +2,7 @@
  * Partitions that leave this shard for another one (`docs/design/moving.md`).
  *
  * ```text
- *   lives here ── closePartition ─▶ closed ── leavePartition ─▶ moved
+ *   active ── closePartition ─▶ closed ── leavePartition ─▶ moved
  * ```
  *
  * A closed partition is frozen: commands cannot find it, and its deadlines do not fire. Its state

@@ -5,7 +5,7 @@
  *            open                lost connection, new leader
  *   (none) ───────▶ attached ───────────────────────────────▶ detached
  *                    ▲  ▲ attach                                │ │
- *                    │  └───────────────────────────────────────┘ │ time-out: leases return
+ *                    │  └───────────────────────────────────────┘ │ timeout: leases are released
  *                    │ attach                                     ▼
  *                    └───────────────────────────────────────── ended ───▶ (none)
  *                                                                     retention over

@@ -10,7 +10,7 @@
  *   this shard                            shard of the target
  *   bury, settleAndPublish ─▶ transfer 7
  *                             transfer 8 ──▶ transfer {7, 8}: stored, mark of this shard is 8
- *   (removed) ◀── transferDone {7, 8} ◀───── "taken up to 8"
+ *   (removed) ◀── transferDone {7, 8} ◀───── "stored up to 8"
  * ```
  *
  * The target records the highest id that each partition has stored from each shard

@@ -259,7 +259,7 @@ Deno.test("a transfer is stored once, whichever part of it is resent", () => {
   assertEquals(rig.machine.partition(5)?.stats().published, 6);
 });
 
-Deno.test("a transfer to a deleted partition is rejected, and a new one of that name starts afresh", () => {
+Deno.test("a transfer to a deleted partition is rejected, and so is one with invalid ids", () => {
   const rig = new Rig(1);
   rig.transfer(1, 1);
   rig.apply({ kind: "deletePartition", partitionId: 5 });
