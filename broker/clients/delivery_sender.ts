@@ -104,9 +104,9 @@ export class DeliverySender {
     if (this.#batches.size === 0 && this.#caughtUp.size === 0 && this.#answers.length === 0) return;
     for (const [sessionId, batches] of this.#batches) {
       const link = this.#bindings.link(sessionId);
-      // The lease of a delayed delivery may have ended, and its entry may even be compacted. So may
-      // that of a resend: the original can cross the attach and be settled in this turn. The client
-      // would then mistake the resend for a new delivery.
+      // A delivery held back for a slow client may have lost its lease, and its entry may even be
+      // compacted. A resend may be stale too: the original can cross the attach and be settled in
+      // this turn. The client would then mistake the resend for a new delivery.
       const hasWaited = link !== undefined && this.#hasWaited(link);
       for (const batch of batches) if (hasWaited || batch.repeats) this.#dropEnded(batch);
       if (link === undefined || link.closed || this.#sendAll(link, batches)) {

@@ -46,7 +46,6 @@ export interface PortConnection {
 /** Serves a connection until it ends, and resolves with the error that ended it, if any. Never rejects. */
 export type Protocol = (connection: PortConnection) => Promise<unknown>;
 
-/** What a port needs of its node. */
 export interface PortHost {
   /** For logs, errors and metrics: `client` or `http`. */
   readonly name: string;

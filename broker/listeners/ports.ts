@@ -16,7 +16,6 @@ const RESERVED = 32;
 
 const CLIENT_PORT = "client";
 
-/** What the ports need of their node. */
 export interface PortsHost extends Omit<PortHost, "name" | "capacity"> {
   /** How many file descriptors the thread has for connections. More shards leave fewer. */
   descriptors(): number;

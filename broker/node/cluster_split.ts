@@ -47,7 +47,6 @@ interface Contact {
   readonly areBothRecovered?: boolean;
 }
 
-/** What {@linkcode ClusterSplit} needs from its node. */
 export interface SplitHost {
   readonly nodeId: NodeId;
   readonly members: Pick<Members, "list" | "settledCount" | "isGone">;

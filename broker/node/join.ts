@@ -45,7 +45,6 @@ const REFUSED_MS_MAX = 5_000;
 /** The delay before all members are tried again. */
 const PAUSE_MS = 500;
 
-/** What a node needs to join. */
 export interface JoinOptions
   extends Pick<NodeConfig, "dataDirectory" | "tls" | "peerTls" | "peerSecret" | "log"> {
   /** The client addresses of some members. */

@@ -17,7 +17,6 @@ const RETRY_MS = 5_000;
 const FIX =
   "To join, export its messages first (flowmq export), then restart it with an empty --data directory";
 
-/** What the check needs of its node. */
 export interface JoinCheckHost {
   readonly members: Pick<KnownMembers, "list" | "others">;
   readonly clock: Clock;

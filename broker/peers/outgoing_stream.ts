@@ -68,7 +68,7 @@ interface Answer {
   pingedAtMs: number;
 }
 
-/** What a stream knows about the whereabouts of its peer. */
+/** A stream's view of where its peer is running. */
 export interface PeerContact {
   /** The addresses that are dialed. */
   readonly addresses: readonly string[];

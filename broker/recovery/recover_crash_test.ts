@@ -19,7 +19,7 @@ const addresses = [1, 2, 3].map((id) => ({ id, peerAddress: `10.0.0.${id}:7402` 
 const settings = queueSettings();
 const partition = { partitionId: 2, queueId: 1, queueName: "q", partitionNumber: 0, settings };
 
-/** What is in the logs of two shards. */
+/** The log contents of two shards. */
 const logs: readonly (readonly Uint8Array[])[] = [
   [
     encodeCommand({ kind: "raiseLevel", level: 2 }),

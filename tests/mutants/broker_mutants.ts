@@ -79,10 +79,9 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
       replace: "",
     }, {
       file: "broker/clients/delivery_sender.ts",
-      find:
-        "      const link = this.#bindings.link(sessionId);\n      // A delivery that has waited",
+      find: "      const link = this.#bindings.link(sessionId);\n",
       replace: "      const link = this.#bindings.link(sessionId);\n" +
-        "      if (link === undefined) continue;\n      // A delivery that has waited",
+        "      if (link === undefined) continue;\n",
     }, {
       file: "broker/shard/shard_clients.ts",
       find: "    this.deliveries.forget(sessionId);\n",
