@@ -9,6 +9,7 @@ import { assert } from "@std/assert";
 import { repositoryRoot } from "./paths.ts";
 
 const PAGES = [
+  "../README",
   "DEDUPLICATION",
   "FAN_OUT",
   "GETTING_STARTED",
@@ -19,6 +20,7 @@ const PAGES = [
   "REQUEST_REPLY",
   "RETRIES",
   "SCHEDULES",
+  "SECURITY",
   "WORKERS",
 ];
 
@@ -42,7 +44,7 @@ Deno.test("the samples of the user guide type-check", async () => {
       const samples = [...markdown.matchAll(/^```ts ignore\n(.*?)^```/gms)];
       assert(samples.length > 0, `docs/${page}.md has no samples`);
       for (const [index, [, code]] of samples.entries()) {
-        files.set(`${page}_${index + 1}.ts`, `${code}import "./globals.ts";\n`);
+        files.set(`${page.replace("../", "")}_${index + 1}.ts`, `${code}import "./globals.ts";\n`);
       }
     }
     for (const [name, code] of files) {
