@@ -61,7 +61,7 @@ async function createFull(client: Client, name: string): Promise<void> {
   await client.queue(name).publish("blocker");
 }
 
-/** Gives a full queue four partitions, and then room. */
+/** Grows a full queue to four partitions, then frees capacity. */
 async function growAndUnblock(client: Client, name: string): Promise<void> {
   await client.editQueue(name, { partitions: 4 });
   await client.removeMessage(`${name}/0/0`);

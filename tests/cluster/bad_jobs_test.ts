@@ -3,7 +3,10 @@ import { connect, type Consumer } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** Has workers of a queue with one bad job start again and again, as a supervisor does, until all others are done. */
+/**
+ * Restarts the workers of a queue with one poison message, as a supervisor does, until all other
+ * jobs are done.
+ */
 async function restart(work: (consumer: Consumer, done: string[]) => Promise<unknown>) {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
@@ -36,17 +39,17 @@ async function workThrough(consumer: Consumer, done: string[]): Promise<void> {
   }
 }
 
-Deno.test("a job that ends its worker dies after maxDeliveries, and those behind it are done", async () => {
+Deno.test("a job that crashes its worker is dead-lettered after maxDeliveries, and later jobs complete", async () => {
   assertEquals(await restart(workThrough), 3);
 });
 
-Deno.test("a job that ends one of several loops dies, and no job of the others does", async () => {
+Deno.test("a job that crashes one of several loops is the only one dead-lettered", async () => {
   await restart((consumer, done) =>
     Promise.all(Array.from({ length: 4 }, () => workThrough(consumer, done)))
   );
 });
 
-Deno.test("a job that ends a loop of batches dies, and none that came with it does", async () => {
+Deno.test("a job that crashes a batch loop is dead-lettered without the rest of its batch", async () => {
   await restart(async (consumer, done) => {
     for await (const batch of consumer.batches(5)) {
       for (const job of batch) job.json();

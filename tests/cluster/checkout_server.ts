@@ -1,19 +1,17 @@
 /**
- * The checkout, served over HTTP on loopback as any web server would.
+ * Serves the repository checkout as static files over HTTP on loopback.
  *
  * @module
  */
 
 import { repositoryRoot } from "../paths.ts";
 
-/** See the module comment. */
 export interface CheckoutServer extends AsyncDisposable {
   readonly url: string;
-  /** The paths that were asked for. */
+  /** The requested paths. */
   readonly requested: ReadonlySet<string>;
 }
 
-/** Starts a server. */
 export function serveCheckout(): CheckoutServer {
   const requested = new Set<string>();
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, async (request) => {

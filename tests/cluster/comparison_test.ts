@@ -5,7 +5,7 @@ import { flowmq } from "../../cli/_testing.ts";
 import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-/** Gets hold of the shards of all nodes of a cluster that is started in this process. */
+/** Captures the shards of every node of an in-process cluster. */
 class Insider implements ShardObserver {
   readonly shards: Shard[] = [];
   opened(shard: Shard): void {
@@ -25,7 +25,7 @@ function verify({ nodes }: TestCluster, ...words: string[]) {
   return flowmq(["verify", "--server", servers.join(","), ...words]);
 }
 
-Deno.test("flowmq verify finds all replicas the same while messages come and go", async () => {
+Deno.test("flowmq verify finds all replicas identical under load", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
   await using client = await cluster.connect();
   await client.createQueue("busy", { partitions: 4 });
@@ -67,12 +67,12 @@ Deno.test("flowmq verify finds all replicas the same while messages come and go"
   assert(published > 100);
 });
 
-Deno.test("flowmq verify names the replica that has gone astray, and one that does not answer", async () => {
+Deno.test("flowmq verify reports a diverged replica and an unresponsive one", async () => {
   const insider = new Insider();
   await using cluster = await TestCluster.start(3, { shards: 2, observer: insider });
   await cluster.leader();
   assertMatch((await verify(cluster)).stdout, /^2 shards, 6 replicas: all the same$/m);
-  // A command that is in nobody's log.
+  // Apply a command that is not in any log.
   const { machine } = insider.of(2, 1);
   machine.apply({ index: machine.appliedIndex + 0.5, term: 1, timestampMs: 1 }, {
     kind: "openSession",

@@ -6,7 +6,7 @@ import { withDeathNote } from "../../wire/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** Runs a command; what it says on stderr is one text. */
+/** Runs a command and returns its stderr as one string. */
 type Call = (...words: string[]) => Promise<{ code: number; stdout: string; stderr: string }>;
 
 async function withCluster(test: (client: Client, flowmq: Call) => Promise<void>): Promise<void> {
@@ -18,7 +18,7 @@ async function withCluster(test: (client: Client, flowmq: Call) => Promise<void>
   });
 }
 
-/** Puts messages into `mail.dead` as if they had died in a queue, from offset 0 on. */
+/** Fills `mail.dead`, from offset 0, with dead letters that name `queue` as their source. */
 async function bury(client: Client, queue: string, count: number): Promise<void> {
   const messages = Array.from({ length: count }, (_, offset) => {
     const death = { queue, partition: 0, offset, deliveryCount: 1, atMs: 0 };
@@ -27,7 +27,7 @@ async function bury(client: Client, queue: string, count: number): Promise<void>
   await client.queue("mail.dead").publishBatch(messages);
 }
 
-Deno.test("dead letters that cannot go back hold up no other, however many they are", async () => {
+Deno.test("dead letters that cannot be redriven never block the others", async () => {
   await withCluster(async (client, flowmq) => {
     await client.createQueue("mail");
     await client.queue("mail.dead").publish("by hand");
@@ -57,7 +57,7 @@ Deno.test("dead letters that cannot go back hold up no other, however many they 
   });
 });
 
-Deno.test("as many dead letters go back as their queue has room for", async () => {
+Deno.test("a redrive moves only as many dead letters as the source queue has capacity for", async () => {
   await withCluster(async (client, flowmq) => {
     await client.createQueue("mail", { maxMessages: 30 });
     await bury(client, "mail", 100);
@@ -67,7 +67,7 @@ Deno.test("as many dead letters go back as their queue has room for", async () =
     const told = await flowmq("queue", "dlq", "redrive", "mail");
     assertEquals(told.code, ExitCode.refused);
     assertMatch(told.stderr, /70 messages left .* is full: 30 messages are the most allowed/);
-    // Where consumers make room, all go back.
+    // If consumers free capacity, all dead letters are redriven.
     const consumer = client.queue("mail").consume();
     const work = (async () => {
       let count = 0;
@@ -81,7 +81,7 @@ Deno.test("as many dead letters go back as their queue has room for", async () =
   });
 });
 
-Deno.test("dead letters are brought back by their ids, and a limit counts what goes back", async () => {
+Deno.test("dead letters are redriven by ID, and a limit counts only those that move", async () => {
   await withCluster(async (client, flowmq) => {
     await client.createQueue("mail");
     await client.queue("mail.dead").publish("by hand");
@@ -106,7 +106,7 @@ Deno.test("dead letters are brought back by their ids, and a limit counts what g
   });
 });
 
-Deno.test("dead letters that wait for room are listed, counted and explained", async () => {
+Deno.test("dead letters that wait for capacity are listed, counted and explained", async () => {
   await withCluster(async (client, flowmq) => {
     await client.createQueue("mail.dead", { maxMessages: 3 });
     await client.queue("mail").publishBatch(
@@ -157,7 +157,7 @@ Deno.test("dead letters that wait for room are listed, counted and explained", a
   });
 });
 
-Deno.test("of several messages to remove, one that stays holds up no other", async () => {
+Deno.test("a message that cannot be removed does not block the removal of others", async () => {
   await withCluster(async (client, flowmq) => {
     await client.queue("mail").publishBatch([{ body: "a" }, { body: "b" }, { body: "c" }]);
     await using consumer = client.queue("mail").consume({ prefetch: 1 });

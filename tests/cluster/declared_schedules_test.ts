@@ -1,13 +1,11 @@
-/**
- * Schedules of running nodes that programs declare at each start.
- */
+/** Schedules that applications declare at every startup. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { FlowMQError, QueueNotFoundError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-Deno.test("a program declares its schedule at each start, and a new version of it changes what it says", async () => {
+Deno.test("declaring a schedule at every startup is idempotent, and a changed declaration updates it", async () => {
   await using cluster = await TestCluster.start(3);
   await using client = await cluster.connect();
   await using other = await cluster.connect(2);
@@ -52,7 +50,7 @@ Deno.test("ensureQueue() keeps the partitions that an operator has added, and ap
   assertEquals((await client.ensureQueue("jobs", { partitions: 5 })).settings.partitions, 5);
 });
 
-Deno.test("messages of a schedule that are unique do not gather, and are delivered with their options", async () => {
+Deno.test("a schedule with a deduplication key builds no backlog, and delivers with its options", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("index");
@@ -78,6 +76,6 @@ Deno.test("messages of a schedule that are unique do not gather, and are deliver
     "often",
   ]);
   assertEquals([options.priority, options.ttlMs, options.unique], [4, 60_000, "u"]);
-  // The first of them is still being worked on.
+  // The first message is still being processed.
   assertEquals([next!.text(), after!.text()], ["again", "again"]);
 });

@@ -1,7 +1,7 @@
 /**
- * The examples, as a reader runs them: each is copied elsewhere and started as it stands.
+ * Runs the examples as a reader would: each is copied to another directory and run.
  *
- * Only the address of the client module is another one here, as port 7401 may be in use.
+ * Only the URL of the client module is changed, because port 7401 may be in use.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-/** What each example must say, line by line or in any order. */
+/** The expected output of each example, in order or in any order. */
 const examples: Record<string, { readonly input?: string; readonly says: readonly string[] }> = {
   "from_bullmq.ts": {
     says: ["welcome ada 0", "reminder ada 0", "password bob 0", "failed: nobody to write to"],
@@ -32,7 +32,7 @@ Deno.test("there is a test for each example", () => {
 });
 
 for (const [name, { input = "", says }] of Object.entries(examples)) {
-  Deno.test(`examples/${name} runs as it stands`, async () => {
+  Deno.test(`examples/${name} runs unmodified`, async () => {
     await using cluster = await TestCluster.start(1);
     const directory = await Deno.makeTempDir({ prefix: "flowmq-example-" });
     try {

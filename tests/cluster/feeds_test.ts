@@ -6,12 +6,12 @@ import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** What waits in a queue, by its texts, in order. */
+/** The bodies of a queue's waiting messages, in order. */
 async function textsIn(client: Client, queue: string): Promise<string[]> {
   return (await Array.fromAsync(client.queue(queue).peek(), (message) => message.text())).sort();
 }
 
-/** Waits until a queue has had so many messages, and then a little longer: there must not be more. */
+/** Waits until a queue has received `count` messages, then checks that no more arrive. */
 async function hasHad(client: Client, queue: string, count: number): Promise<void> {
   const published = async () => (await client.queue(queue).info()).published;
   await until(`${queue} has had ${count} messages`, async () => await published() >= count);
@@ -19,7 +19,7 @@ async function hasHad(client: Client, queue: string, count: number): Promise<voi
   assertEquals(await published(), count, queue);
 }
 
-Deno.test("one message goes to several queues, with all that it has", async () => {
+Deno.test("a message fans out to several queues with all its fields", async () => {
   await using cluster = await TestCluster.start(3, { shards: 3 });
   await using client = await cluster.connect();
   await client.createQueue("bills", { partitions: 3 });
@@ -44,11 +44,11 @@ Deno.test("one message goes to several queues, with all that it has", async () =
     ["both", "eu-1", headers, 7, undefined],
   );
   await copy!.ack();
-  // A queue that is made later gets what is published from then on.
+  // A target that is created later receives messages published from then on.
   await client.createQueue("missing");
   await orders.publish("late");
   await hasHad(client, "missing", 1);
-  // And one that gets more partitions gets messages in all of them.
+  // A target that grows receives messages in all its partitions.
   await client.editQueue("bills", { partitions: 6 });
   await orders.publishBatch(
     Array.from({ length: 60 }, (_, i) => ({ body: `${i}`, key: `eu-${i}` })),
@@ -57,7 +57,7 @@ Deno.test("one message goes to several queues, with all that it has", async () =
   const { partitions } = await client.queue("bills").info();
   assertEquals(partitions.every(({ published }) => published > 0), true);
   for (const { partition } of partitions) {
-    // What has a key is where a client would have put it.
+    // A keyed copy is in the partition that a client would have chosen.
     for await (const { key } of client.queue("bills").peek({ partition })) {
       if (key === undefined || Number(key.slice(3)) < 3) continue;
       const [receipt] = await client.queue("bills").publishBatch([{ body: "probe", key }]);
@@ -67,7 +67,7 @@ Deno.test("one message goes to several queues, with all that it has", async () =
   }
 });
 
-Deno.test("a full queue holds up no other, and gets its copies when it has room", async () => {
+Deno.test("a full fan-out target blocks no other target, and gets its copies when it has capacity", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   await client.createQueue("small", { maxMessages: 10 });
@@ -97,7 +97,7 @@ Deno.test("a full queue holds up no other, and gets its copies when it has room"
   await hasHad(client, "small", count);
 });
 
-Deno.test("what comes back is not copied again", async () => {
+Deno.test("a message that returns to its queue does not fan out again", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   await client.createQueue("mails");
@@ -114,7 +114,7 @@ Deno.test("what comes back is not copied again", async () => {
   assertEquals((await orders.replay({ since: 0 })).count, 1);
   await until("both are back", async () => (await orders.info()).ready === 2);
   await hasHad(client, "mails", 2);
-  // What an ack publishes is new.
+  // A message published with an ack counts as new.
   await client.queue("jobs").publish("job");
   await using consumer = client.queue("jobs").consume();
   const { value: job } = await consumer.next();
@@ -123,7 +123,7 @@ Deno.test("what comes back is not copied again", async () => {
   assertEquals(await textsIn(client, "mails"), ["bad", "good", "new"]);
 });
 
-Deno.test("feeds and shared dead letters are there over HTTP", async () => {
+Deno.test("fan-out and shared dead-letter queues work over HTTP", async () => {
   await using node = await HttpNode.start({ shards: 2 });
   const put = async (queue: string, body: object) => {
     const headers = { "content-type": "application/json" };
@@ -149,7 +149,7 @@ Deno.test("feeds and shared dead letters are there over HTTP", async () => {
   assertEquals([await letters("morgue"), await letters("mails")], [1, 0]);
 });
 
-Deno.test("feeds do not go round in circles", async () => {
+Deno.test("fan-out cannot form a cycle", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("a", { feeds: [{ queue: "b" }] });

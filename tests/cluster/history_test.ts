@@ -1,6 +1,4 @@
-/**
- * Running nodes remember what happened to messages, and bring acked ones back.
- */
+/** Message history and replay of acked messages, on running nodes. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Client, Delivery } from "../../mod.ts";
@@ -8,7 +6,7 @@ import { TestCluster } from "./test_cluster.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
 
-/** Takes messages, acks them, and tells what they say. */
+/** Consumes and acks messages, and returns their bodies. */
 async function take(client: Client, queue: string, count: number): Promise<Delivery[]> {
   const taken: Delivery[] = [];
   await using consumer = client.queue(queue).consume();
@@ -21,7 +19,7 @@ async function take(client: Client, queue: string, count: number): Promise<Deliv
 
 const textsOf = (deliveries: readonly Delivery[]) => deliveries.map((one) => one.text()).sort();
 
-Deno.test("acked messages come back once over a change of leader and restarts, from snapshots too", async () => {
+Deno.test("acked messages are replayed once across a failover, restarts and snapshots", async () => {
   await using cluster = await TestCluster.start(3, {
     shards: 2,
     limits: { snapshotBytes: 20_000 },
@@ -34,12 +32,12 @@ Deno.test("acked messages come back once over a change of leader and restarts, f
     await queue.publish(text + " ".repeat(500), { key: `key ${i}`, priority: i % 3 });
   }
   await take(client, "jobs", 10);
-  // The nodes tell each other their clocks, and that takes a moment: the calendar of a cluster is so much behind.
+  // Nodes need a moment to exchange clock readings, so the cluster clock lags by that much.
   await sleep(300);
   const since = Date.now();
   await sleep(300);
   const acked = await take(client, "jobs", 30);
-  // All replicas go on from what they have on disk.
+  // Every replica restarts from its data on disk.
   for (const id of [1, 2, 3]) {
     await cluster.stopNode(id);
     await cluster.startNode(id);
@@ -57,7 +55,7 @@ Deno.test("acked messages come back once over a change of leader and restarts, f
   const { ready, leased, published } = await other.queue("jobs").info();
   assertEquals([ready, leased, published], [0, 0, 70]);
   const { happenings, state } = await other.messageHistory(acked[0]!.id);
-  // The first consumer may have had it, too, and given it back.
+  // The first consumer may also have received and released it.
   const what = happenings.map((happening) => happening.what);
   assertEquals([state, what[0], what.slice(-3)], [
     "gone",
@@ -71,7 +69,7 @@ Deno.test("acked messages come back once over a change of leader and restarts, f
   }
 });
 
-Deno.test("what a history holds is told, and given back when its window is over", async () => {
+Deno.test("history storage is reported, and freed when the retention window ends", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect(1, "tester");
   await client.createQueue("jobs", { historyMs: 600_000 });
@@ -95,7 +93,7 @@ Deno.test("what a history holds is told, and given back when its window is over"
   assertMatch(String(error), /keeps no history/);
 });
 
-Deno.test("messages that come back keep the order of their key", async () => {
+Deno.test("replayed messages keep key order", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect(1, "tester");
   await client.createQueue("jobs", { order: "key", historyMs: 600_000 });
@@ -106,7 +104,7 @@ Deno.test("messages that come back keep the order of their key", async () => {
   await using consumer = queue.consume({ prefetch: 3 });
   const first = (await consumer.next()).value!;
   assertEquals(first.text(), "1");
-  // What was put back may still be on its way.
+  // The replayed messages may still be in transit.
   await until("both are back", async () => (await queue.info()).ready === 2);
   assertEquals((await queue.activity())[0]!.keys, { keys: 1, blocked: 2 });
   await first.ack();

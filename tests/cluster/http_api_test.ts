@@ -9,7 +9,7 @@ interface Described {
   readonly responses: { [status: string]: { content?: { [type: string]: { schema: Json } } } };
 }
 
-/** Puts what others refer to in its place, and allows no field that is not described. */
+/** Inlines the references of a schema, and forbids undocumented fields. */
 function strict(schema: unknown, all: Record<string, Json>): unknown {
   if (Array.isArray(schema)) return schema.map((one) => strict(one, all));
   if (typeof schema !== "object" || schema === null) return schema;
@@ -29,7 +29,7 @@ function strict(schema: unknown, all: Record<string, Json>): unknown {
   return { ...Object.fromEntries(parts), ...(isClosed ? { additionalProperties: false } : {}) };
 }
 
-/** How each operation is tried, in this order: what is asked, and the status of the answer. */
+/** The request and expected status for each operation, in execution order. */
 const tries: Record<string, readonly [what: string, status: number, asked?: Asked]> = {
   createQueue: ["POST /v1/queues", 201, {
     body: { name: "orders", historyMs: 600_000, tags: { team: "bar" } },
@@ -102,7 +102,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Aske
   removeUser: ["DELETE /v1/users/root", 204],
 };
 
-/** The first event of a stream, or all of an answer that is none. */
+/** The first event of a stream, or the whole body of any other response. */
 async function firstOf(response: Response): Promise<Json> {
   if (response.headers.get("content-type") !== "application/jsonl") return await response.json();
   const reader = response.body!.getReader();
@@ -111,7 +111,7 @@ async function firstOf(response: Response): Promise<Json> {
   return JSON.parse(new TextDecoder().decode(value));
 }
 
-Deno.test("the API does all that /openapi.json says, and answers as it says", async () => {
+Deno.test("the API implements every operation of /openapi.json, and responses match its schemas", async () => {
   await using node = await HttpNode.start();
   const api = await node.json("GET /openapi.json") as {
     openapi: string;
@@ -122,10 +122,10 @@ Deno.test("the API does all that /openapi.json says, and answers as it says", as
   const described = Object.values(api.paths).flatMap((path) => Object.values(path));
   const names = described.map(({ operationId }) => operationId);
   assertEquals(names.toSorted(), Object.keys(tries).toSorted());
-  // A redrive that goes on by itself needs the place of the dead letters.
+  // A background redrive needs an existing dead-letter queue.
   await node.json("PUT /v1/queues/orders.dead");
   const headers: Record<string, string> = {};
-  /** What later requests refer to. */
+  /** Values that later requests refer to. */
   const known = { TOKEN: "", LEASE: "", REDRIVE: "" };
   for (const [name, [what, status, asked]] of Object.entries(tries)) {
     const response = await node.ask(

@@ -1,16 +1,16 @@
-/** The page about HTTP: its commands are run one after the other, and print what stands there. */
+/** Runs the commands of docs/HTTP.md in order, and checks their documented output. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
 import { HttpNode } from "./http_port.ts";
 
-/** A command line, and what it prints: `…` stands for anything. */
+/** A command line and its expected output, in which `…` is a wildcard. */
 interface Step {
   readonly line: string;
   readonly output: string;
 }
 
-/** The blocks of a page in which somebody uses a shell. */
+/** Extracts the shell sessions of a Markdown page. */
 function stepsIn(page: string): Step[] {
   const blocks = [...page.matchAll(/^```console\n(.*?)^```$/gms)].map(([, text]) => text!);
   return blocks.join("").split(/^\$ /m).slice(1).map((step) => {
@@ -24,7 +24,7 @@ function patternOf(text: string): RegExp {
   return new RegExp(`^${parts.join("[^]*")}$`);
 }
 
-Deno.test("the commands of docs/HTTP.md do what it says", async () => {
+Deno.test("the commands of docs/HTTP.md print the documented output", async () => {
   await using node = await HttpNode.start();
   const directory = await Deno.makeTempDir();
   await Deno.writeFile(`${directory}/photo.png`, Uint8Array.from({ length: 999 }, (_, i) => i));

@@ -1,5 +1,5 @@
 /**
- * For tests: a node with its HTTP port.
+ * Test fixture: a node with its HTTP port.
  *
  * @module
  */
@@ -10,16 +10,16 @@ import { formatAddress } from "../../runtime/address.ts";
 import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-/** A request, and what it holds: an object is sent as JSON. */
+/** Request options. An object body is sent as JSON. */
 export interface Asked extends Omit<RequestInit, "body"> {
   readonly body?: string | object | Uint8Array<ArrayBuffer> | undefined;
 }
 
-/** A node that takes HTTP: number 1 of its cluster. */
+/** Node 1 of a cluster, serving HTTP. */
 export class HttpNode implements AsyncDisposable {
   readonly cluster: TestCluster;
   readonly url: string;
-  /** What the node has told of bugs. */
+  /** The internal errors that the node has reported. */
   readonly errors: unknown[] = [];
   readonly #options: Partial<HttpOptions>;
   readonly #servers: HttpServer[] = [];
@@ -38,7 +38,7 @@ export class HttpNode implements AsyncDisposable {
     return new HttpNode(await TestCluster.start(nodes, settings), options);
   }
 
-  /** Opens the port of a node, and tells its URL. Number 1 has one already. */
+  /** Opens a node's HTTP port and returns its URL. The port of node 1 is already open. */
   open(id: number): string {
     const ignore = () => {};
     const server = serveHttp(this.cluster.nodes.get(id)!, denoNodeRuntime(), {
@@ -67,7 +67,7 @@ export class HttpNode implements AsyncDisposable {
     });
   }
 
-  /** The same, where the answer is JSON. */
+  /** Sends a request and parses the response as JSON. */
   async json(what: string, asked?: Asked): Promise<Record<string, unknown>> {
     return await (await this.ask(what, asked)).json();
   }

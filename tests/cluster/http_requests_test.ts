@@ -9,7 +9,7 @@ async function linesOf(response: Response): Promise<Record<string, unknown>[]> {
   return text.split("\n").filter((line) => line !== "").map((line) => JSON.parse(line));
 }
 
-Deno.test("a body that is published over HTTP comes out as it went in, with what describes it", async () => {
+Deno.test("a message published over HTTP keeps its body and metadata", async () => {
   await using node = await HttpNode.start();
   const body = Uint8Array.from({ length: 100_000 }, (_, i) => i % 256);
   const headers = {
@@ -74,7 +74,7 @@ Deno.test("a message is received over HTTP as it was published, and settled by i
   assertEquals(node.errors, []);
 });
 
-Deno.test("a request with an Idempotency-Key is carried out once, and gets the first answer again", async () => {
+Deno.test("a request with an Idempotency-Key executes once, and a retry gets the first response", async () => {
   await using node = await HttpNode.start();
   const path = "POST /v1/queues/orders/messages";
   const headers = { "idempotency-key": "order-17" };
@@ -119,7 +119,7 @@ Deno.test("a shared lease is settled over HTTP when others have received the mes
   assertEquals((await node.ask(`${settle}?extend=${first}`)).status, 409);
 });
 
-Deno.test("a receiver that goes away gets no message", async () => {
+Deno.test("a disconnected receiver gets no message", async () => {
   await using node = await HttpNode.start();
   await node.json("PUT /v1/queues/jobs");
   const gone = new AbortController();
@@ -128,14 +128,14 @@ Deno.test("a receiver that goes away gets no message", async () => {
   });
   setTimeout(() => gone.abort(), 200);
   await waiting.catch(() => {});
-  // The node hears of it a moment later.
+  // The node detects the disconnect a moment later.
   await new Promise((resolve) => setTimeout(resolve, 200));
   await node.json("POST /v1/queues/jobs/messages", { body: "x" });
   const { ready, leased } = await node.json("GET /v1/queues/jobs");
   assertEquals([ready, leased], [1, 0]);
 });
 
-Deno.test("each line of a stream is answered, whatever is wrong with others", async () => {
+Deno.test("each line of a stream gets a response, even if other lines are invalid", async () => {
   await using node = await HttpNode.start();
   const lines = [
     `{"body":"é","key":"a","headers":{"n":"1"},"options":{"priority":2}}`,
@@ -160,7 +160,7 @@ Deno.test("each line of a stream is answered, whatever is wrong with others", as
   assertEquals(messages.slice(1).map((one) => one["bodyBase64"] ?? one["body"]), ["//4=", "last"]);
 });
 
-Deno.test("a stream is answered while it goes on, and many messages need little memory", async () => {
+Deno.test("responses stream during the upload, and many messages need little memory", async () => {
   await using node = await HttpNode.start();
   const line = `${JSON.stringify({ body: "x".repeat(1_000) })}\n`;
   const chunk = new TextEncoder().encode(line.repeat(100));
@@ -188,7 +188,7 @@ Deno.test("a stream is answered while it goes on, and many messages need little 
   assertEquals((await node.json("GET /v1/queues/logs"))["ready"], 20_000);
 });
 
-Deno.test("what a node cannot do is told with a status, a stable name and a reason", async () => {
+Deno.test("an error response has a status, a stable name and a reason", async () => {
   await using node = await HttpNode.start({ messageBytesMax: 1_000 }, { messageBytesMax: 1_000 });
   await node.json("PUT /v1/queues/small", { body: { maxMessages: 1 } });
   await node.json("POST /v1/queues/small/messages", { body: "the only one" });
@@ -257,7 +257,7 @@ Deno.test("what a node cannot do is told with a status, a stable name and a reas
   assertEquals(node.errors, []);
 });
 
-Deno.test("queues and schedules can be called by dots, which browsers take for steps", async () => {
+Deno.test("queues and schedules can have dot names, which browsers treat as path segments", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   for (const name of [".", "..", "%2E"]) {
@@ -271,7 +271,7 @@ Deno.test("queues and schedules can be called by dots, which browsers take for s
   }
 });
 
-Deno.test("over HTTP a user gets what the permissions allow", async () => {
+Deno.test("HTTP requests are limited by the user's permissions", async () => {
   await using node = await HttpNode.start();
   const status = async (what: string, token?: unknown, body?: Asked["body"]) => {
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
@@ -282,7 +282,7 @@ Deno.test("over HTTP a user gets what the permissions allow", async () => {
   assertEquals(await status("POST /v1/queues/orders/messages", undefined, "x"), 201);
   const asked = { body: { name: "root", allow: ["admin"] } };
   const { token: root } = await node.json("POST /v1/users", asked);
-  // Whoever has no token does not go on as the first user.
+  // A request without a token must not run as the first user.
   assertEquals(await status("GET /v1/queues"), 401);
   assertEquals(await status("GET /v1/queues", "wrong"), 401);
   const { token: shop } = await node.json("POST /v1/users", {
@@ -297,7 +297,7 @@ Deno.test("over HTTP a user gets what the permissions allow", async () => {
   assertEquals(await status("POST /v1/queues/orders/messages", shop, "x"), 401);
 });
 
-Deno.test("whoever watches gets events until they stop, and the port closes meanwhile", async () => {
+Deno.test("a watch streams events until the client stops or the port closes", async () => {
   await using node = await HttpNode.start();
   await node.json("POST /v1/queues/orders/messages", { body: "x" });
   const headers = { accept: "text/event-stream" };
@@ -316,7 +316,7 @@ Deno.test("whoever watches gets events until they stop, and the port closes mean
   void other.body!.pipeTo(new WritableStream()).catch(() => {});
 });
 
-Deno.test("without a majority a node says so in time, and explains why", async () => {
+Deno.test("without a quorum, a node fails requests in time and explains why", async () => {
   await using node = await HttpNode.start({}, {}, 3);
   await node.json("POST /v1/queues/orders/messages", { body: "x" });
   await Promise.all([2, 3].map((id) => node.cluster.stopNode(id)));

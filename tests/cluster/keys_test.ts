@@ -1,13 +1,11 @@
-/**
- * Queues whose keys take turns, on running nodes.
- */
+/** Per-key ordering and rate limits, on running nodes. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { FlowMQError, type LeasedMessage, type Queue, type ReceiveOptions } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 
-/** Publishes to each key the numbers from 0, all keys in turns. */
+/** Publishes the numbers from 0 to each key, interleaving the keys. */
 async function publishNumbers(queue: Queue, keys: number, each: number): Promise<void> {
   const messages = Array.from({ length: keys * each }, (_, i) => ({
     body: String(Math.floor(i / keys)),
@@ -16,7 +14,7 @@ async function publishNumbers(queue: Queue, keys: number, each: number): Promise
   await queue.publishBatch(messages);
 }
 
-Deno.test("consumers that come and go get the messages of each key in order, one at a time", async () => {
+Deno.test("each key is delivered in order, one message at a time, while consumers join and leave", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
   const [keys, each] = [20, 25];
   await using client = await cluster.connect();
@@ -45,7 +43,7 @@ Deno.test("consumers that come and go get the messages of each key in order, one
           done++;
           await delivery.ack();
         }
-        // What else it holds goes back.
+        // The consumer's other leases are released.
         if (++handled === 30) break;
       }
       clearInterval(timer);
@@ -55,7 +53,7 @@ Deno.test("consumers that come and go get the messages of each key in order, one
   assertEquals([...next.values()], new Array(keys).fill(each));
 });
 
-Deno.test("what holds a message back is told", async () => {
+Deno.test("the reason why a message is blocked is reported", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect(1, "mailer");
   await client.createQueue("jobs", { order: "key" });
@@ -81,7 +79,7 @@ Deno.test("what holds a message back is told", async () => {
   assertEquals((await client.explain("jobs/0/2"))[0]!.reason, "keyReturned");
 });
 
-Deno.test("one receive gets several messages of a key, and others get none behind them", async () => {
+Deno.test("one receive gets several messages of a key, and other receivers get no later ones", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const make = async (name: string, keys: string) => {
@@ -100,7 +98,7 @@ Deno.test("one receive gets several messages of a key, and others get none behin
   const explanations = await client.explain("jobs/0/2");
   assertEquals(explanations.map(({ reason }) => reason), ["keyLeased"]);
 
-  // The middle one is held for longer: it holds up the last one, and not the first.
+  // The middle message has a longer lease. It blocks the last message but not the first.
   const held = await make("held", "aaa");
   const three = await held.receive(9, { leaseMs: 700 });
   assertEquals(texts(three), "a0 a1 a2");
@@ -111,7 +109,7 @@ Deno.test("one receive gets several messages of a key, and others get none behin
   await held.queue.settle([{ leaseId, operation: "nack", delayMs: 0 }]);
   assertEquals(texts(await held.receive(9)), "");
 
-  // What waits for others of its key is ready all the same.
+  // A message that waits behind others of its key still counts as ready.
   const pairs = await make("pairs", "aabbcc");
   assertEquals([texts(await pairs.receive(1)), texts(await pairs.receive(1))], ["a0", "b2"]);
   const { ready, leased } = await pairs.queue.info();
@@ -119,7 +117,7 @@ Deno.test("one receive gets several messages of a key, and others get none behin
   assertEquals((await pairs.queue.activity())[0]!.keys, { keys: 3, blocked: 2 });
 });
 
-Deno.test("a key that is over its rate goes on when it may, with nothing else going on", async () => {
+Deno.test("a rate-limited key resumes on time in an otherwise idle queue", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("jobs", { keyRatePerSecond: 5 });
@@ -132,7 +130,7 @@ Deno.test("a key that is over its rate goes on when it may, with nothing else go
   assert(tookMs > 350, `seven of each key take 400 ms, and took ${tookMs}`);
 });
 
-Deno.test("settings of keys are checked, and changed while in use", async () => {
+Deno.test("key settings are validated, and can change while the queue is in use", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await assertRejects(

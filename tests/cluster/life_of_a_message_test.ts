@@ -9,13 +9,12 @@ function urlOf(cluster: TestCluster): string {
   return `${hostname}:${port}`;
 }
 
-/** The next message of a queue. */
 async function next(deliveries: AsyncIterator<Delivery>): Promise<Delivery> {
   const { value } = await deliveries.next();
   return value as Delivery;
 }
 
-Deno.test("what fails too often, and what is rejected, is found among the dead letters, once", async () => {
+Deno.test("a message that fails too often or is rejected is dead-lettered once", async () => {
   await using cluster = await TestCluster.start(1);
   const client = await connect(urlOf(cluster));
   await client.createQueue("mail", { maxDeliveries: 2, backoffFirstMs: 10 });
@@ -53,7 +52,7 @@ Deno.test("what fails too often, and what is rejected, is found among the dead l
   await client.close();
 });
 
-Deno.test("a dead letter keeps its priority, does not expire, and lives anew when it is brought back", async () => {
+Deno.test("a dead letter keeps its priority, does not expire, and starts afresh after a redrive", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await connect(urlOf(cluster));
   const mail = client.queue("mail");
@@ -97,13 +96,13 @@ Deno.test("a dead letter keeps its priority, does not expire, and lives anew whe
   assertEquals((await seen("mail")).map(([text]) => text), ["plain"]);
 });
 
-Deno.test("delayed messages come when they are due, and by priority", async () => {
+Deno.test("delayed messages are delivered when due, in priority order", async () => {
   await using cluster = await TestCluster.start(1);
   const client = await connect(urlOf(cluster));
   const jobs = client.queue("jobs");
   const start = Date.now();
   await jobs.publish("later", { delayMs: 700, priority: 1 });
-  // Making the queue may have taken a while.
+  // Creating the queue may have taken a while.
   await jobs.publish("latest", { at: new Date(Date.now() + 900) });
   await jobs.publish("short-lived", { delayMs: 500, ttlMs: 600 });
   await jobs.publish("now");

@@ -1,6 +1,4 @@
-/**
- * Looking into queues of running nodes.
- */
+/** Queue inspection on running nodes. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { ErrorCode, FlowMQError, type PartitionActivity, type PeekedMessage } from "../../mod.ts";
@@ -20,7 +18,7 @@ Deno.test("peek() shows messages of all partitions, oldest first, page by page, 
   await client.createQueue("jobs", { partitions: 2 });
   const queue = client.queue("jobs");
   const texts = Array.from({ length: 12 }, (_, i) => `message ${i}`);
-  // Each shard has a time of its own, which may be some milliseconds off that of the other.
+  // Each shard has its own log time, which may differ from the other's by a few milliseconds.
   for (const [i, text] of texts.entries()) {
     await queue.publish(text, { key: `key ${i % 5}`, headers: { number: String(i) } });
     await sleep(20);
@@ -41,7 +39,7 @@ Deno.test("peek() shows messages of all partitions, oldest first, page by page, 
   assertEquals((await queue.info()).ready, 12);
 });
 
-Deno.test("peek() picks by state, key, offset and time", async () => {
+Deno.test("peek() filters by state, key, offset and time", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -59,7 +57,7 @@ Deno.test("peek() picks by state, key, offset and time", async () => {
     const { value } = await consumer.next();
     if (i >= 4) await value!.ack();
   }
-  // Its acks let others come: 4 to 7 are gone, 0 to 3 and 8 to 11 are leased.
+  // The acks allow more deliveries: 4 to 7 are acked, 0 to 3 and 8 to 11 are leased.
   const offsets = async (options: Parameters<typeof queue.peek>[0]) =>
     (await all(queue.peek({ pageSize: 3, ...options }))).map(({ offset }) => offset);
   assertEquals(await offsets({ state: "leased" }), [0, 1, 2, 3, 8, 9, 10, 11]);
@@ -76,7 +74,7 @@ Deno.test("peek() picks by state, key, offset and time", async () => {
   await assertRejects(() => offsets({ partition: 1 }), FlowMQError, "it has partition 0 only");
 });
 
-Deno.test("peek() finds its way past many messages that are gone, and large bodies", async () => {
+Deno.test("peek() pages past many removed messages and large bodies", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -102,7 +100,7 @@ Deno.test("peek() finds its way past many messages that are gone, and large bodi
   assertEquals([later!.offset, first.offset], [count, 0]);
 });
 
-Deno.test("message() tells what has become of a message", async () => {
+Deno.test("message() reports the state of a message", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("a/b");
@@ -136,7 +134,7 @@ Deno.test("message() tells what has become of a message", async () => {
   await assertRejects(() => client.message("a"), TypeError, "QUEUE/PARTITION/OFFSET");
 });
 
-Deno.test("activity() shows consumers, what each holds, the oldest message and rates", async () => {
+Deno.test("activity() shows consumers, their leases, the oldest message and rates", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -157,7 +155,7 @@ Deno.test("activity() shows consumers, what each holds, the oldest message and r
   assert((await queue.activity())[0]!.rates.acked > 0);
 });
 
-Deno.test("what a node reads from its log after a start counts in no rate", async () => {
+Deno.test("log replay at startup does not count toward rates", async () => {
   await using cluster = await TestCluster.start(1);
   {
     await using client = await cluster.connect();
@@ -172,7 +170,7 @@ Deno.test("what a node reads from its log after a start counts in no rate", asyn
   assert((await client.queue("jobs").activity())[0]!.rates.published > 0);
 });
 
-Deno.test("explain() says what holds up a queue, and that a shard has no quorum", async () => {
+Deno.test("explain() reports what blocks a queue, including a shard without a quorum", async () => {
   await using cluster = await TestCluster.start(3);
   const leader = await cluster.leader();
   const others = [1, 2, 3].filter((id) => id !== leader);
@@ -206,7 +204,7 @@ Deno.test("explain() says what holds up a queue, and that a shard has no quorum"
   }
 });
 
-Deno.test("what is shown is there after a change of leader, and not older than what was confirmed", async () => {
+Deno.test("inspection works after a failover, and reflects every confirmed write", async () => {
   await using cluster = await TestCluster.start(3);
   const leader = await cluster.leader();
   const other = [1, 2, 3].find((id) => id !== leader)!;

@@ -1,6 +1,4 @@
-/**
- * A queue may take smaller messages than its nodes.
- */
+/** A queue may have a lower message size limit than its nodes. */
 
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { FlowMQError, MessageTooLargeError } from "../../mod.ts";
@@ -8,7 +6,7 @@ import { HttpNode } from "./http_port.ts";
 
 const large = "x".repeat(101);
 
-Deno.test("a queue refuses messages over its limit, and takes others that are published with them", async () => {
+Deno.test("a queue rejects messages over its limit, and accepts others published with them", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   const queue = client.queue("small");

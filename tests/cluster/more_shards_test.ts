@@ -3,13 +3,13 @@ import { type Client, connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { TestClient, TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** Makes a queue with a partition in each shard. Returns which those are. */
+/** Creates a queue with a partition in each shard, and returns those shards. */
 async function makeSpread(client: Client, name: string, partitions: number): Promise<number[]> {
   const queue = await client.createQueue(name, { partitions });
   return queue.partitions.map(({ shard }) => shard).sort();
 }
 
-/** Publishes to each partition of a queue, and takes it all back. */
+/** Publishes to each partition of a queue, and consumes every message. */
 async function use(client: Client, name: string): Promise<void> {
   const bodies = Array.from({ length: 50 }, (_, i) => `${i}`);
   await client.queue(name).publishBatch(bodies.map((body) => ({ body, key: body })));
@@ -21,7 +21,7 @@ async function use(client: Client, name: string): Promise<void> {
   assertEquals(taken.map(Number).sort((a, b) => a - b), bodies.map(Number));
 }
 
-Deno.test("a cluster at work gets more shards, and whoever is connected uses them", async () => {
+Deno.test("shards can be added to a running cluster, and connected clients use them", async () => {
   await using cluster = await TestCluster.start(3, { shards: 1 });
   const { clusterId } = cluster.nodes.get(1)!;
   await using client = await cluster.connect(2);
@@ -29,7 +29,7 @@ Deno.test("a cluster at work gets more shards, and whoever is connected uses the
   await client.editCluster({ shards: 4 });
   assertEquals(await makeSpread(client, "after", 4), [0, 1, 2, 3]);
   await Promise.all(["before", "after"].map((name) => use(client, name)));
-  // Again, and again the same.
+  // Repeating the request changes nothing.
   await client.editCluster({ shards: 5 });
   await client.editCluster({ shards: 5 });
   const refused = await assertRejects(() => client.editCluster({ shards: 2 }), FlowMQError);
@@ -43,7 +43,7 @@ Deno.test("a cluster at work gets more shards, and whoever is connected uses the
   assertEquals([...cluster.nodes.values()].map((node) => node.clusterId), Array(3).fill(clusterId));
 });
 
-Deno.test("more shards wait for a node that is away, and it gets its votes in them", async () => {
+Deno.test("new shards wait for an offline node, which then becomes a voter in them", async () => {
   await using cluster = await TestCluster.start(3, { shards: 1 });
   const leader = await cluster.leader();
   const [away, other] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
@@ -64,12 +64,12 @@ Deno.test("more shards wait for a node that is away, and it gets its votes in th
     const { shards } = await guest.nodeStatus();
     return shards.length === 4 && shards.every(({ role }) => ["follower", "leader"].includes(role));
   });
-  // Without its votes nothing would go on now.
+  // The quorum now depends on that node's votes.
   await cluster.stopNode(other);
   await use(guest, "jobs");
 });
 
-Deno.test("a node on its own gets more shards, and has them after its next start", async () => {
+Deno.test("a single node adds shards, and keeps them after a restart", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
   {
     await using client = await cluster.connect();
@@ -84,7 +84,7 @@ Deno.test("a node on its own gets more shards, and has them after its next start
   await use(client, "jobs");
 });
 
-Deno.test("new shards have the users before they take clients", async () => {
+Deno.test("new shards have the users before they accept clients", async () => {
   await using cluster = await TestCluster.start(3, { shards: 1 });
   await using anonymous = await cluster.connect();
   const { token } = await anonymous.users.add("ann", ["admin"]);
@@ -105,7 +105,7 @@ Deno.test("new shards have the users before they take clients", async () => {
   }
 });
 
-Deno.test("a shard that a node does not know of may still come: its client asks again", async () => {
+Deno.test("a client retries a request for a shard that its node does not know yet", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
   using client = await TestClient.connect(cluster.address(1));
   await cluster.leader();

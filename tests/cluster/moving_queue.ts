@@ -1,5 +1,5 @@
 /**
- * For tests: a queue that moves from shard to shard while a client uses it in every way.
+ * Test fixture: a queue that moves between shards while a client uses it in every way.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { until, within } from "../waiting.ts";
 const KEYS = 5;
 const QUEUE = "moving";
 
-/** What was seen of the moves. */
+/** Measurements taken during the moves. */
 export interface MovingReport {
   readonly published: number;
   /** The longest that a publish took, and the longest time without a delivery, in milliseconds. */
@@ -21,12 +21,12 @@ export interface MovingReport {
 }
 
 /**
- * Publishes and consumes while the queue moves several times, and checks that every message comes once, and those of a
- * key in their order.
+ * Publishes and consumes while the queue moves several times. Checks that every message arrives
+ * once, in key order.
  *
  * @param client Uses the queue.
- * @param mover Moves it.
- * @param moves Where to, one after the other.
+ * @param mover Moves the queue.
+ * @param moves The destinations, in order.
  */
 export async function useMovingQueue(
   client: Client,

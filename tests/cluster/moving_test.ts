@@ -12,7 +12,7 @@ Deno.test("a queue moves while it is in use", async () => {
   await useMovingQueue(client, mover, moves);
 });
 
-Deno.test("a queue whose move is cancelled stays, with its messages and who holds them", async () => {
+Deno.test("a canceled move leaves the queue in place with its messages and leases", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -39,7 +39,7 @@ Deno.test("a queue whose move is cancelled stays, with its messages and who hold
   await consumer.close();
 });
 
-Deno.test("a consumer speaks to the new shard of its partition, and not by way of the old one", async () => {
+Deno.test("a consumer talks directly to the new shard of its partition", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   const queue = client.queue("jobs");

@@ -1,5 +1,5 @@
 /**
- * Nodes that come, move and go while the cluster runs.
+ * Nodes that join, change address and leave while the cluster runs.
  *
  * @module
  */
@@ -30,7 +30,7 @@ function newPlace() {
   };
 }
 
-/** Nodes that are started one by one, as `flowmq serve` does it. */
+/** Nodes that are started individually, as by `flowmq serve`. */
 class Machines implements AsyncDisposable {
   readonly #directory = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
   readonly #running = new Set<RunningNode>();
@@ -45,10 +45,10 @@ class Machines implements AsyncDisposable {
   }
 
   /**
-   * Starts the node of a directory at some addresses.
+   * Starts a node from a data directory at the given addresses.
    *
-   * @param other If the node is new, it joins the cluster of this one.
-   * @param flags What it is told besides.
+   * @param other A new node joins this node's cluster.
+   * @param flags Additional flags.
    */
   async start(
     name: string,
@@ -101,7 +101,7 @@ async function listOf(node: RunningNode): Promise<MemberList | undefined> {
   return (await client.ask({ kind: "listMembers" }, "memberListReply")).members;
 }
 
-/** Waits until all shards have followed all changes of the nodes. */
+/** Waits until every shard has applied all membership changes. */
 async function untilSettled(node: RunningNode, count: number): Promise<MemberList> {
   let list: MemberList | undefined;
   await until(`there are ${count} nodes, and all are members`, async () => {
@@ -111,7 +111,7 @@ async function untilSettled(node: RunningNode, count: number): Promise<MemberLis
   return list!;
 }
 
-Deno.test("one node becomes three, and the others go on when it is gone or elsewhere", async () => {
+Deno.test("one node grows to three, and the others continue when it stops or changes address", async () => {
   await using machines = new Machines({ shards: 2, threads: 2, peerSecret: "s" });
   const first = await machines.start("a", newPlace());
   await using client = await connect(formatAddress(first.clientAddress));
@@ -145,12 +145,12 @@ Deno.test("one node becomes three, and the others go on when it is gone or elsew
   assertEquals((await listOf(moved))!.uid, uid);
 });
 
-Deno.test("a node that was stopped while it joined gets the same number", async () => {
+Deno.test("a node that was stopped while joining gets the same ID", async () => {
   await using machines = new Machines();
   const first = await machines.start("a", newPlace());
   await until("there is a list", async () => await listOf(first) !== undefined);
   const place = newPlace();
-  // The cluster has written it down, and the directory of the node has not.
+  // The cluster has recorded the join, but the node's data directory has not.
   const files = denoNodeRuntime().files;
   const directory = await DataDirectory.open(files, machines.path("b"), {
     nodeId: 0,
@@ -171,7 +171,7 @@ Deno.test("a node that was stopped while it joined gets the same number", async 
   await untilSettled(first, 2);
 });
 
-Deno.test("a node that has joined and lost its disk joins again, and has the same number", async () => {
+Deno.test("a node that joined and lost its disk rejoins with the same ID", async () => {
   await using machines = new Machines();
   const first = await machines.start("a", newPlace());
   const place = newPlace();
@@ -186,7 +186,7 @@ Deno.test("a node that has joined and lost its disk joins again, and has the sam
   assertEquals((await listOf(again))!.lastId, 3);
 });
 
-Deno.test("a node with an empty disk finds its cluster by a --cluster list from long ago", async () => {
+Deno.test("a node with an empty disk finds its cluster from an outdated --cluster list", async () => {
   await using machines = new Machines();
   const places = [1, 2, 3].map(newPlace);
   const cluster = places.map(({ peer }, i) => ({ id: i + 1, peerAddress: peer }));
@@ -203,7 +203,7 @@ Deno.test("a node with an empty disk finds its cluster by a --cluster list from 
   await within("it learns that", first!.failed);
   await machines.stop(first!);
   await untilSettled(fourth, 4);
-  // With an empty disk and its old number it is told so, and does not wait for a new cluster.
+  // A node with an empty disk and its old ID gets an error instead of waiting for a new cluster.
   Deno.removeSync(machines.path("1"), { recursive: true });
   await assertRejects(() => start(1), RemovedNodeError);
 
@@ -218,7 +218,7 @@ Deno.test("a node with an empty disk finds its cluster by a --cluster list from 
   await until("a leader needs it", () => again.status().shards[0]!.leader > 1);
 });
 
-Deno.test("a node that finds nobody where the others were asks where --join says", async () => {
+Deno.test("a node that cannot reach its peers at their old addresses falls back to --join", async () => {
   await using machines = new Machines();
   const first = await machines.start("a", newPlace());
   const second = await machines.start("b", newPlace(), first);
@@ -226,7 +226,7 @@ Deno.test("a node that finds nobody where the others were asks where --join says
   await untilSettled(first, 3);
   await Promise.all([first, second, third].map((node) => machines.stop(node)));
 
-  // The first two meet at the places that one of them was told.
+  // The first two nodes meet at the addresses that one of them was given.
   const [one, two] = [newPlace(), newPlace()];
   const cluster = [{ id: second.nodeId, peerAddress: two.peer }];
   const moved = await Promise.all([
@@ -239,7 +239,7 @@ Deno.test("a node that finds nobody where the others were asks where --join says
   }
 });
 
-Deno.test("a node that is removed ends, and does not start again from its directory", async () => {
+Deno.test("a removed node exits, and does not restart from its data directory", async () => {
   await using machines = new Machines();
   const first = await machines.start("a", newPlace());
   const place = newPlace();

@@ -1,5 +1,6 @@
 /**
- * Values that a client is given by code of another realm, as under Jest with jsdom, in Electron and in `node:vm`.
+ * Values passed to the client from another realm, as under Jest with jsdom, in Electron and in
+ * `node:vm`.
  *
  * @module
  */
@@ -10,7 +11,7 @@ import { formatAddress } from "../../runtime/address.ts";
 import { type Client, connect, type Delivery } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-/** What code of another realm evaluates to. */
+/** Evaluates code in another realm. */
 // deno-lint-ignore no-explicit-any
 function foreign(code: string): any {
   return runInNewContext(`(${code})`);
@@ -26,7 +27,7 @@ async function nextOf(client: Client, queue: string): Promise<Delivery> {
   throw new Error("the consumer has ended");
 }
 
-Deno.test("a client takes options, bytes, dates and lists of another realm", async () => {
+Deno.test("the client accepts options, bytes, dates and arrays from another realm", async () => {
   assertEquals(foreign("new Uint8Array(1)") instanceof Uint8Array, false);
   await using cluster = await TestCluster.start(1);
   await using client = await connect([formatAddress(cluster.address(1))]);

@@ -4,7 +4,7 @@ import { type Client, LeaseExpiredError, QueueNotFoundError } from "../../mod.ts
 import { withDeathNote } from "../../wire/mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-/** Takes so many messages from a queue, acks them, and gives what they say. */
+/** Consumes and acks `count` messages, and returns their bodies. */
 async function take(client: Client, name: string, count: number): Promise<string[]> {
   const texts: string[] = [];
   await using consumer = client.queue(name).consume();
@@ -72,7 +72,7 @@ Deno.test("an ack that cannot publish leaves the message leased", async () => {
   await delivery.ack();
 });
 
-Deno.test("dead letters are listed, brought back once, and purged", async () => {
+Deno.test("dead letters are listed, redriven once, and purged", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   const dlq = (...words: string[]) =>
@@ -123,7 +123,7 @@ Deno.test("dead letters are listed, brought back once, and purged", async () => 
   assertEquals(await take(client, "mail", 1), ["- from nowhere {}"]);
 });
 
-Deno.test("dead letters that cannot be brought back say so, however many they are", async () => {
+Deno.test("any number of dead letters that cannot be redriven is reported", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.queue("mail.dead").publishBatch(Array.from({ length: 1_100 }, () => ({ body: "" })));

@@ -1,10 +1,13 @@
-/** Releases, rates, delays of queues and texts that are free with the delivery, from the client to the disk and back. */
+/**
+ * End-to-end tests of releases, rate limits, queue delays, and deduplication keys that are freed on
+ * delivery.
+ */
 
 import { assert, assertEquals } from "@std/assert";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-Deno.test("a message that is released comes again later, and its history says why", async () => {
+Deno.test("a released message is redelivered later, and its history shows why", async () => {
   await using cluster = await TestCluster.start(3);
   await using client = await cluster.connect();
   await client.createQueue("calls", { historyMs: 60_000, maxDeliveries: 1 });
@@ -27,7 +30,7 @@ Deno.test("a message that is released comes again later, and its history says wh
   );
 });
 
-Deno.test("a queue has a rate, and says that it is the reason", async () => {
+Deno.test("a queue enforces its rate limit, and reports it as the blocking reason", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("slow", { ratePerSecond: 0.001 });
@@ -42,7 +45,7 @@ Deno.test("a queue has a rate, and says that it is the reason", async () => {
   assertEquals((await consumer.next()).value!.text(), "b");
 });
 
-Deno.test("a queue has a delay, which a message can refuse", async () => {
+Deno.test("a message can override the queue's default delay", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("later", { delayMs: 3_600_000 });
@@ -54,7 +57,7 @@ Deno.test("a queue has a delay, which a message can refuse", async () => {
   assertEquals([ready, delayed], [0, 1]);
 });
 
-Deno.test("over HTTP, a trigger counts that comes during the run, and a message is released", async () => {
+Deno.test("over HTTP, a trigger that arrives during a run is kept, and a message can be released", async () => {
   await using node = await HttpNode.start();
   const trigger = "POST /v1/queues/runs/messages?unique=run&unique-until=delivery";
   const isNew = async () => {

@@ -1,5 +1,6 @@
 /**
- * Every call of the client, as users who have a single permission. `cli/commands/permissions_test.ts` does so with commands.
+ * Runs every client call as users with a single permission. `cli/commands/permissions_test.ts` does
+ * the same for commands.
  *
  * @module
  */
@@ -20,10 +21,12 @@ import { addFormerNode } from "./former_node.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { makeUsedQueue, USED_QUEUE } from "./used_queue.ts";
 
-/** Whoever sees a queue. */
+/** The permissions that make a queue visible. */
 const ALL = [...VERBS];
 
-/** A call about a queue, or a user with its name, and who may do that besides admins. */
+/**
+ * A call on a queue, or on a user of the same name, and the non-admin permissions that allow it.
+ */
 type Row = readonly [call: (queue: Queue, client: Client) => unknown, ...verbs: Verb[]];
 
 const WHO_MAY: Readonly<Record<string, Row>> = {
@@ -68,7 +71,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     await queue.settle([{ leaseId: `${partitions[0]!.id}.0.1`, operation: "ack" }]);
   }, "consume"],
   "Queue.request": [async (queue) => {
-    // Nobody answers.
+    // No worker replies.
     await queue.request("hello", { timeoutMs: 500 }).catch((error) => {
       if (!(error instanceof RequestTimeoutError)) throw error;
     });
@@ -87,14 +90,15 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   }, "consume"],
   "Queue.peek": [(queue) => queue.peek().next(), "consume"],
   "Queue.deadLetters": [(queue) => queue.deadLetters(), "consume"],
-  // To publish them takes another permission: without it they stay, and the report says why.
+  // Publishing the dead letters needs another permission. Without it they stay, and the report
+  // gives the reason.
   "Queue.redriveDeadLetters": [(queue) => queue.redriveDeadLetters(), "consume"],
   "Queue.redrive": [(queue) => queue.redrive()],
   "Queue.startRedrive": [(queue) => queue.startRedrive()],
   "Queue.redrives": [(queue) => queue.redrives(), "consume", "manage"],
   "Queue.cancelRedrive": [
     async (queue, client) => {
-      // There is none of that id.
+      // No redrive has this ID.
       await queue.cancelRedrive("x").catch((error) => {
         if (error.code !== ErrorCode.redriveNotFound) throw error;
       });
@@ -136,10 +140,10 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   }],
 };
 
-/** These ask nothing of the cluster. */
+/** These send no request to the cluster. */
 const OTHERS = /\.(constructor|close|queue|prepare|schedules|liveReports)$/;
 
-Deno.test("each call works for those who have its permission, and for nobody else", async () => {
+Deno.test("each call succeeds with its permission and fails without it", async () => {
   await using cluster = await TestCluster.start(1);
   await using stranger = await cluster.connect();
   const { token } = await stranger.users.add("admin", ["admin"]);
@@ -178,7 +182,7 @@ Deno.test("each call works for those who have its permission, and for nobody els
   assertEquals(found, Object.fromEntries(wanted));
 });
 
-Deno.test("each call of the client is in the table of who may do it", () => {
+Deno.test("the permission table covers every client call", () => {
   const calls = [Client, Queue, Schedules, Users].flatMap(({ name, prototype }) =>
     Object.getOwnPropertyNames(prototype).map((call) => `${name}.${call}`)
   );

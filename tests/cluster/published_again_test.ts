@@ -6,7 +6,7 @@ import { until } from "../waiting.ts";
 
 const queues = ["alone", "in a batch", "with an ack"];
 
-/** What a message in `queue` was published with. */
+/** The publish options of a message in `queue`. */
 async function optionsIn(client: Client, queue: string): Promise<unknown[]> {
   await until(`a message is in ${queue}`, async () => {
     const { ready, delayed } = await client.queue(queue).info();
@@ -17,7 +17,7 @@ async function optionsIn(client: Client, queue: string): Promise<unknown[]> {
   return [message!.text(), message!.key, message!.headers, message!.options];
 }
 
-Deno.test("what a message was published with can be published again, in every way", async () => {
+Deno.test("a message's options can be reused by every publish method", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const source = client.queue("source");
@@ -29,7 +29,7 @@ Deno.test("what a message was published with can be published again, in every wa
     { key: "k", headers: { a: "b" }, priority: 9, ttlMs: 60_000, unique: "u" },
     { delayMs: 20, priority: 1 },
     { at, ttlMs: 60_000 },
-    // In seconds: version 0.1.0 took that for 1970.
+    // In seconds, which version 0.1.0 read as a date in 1970.
     { atMs: Math.floor(at / 1_000) },
   ];
   const told = await warningsOf(async () => {
@@ -49,7 +49,7 @@ Deno.test("what a message was published with can be published again, in every wa
   assertEquals(told, []);
 });
 
-Deno.test("messages that peek() and deadLetters() show can be published as they are", async () => {
+Deno.test("messages from peek() and deadLetters() can be republished unchanged", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const jobs = client.queue("jobs");
@@ -72,7 +72,7 @@ Deno.test("messages that peek() and deadLetters() show can be published as they 
   assertEquals(told, []);
 });
 
-Deno.test("a schedule takes the time zone by both of its names, and refuses what only single messages have", async () => {
+Deno.test("a schedule accepts both names of the time zone option, and rejects per-message options", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("news");
@@ -82,7 +82,7 @@ Deno.test("a schedule takes the time zone by both of its names, and refuses what
   const told = await warningsOf(async () => {
     const { schedule } = await schedules.add({ id: "a", cron, tz: "Europe/Berlin" });
     assertEquals(schedule.timing, berlin);
-    // The program starts again.
+    // The application restarts.
     assertEquals((await schedules.add({ id: "a", cron, tz: "Europe/Berlin" })).created, false);
     await schedules.add({ id: "b", everyMs: 1_000.5, ttlMs: 5_000.5, ...{ atMs: 5 } });
   });
@@ -94,7 +94,7 @@ Deno.test("a schedule takes the time zone by both of its names, and refuses what
   assertEquals((await schedules.list()).map(({ timing }) => timing), [berlin, { everyMs: 1_001 }]);
 });
 
-Deno.test("a schedule that version 0.2.0 has made without some options goes on when its program starts again", async () => {
+Deno.test("a schedule that 0.2.0 created without some options survives being declared again", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("news");

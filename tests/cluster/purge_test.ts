@@ -2,7 +2,7 @@ import { assertEquals, assertStringIncludes } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-Deno.test("a purge leaves what somebody holds, or takes it as well, and later acks are fine", async () => {
+Deno.test("a purge keeps or removes leased messages, and later acks succeed", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("jobs", { order: "key", leaseMs: 60_000 });
@@ -19,7 +19,7 @@ Deno.test("a purge leaves what somebody holds, or takes it as well, and later ac
   const { ready, leased: left, purged, acked } = await queue.info();
   assertEquals([ready, left, purged, acked], [0, 0, 5, 0]);
 
-  // The keys of what is gone hold up nobody.
+  // Purged messages no longer block their keys.
   await queue.publish("next", { key: held!.key! });
   assertEquals((await consumer.next()).value?.text(), "next");
   const server = ["--server", cluster.server()];

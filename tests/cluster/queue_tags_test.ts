@@ -1,13 +1,11 @@
-/**
- * Tags of queues: what people and programs note down about them.
- */
+/** Queue tags: metadata set by users and applications. */
 
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
 import { FlowMQError } from "../../mod.ts";
 import { HttpNode } from "./http_port.ts";
 
-Deno.test("those who change different tags of a queue do not undo each other's changes", async () => {
+Deno.test("concurrent changes to different tags do not overwrite each other", async () => {
   await using node = await HttpNode.start();
   const clients = await Promise.all([1, 2].map(() => node.cluster.connect()));
   const [client] = clients as [typeof clients[0]];
@@ -22,7 +20,7 @@ Deno.test("those who change different tags of a queue do not undo each other's c
   const { tags, leaseMs } = (await client.editQueue("mail", { tags: { a: "b" } })).settings;
   assertEquals([tags, leaseMs], [{ a: "b" }, settings.leaseMs]);
 
-  // Each change is small, and all of them together are too much.
+  // Each change is small, but together they exceed the limit.
   const half = "x".repeat(20_000);
   await client.editQueue("mail", { changeTags: { half } });
   await assertRejects(

@@ -1,5 +1,5 @@
 /**
- * For tests: a connection to the HTTP port that sends exactly the bytes that it is given.
+ * Test fixture: a connection to the HTTP port that sends raw bytes.
  *
  * @module
  */

@@ -3,7 +3,7 @@ import { sleep } from "../../cli/terminal/waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-Deno.test("who receives and does not say how long waits as long as the queue says", async () => {
+Deno.test("a receive without a wait time uses the queue's default", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   await using other = await node.cluster.connect();
@@ -16,7 +16,7 @@ Deno.test("who receives and does not say how long waits as long as the queue say
       return performance.now() - startMs;
     };
     assert(await tookMs(() => queue.receive()) < 400, "nobody has said anything");
-    // The client that receives does not hear of that.
+    // The receiving client is not notified of this edit.
     await other.editQueue(queue.name, { receiveWaitMs: 500 });
     assert(await tookMs(() => queue.receive()) >= 500);
     assert(await tookMs(() => queue.receive({ waitMs: 0 })) < 400, "the caller knows better");
@@ -32,7 +32,7 @@ Deno.test("who receives and does not say how long waits as long as the queue say
   }
 });
 
-Deno.test("those who wait together get their messages together, and hear of the next at once", async () => {
+Deno.test("concurrent long polls are served together, and wake at once for the next message", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("jobs");
@@ -40,7 +40,7 @@ Deno.test("those who wait together get their messages together, and hear of the 
   const wait = { waitMs: 30_000 };
   for (let round = 0; round < 3; round++) {
     const waiting = Array.from({ length: 40 }, () => jobs.receive(wait));
-    // They have to wait by now, or there is nothing to see.
+    // The receivers must be waiting by now, or the test proves nothing.
     await sleep(50);
     const startMs = performance.now();
     await jobs.publishBatch(Array.from({ length: 40 }, (_, i) => ({ body: `${i}` })));
@@ -49,7 +49,7 @@ Deno.test("those who wait together get their messages together, and hear of the 
     await sleep(10);
     await jobs.publish("next");
     assertEquals((await next).length, 1);
-    // One after the other, they would take 10 seconds.
+    // Served sequentially, they would take 10 seconds.
     assert(performance.now() - startMs < 2_000);
   }
 });

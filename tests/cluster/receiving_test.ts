@@ -1,6 +1,4 @@
-/**
- * Messages that belong to no consumer: whoever has the id of a lease settles it, at any node.
- */
+/** Sessionless leases: any client with the lease ID can settle one, at any node. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import {
@@ -30,7 +28,7 @@ async function stateOf(queue: Queue): Promise<string> {
     .filter(([, count]) => count > 0).map((count) => count.join(" ")).join(", ");
 }
 
-Deno.test("a lease is settled at any node, also after the one has died that gave it out", async () => {
+Deno.test("a lease can be settled at any node, even after the node that granted it has failed", async () => {
   await using cluster = await TestCluster.start(3);
   const leader = await cluster.leader();
   const [other, last] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
@@ -62,7 +60,7 @@ Deno.test("a lease is settled at any node, also after the one has died that gave
   assertEquals(results.map(({ status }) => status), ["ok", "ok", "ok", "ok"]);
   assertEquals(results.map(({ offset }) => offset), [3, 0, 2, 1]);
   assertEquals(await stateOf(queue), "ready 1, leased 1, delayed 1, acked 1, dead 1");
-  // What is done stays done, and what is over is over.
+  // Settled leases stay settled, and expired leases stay expired.
   const again = await queue.settle([acked!, { ...nacked!, operation: "ack" }]);
   assertEquals(again.map(({ status }) => status), ["ok", "leaseLost"]);
   const [peeked] = await Array.fromAsync(queue.peek({ state: "leased" }));
@@ -70,7 +68,7 @@ Deno.test("a lease is settled at any node, also after the one has died that gave
   assertEquals(peeked!.lease!.endsAtMs - peeked!.lease!.sinceMs, 30_000);
 });
 
-Deno.test("the end of a lease is a failure, and comes when it was to come", async () => {
+Deno.test("a lease expires on time, and that counts as a failed attempt", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxDeliveries: 2, backoffFirstMs: 0 });
@@ -85,12 +83,12 @@ Deno.test("the end of a lease is a failure, and comes when it was to come", asyn
   assertEquals([first!.deliveryCount, second!.deliveryCount], [1, 2]);
   const [late] = await queue.settle([{ leaseId: first!.leaseId, operation: "ack" }]);
   assertEquals(late!.status, "leaseLost");
-  // A lease may get shorter, too.
+  // A lease can also be shortened.
   await queue.settle([{ leaseId: second!.leaseId, operation: "extend", leaseMs: 1 }]);
   await until("the message is dead", async () => (await queue.info()).dead === 1);
 });
 
-Deno.test("a lease of a millisecond shows messages, and leaves them for others", async () => {
+Deno.test("a one-millisecond lease returns messages and leaves them available", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxDeliveries: 2, backoffFirstMs: 0 });
@@ -104,7 +102,7 @@ Deno.test("a lease of a millisecond shows messages, and leaves them for others",
   assertEquals(await stateOf(queue), "dead 1");
 });
 
-Deno.test("an older shared lease is as good as the newest, and disturbs no other holder", async () => {
+Deno.test("an older shared lease is as valid as the newest, and does not affect other holders", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await using other = await cluster.connect();
@@ -132,7 +130,7 @@ Deno.test("an older shared lease is as good as the newest, and disturbs no other
   assertEquals(await queue.receive(), []);
 });
 
-Deno.test("whoever waits gets a message when it comes, and only as long as it wants one", async () => {
+Deno.test("a long poll gets a message on arrival, and none after the poll has ended", async () => {
   await using cluster = await TestCluster.start(3, { shards: 3 });
   await using client = await cluster.connect();
   await using other = await cluster.connect(2);
@@ -163,7 +161,7 @@ Deno.test("whoever waits gets a message when it comes, and only as long as it wa
   }
 });
 
-Deno.test("leases move with their queue, and stay when it gets more partitions", async () => {
+Deno.test("leases survive a queue's move and growth", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   const { partitions: [partition] } = await client.createQueue("jobs", { leaseMs: 1_000 });
@@ -182,7 +180,7 @@ Deno.test("leases move with their queue, and stay when it gets more partitions",
   assertEquals((await queue.receive({ max: 5 })).map(textOf), ["job 3"]);
 });
 
-Deno.test("long answers are cut, and the rest is there for others at once", async () => {
+Deno.test("a large response is truncated, and the remaining messages are available at once", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -197,7 +195,7 @@ Deno.test("long answers are cut, and the rest is there for others at once", asyn
   assertEquals(await stateOf(queue), "leased 112");
 });
 
-Deno.test("what cannot be received or settled is refused, and nothing is done", async () => {
+Deno.test("an invalid receive or settle is rejected without effect", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");

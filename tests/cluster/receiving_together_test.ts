@@ -1,6 +1,6 @@
 /**
- * Many who receive and settle without a consumer at the same time, as behind an HTTP port: what they ask for travels
- * together, and each gets what is its own.
+ * Concurrent sessionless receives and settles, as behind an HTTP port. The requests are batched,
+ * and each caller gets its own result.
  */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
@@ -15,7 +15,7 @@ async function countsOf(queue: Queue): Promise<string> {
   return `${ready} ready, ${leased} leased`;
 }
 
-Deno.test("who receives at the same time gets messages of its own, by one entry of the log", async () => {
+Deno.test("concurrent receivers get distinct messages from one log entry", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -28,7 +28,7 @@ Deno.test("who receives at the same time gets messages of its own, by one entry 
   assert(after.index - before.index < 10, `${after.index - before.index} entries`);
 });
 
-Deno.test("who receives large messages with others gets one as well", async () => {
+Deno.test("every receiver in a batch gets a message, even if messages are large", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("films");
@@ -37,7 +37,7 @@ Deno.test("who receives large messages with others gets one as well", async () =
   assertEquals(answers.map(({ length }) => length), Array(12).fill(1));
 });
 
-Deno.test("the run of a key is for one receiver, whoever else asks", async () => {
+Deno.test("consecutive messages of a key go to one receiver of a batch", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("orders", { order: "key" });
@@ -48,7 +48,7 @@ Deno.test("the run of a key is for one receiver, whoever else asks", async () =>
   assertEquals(answers.map(textsOf), [["a1", "a2", "a3"], ["b1", "b2"]]);
 });
 
-Deno.test("who stops waiting leaves the messages to others", async () => {
+Deno.test("a receiver that stops waiting leaves the messages to others", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -62,7 +62,7 @@ Deno.test("who stops waiting leaves the messages to others", async () => {
   await until("it is back", async () => await countsOf(queue) === "1 ready, 1 leased");
 });
 
-Deno.test("each waits for its own time only, whoever settles with it", async () => {
+Deno.test("each batched settle waits only for its own timeout", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("jobs");

@@ -14,7 +14,7 @@ import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-/** Puts messages into a queue for dead letters as if they had died in another one. */
+/** Fills a dead-letter queue with dead letters that name another queue as their source. */
 async function bury(client: Client, queue: string, count: number, place = "mail.dead") {
   const messages = Array.from({ length: count }, (_, offset) => {
     const death = { queue, partition: 0, offset, deliveryCount: 1, atMs: 0 };
@@ -26,7 +26,7 @@ async function bury(client: Client, queue: string, count: number, place = "mail.
   await client.queue(place).publishBatch(messages);
 }
 
-/** Waits until no redrive of a queue goes on, and gives the newest. */
+/** Waits until a queue has no running redrive, and returns the newest one. */
 async function ended(client: Client, queue: string) {
   let redrives = await client.queue(queue).redrives();
   await until(`the redrive of ${queue} has ended`, async () => {
@@ -40,7 +40,7 @@ async function bodiesOf(client: Client, queue: string): Promise<string[]> {
   return (await Array.fromAsync(client.queue(queue).peek(), (one) => one.text())).sort();
 }
 
-Deno.test("a redrive goes on without its client, and each letter is as it was", async () => {
+Deno.test("a redrive continues without its client, and preserves each message", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   await client.createQueue("mail", { partitions: 3 });
@@ -62,7 +62,7 @@ Deno.test("a redrive goes on without its client, and each letter is as it was", 
   assertEquals(partitions.every(({ ready }) => ready > 100), true, "keys choose the partition");
 });
 
-Deno.test("leaders that die in the middle lose no dead letter, and double none", async () => {
+Deno.test("failovers during a redrive neither lose nor duplicate dead letters", async () => {
   await using cluster = await TestCluster.start(3, { shards: 2 });
   await using client = await cluster.connect();
   const count = 1_500;
@@ -88,7 +88,7 @@ Deno.test("leaders that die in the middle lose no dead letter, and double none",
   assertEquals((await client.queue("mail.dead").info()).ready, 0);
 });
 
-Deno.test("a redrive can be cancelled, and fails when the queue that all go to is deleted", async () => {
+Deno.test("a redrive can be canceled, and fails when its only destination is deleted", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const mail = client.queue("mail");
@@ -115,7 +115,7 @@ Deno.test("a redrive can be cancelled, and fails when the queue that all go to i
   assertEquals((await mail.redrives()).length, 2);
 });
 
-Deno.test("a slow redrive passes at once over what stays", async () => {
+Deno.test("a rate-limited redrive skips the dead letters that stay without delay", async () => {
   await using cluster = await TestCluster.start(1, { shards: 1 });
   await using client = await cluster.connect();
   await client.createQueue("mail");
@@ -126,7 +126,7 @@ Deno.test("a slow redrive passes at once over what stays", async () => {
   const { moved, left } = await ended(client, "mail");
   const after = await client.queue("mail").publish("after");
   assertEquals([moved, left], [2, 1_000]);
-  // The log has an entry for many of them, and not for each.
+  // One log entry covers many dead letters.
   assert(after.index - before.index < 200, `${after.index - before.index} entries`);
 });
 
@@ -144,7 +144,7 @@ Deno.test("a redrive waits while the queue is full", async () => {
   await until("all are there", async () => (await client.queue("mail").info()).ready === 3_000);
 });
 
-Deno.test("only the dead letters of the queue go back where several share a place", async () => {
+Deno.test("a redrive from a shared dead-letter queue moves only the queue's own dead letters", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   for (const name of ["mail", "sms"]) await client.createQueue(name, { deadLetterQueue: "morgue" });
@@ -158,19 +158,19 @@ Deno.test("only the dead letters of the queue go back where several share a plac
   await client.queue("morgue").startRedrive({ to: "mail" });
   assertEquals((await ended(client, "morgue")).moved, 300);
   await until("all are there", async () => (await client.queue("mail").info()).ready === 306);
-  // The first redrive has nothing to do with the other queue.
+  // The first redrive does not belong to the other queue.
   const listed = await Promise.all(
     ["mail", "sms", "morgue"].map(async (name) => (await client.queue(name).redrives()).length),
   );
   assertEquals(listed, [2, 1, 2]);
 });
 
-Deno.test("whoever begins a redrive has to be allowed to publish where the letters go", async () => {
+Deno.test("starting a redrive requires the publish permission on the destination", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   for (const name of ["mail", "secret"]) await client.createQueue(name);
   await bury(client, "mail", 2);
-  // Whoever can publish to a dead-letter queue can write any queue there.
+  // A user who can publish to a dead-letter queue can name any queue as the source.
   await client.queue("mail.dead").publish("forged", {
     headers: { [DeadLetterHeader.queue]: "secret", [DeadLetterHeader.reason]: "rejected" },
   });
@@ -187,7 +187,7 @@ Deno.test("whoever begins a redrive has to be allowed to publish where the lette
   assertEquals((await client.queue("secret").info()).published, 0);
 });
 
-Deno.test("redrives are begun, listed and cancelled over HTTP", async () => {
+Deno.test("redrives are started, listed and canceled over HTTP", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   await client.createQueue("mail");
@@ -214,7 +214,7 @@ Deno.test("redrives are begun, listed and cancelled over HTTP", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("nothing of a redrive is written before all nodes know what that is", async () => {
+Deno.test("no redrive command is logged until all nodes support redrives", async () => {
   await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
   await using client = await cluster.connect();
   await client.createQueue("mail");

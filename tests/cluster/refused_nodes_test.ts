@@ -16,19 +16,19 @@ const DAY_MS = 86_400_000;
 type Security = Pick<NodeConfig, "peerTls" | "peerSecret">;
 type Members = NodeConfig["cluster"];
 
-/** What the second of two nodes has that the first does not take, and what the logs of both say then. */
+/** A configuration of the second node that the first rejects, and what both nodes log. */
 interface Case {
   readonly why: string;
   /** The settings of both nodes. */
   settings(hosts: readonly string[]): Promise<[Security, Security]>;
-  /** What the second one thinks who is there. */
+  /** The second node's view of the membership. */
   readonly members?: (members: Members) => Partial<NodeConfig>;
   readonly said: RegExp;
-  /** What the second one says, if it cannot be told the same. */
+  /** What the second node logs, if it cannot be given the same reason. */
   readonly saidBySecond?: RegExp;
 }
 
-/** Encrypts with a certificate for some hosts. */
+/** TLS settings with a certificate for `hosts`. */
 async function tlsFor(ca: Certificate, hosts: readonly string[], by = ca): Promise<Security> {
   const peerTls: PeerTls = {
     ...await createCertificate(by, hosts),
@@ -38,7 +38,7 @@ async function tlsFor(ca: Certificate, hosts: readonly string[], by = ca): Promi
   return { peerTls: new Renewable(peerTls) };
 }
 
-/** A certificate that was made at another time counts for another time. */
+/** TLS settings with a certificate whose validity period is shifted by `aheadMs`. */
 async function tlsOf(ca: Certificate, host: string, aheadMs: number): Promise<Security> {
   const now = Date.now;
   Date.now = () => now() + aheadMs;
@@ -127,7 +127,7 @@ const cases: readonly Case[] = [
 ];
 
 for (const { why, settings, members = () => ({}), said, saidBySecond = said } of cases) {
-  Deno.test(`a node with ${why} is not let in, and the logs of both say why`, async () => {
+  Deno.test(`a node with ${why} is rejected, and both nodes log why`, async () => {
     const { hosts, ports } = ownPlaces(2);
     const cluster = hosts.map((hostname, i) => ({
       id: i + 1,

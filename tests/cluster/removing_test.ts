@@ -1,6 +1,4 @@
-/**
- * Messages are taken out of queues of running nodes by their ids.
- */
+/** Removing messages by ID, on running nodes. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { formatAddress } from "../../runtime/address.ts";

@@ -1,6 +1,4 @@
-/**
- * Requests and their answers, from end to end.
- */
+/** End-to-end tests of request/reply. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import {
@@ -17,7 +15,7 @@ import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** A worker that answers with what `handle` makes of a message. It ends with the client. */
+/** Starts a worker that replies with the result of `handle`. It stops when the client closes. */
 function work(client: Client, queue: string, handle: (delivery: Delivery) => unknown): void {
   void (async () => {
     for await (const delivery of client.queue(queue).consume({ prefetch: 1_000 })) {
@@ -26,7 +24,7 @@ function work(client: Client, queue: string, handle: (delivery: Delivery) => unk
   })();
 }
 
-Deno.test("many requests at a time get their own answers", async () => {
+Deno.test("concurrent requests each get their own reply", async () => {
   await using cluster = await TestCluster.start(3);
   await using worker = await cluster.connect(1);
   await using client = await cluster.connect(2);
@@ -81,7 +79,7 @@ Deno.test("an aborted request does not reach a worker", async () => {
   await until("the request is removed", async () => await count() === 0);
 });
 
-Deno.test("a request that dies answers with its error, and its letter can go back later", async () => {
+Deno.test("a dead-lettered request fails with its error, and can be redriven later", async () => {
   await using cluster = await TestCluster.start(3);
   await using worker = await cluster.connect(1);
   await using client = await cluster.connect(2);
@@ -118,7 +116,7 @@ Deno.test("a request that dies answers with its error, and its letter can go bac
     ["jobs.dead/0/1", "hard", "hard"],
   ]);
   assertEquals(structuredClone(letters[0]!).id, (await client.message(letters[0]!.id)).id);
-  // Nobody waits for these any more.
+  // No caller waits for these replies anymore.
   isMended = true;
   assertEquals((await queue.redriveDeadLetters()).moved, 2);
   await until("both are done", () => answered.length === 2);
@@ -126,7 +124,7 @@ Deno.test("a request that dies answers with its error, and its letter can go bac
   assertEquals((await client.queues()).map(({ name }) => name), ["jobs", "jobs.dead"]);
 });
 
-Deno.test("a request over HTTP is answered with what the worker answers", async () => {
+Deno.test("a request over HTTP returns the worker's reply", async () => {
   await using node = await HttpNode.start();
   await using worker = await node.cluster.connect();
   await worker.createQueue("prices");
@@ -153,7 +151,7 @@ Deno.test("a request over HTTP is answered with what the worker answers", async 
   assertEquals(node.errors, []);
 });
 
-Deno.test("asking takes publish and answering takes consume, and no stranger reads answers", async () => {
+Deno.test("a request needs publish, a reply needs consume, and other users cannot read replies", async () => {
   await using cluster = await TestCluster.start(1);
   await using first = await cluster.connect();
   const { token } = await first.users.add("admin", ["admin"]);
@@ -192,12 +190,12 @@ Deno.test("asking takes publish and answering takes consume, and no stranger rea
   }
   assertEquals(partition!.ready, 0);
   assertEquals((await stranger.queues()).map(({ name }) => name), ["jobs"]);
-  // The queue goes with its client.
+  // The reply queue is deleted when its client closes.
   await asker.close();
   await assertRejects(() => admin.queue(replyTo).info(), QueueNotFoundError);
 });
 
-Deno.test("requests survive the end of the node that leads", async () => {
+Deno.test("requests survive the loss of the leader", async () => {
   await using cluster = await TestCluster.start(3);
   const leader = await cluster.leader();
   const [second, third] = [1, 2, 3].filter((id) => id !== leader) as [number, number];

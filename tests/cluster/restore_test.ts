@@ -13,7 +13,7 @@ import { until } from "../waiting.ts";
 
 const HOUR = 3_600_000;
 
-/** What a backup of a node would have. */
+/** The contents that a backup of a node would have. */
 function backupOf(shards: readonly RunningShard[]): SavedCluster {
   const needed = shards.map(() => new Set<number>());
   const machines = shards.map(({ id, machine }, at) => {
@@ -46,7 +46,7 @@ function backupOf(shards: readonly RunningShard[]): SavedCluster {
   };
 }
 
-/** A node whose shards can be looked into. */
+/** Starts a node whose shards can be inspected. */
 async function startNode(shards: number) {
   const inside: RunningShard[] = [];
   const observer = {
@@ -65,7 +65,7 @@ async function restoreInto(client: Client, backup: SavedCluster, choice: Restore
   return restorer;
 }
 
-/** All that lasts of the messages of a queue: leases end, and the places in the log are others. */
+/** The message state that a restore preserves. Leases end, and log positions change. */
 async function messagesOf(client: Client, queue: string): Promise<unknown[]> {
   const { settings, paused } = await client.queue(queue).info();
   const messages = await Array.fromAsync(client.queue(queue).peek(), (one) => ({
@@ -81,7 +81,7 @@ async function messagesOf(client: Client, queue: string): Promise<unknown[]> {
   return [settings, paused, ...messages.sort((a, b) => a.id < b.id ? -1 : 1)];
 }
 
-Deno.test("a cluster with another number of shards has all messages of a backup", async () => {
+Deno.test("a backup restores all messages into a cluster with a different shard count", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;
   await using from = await old.connect();
@@ -116,7 +116,7 @@ Deno.test("a cluster with another number of shards has all messages of a backup"
   assertEquals((await to.queue("orders").deadLetters()).length, 5);
   const stats = await to.queue("orders").info();
   assertEquals([stats.published, stats.acked, stats.dead], [202, 30, 5]);
-  // Everything works on, and keys keep their order.
+  // The restored queues work, and keep key order.
   const last = new Map<string, number>();
   await using rest = to.queue("orders").consume();
   for (let at = 0; at < 50; at++) {
@@ -128,11 +128,11 @@ Deno.test("a cluster with another number of shards has all messages of a backup"
   }
 });
 
-Deno.test("what was on its way to another queue when a backup was made is there once", async () => {
+Deno.test("a transfer that was in progress during a backup is restored once", async () => {
   const { cluster, inside } = await startNode(3);
   await using old = cluster;
   await using from = await old.connect();
-  // Nothing more fits into these, so the messages stay on their way.
+  // These queues are full, so the messages stay in transit.
   await from.createQueue("jobs.dead", { maxMessages: 1, maxDeliveries: 0 });
   await from.createQueue("audit", { maxMessages: 1 });
   await from.createQueue("bills", { maxMessages: 1, feeds: [{ queue: "audit" }] });
@@ -202,7 +202,7 @@ Deno.test("transfers in a backup follow their keys if the target has grown", asy
   }
 });
 
-Deno.test("a copy beside the original has its own dead letters, schedules and producers", async () => {
+Deno.test("a copy restored beside the original has its own dead letters, schedules and producers", async () => {
   const { cluster, inside } = await startNode(2);
   await using _ = cluster;
   await using client = await cluster.connect();
@@ -232,13 +232,13 @@ Deno.test("a copy beside the original has its own dead letters, schedules and pr
   const [schedule] = await copy.schedules.list();
   assertEquals([schedule!.id, schedule!.paused], ["daily", true]);
   assertEquals((await jobs.schedules.list())[0]!.paused, false);
-  // Its text is still taken, and the numbers of the producer go on.
+  // The deduplication key is still in use, and the producer's sequence numbers continue.
   assert((await copy.publish("six", { unique: "u", uniqueForMs: HOUR })).duplicate);
   await using producer = await copy.producer("importer");
   assertEquals(producer.nextSequence, 3);
   await using original = await jobs.producer("importer");
   assertEquals(original.nextSequence, 3);
-  // What died in the original goes back into the copy from there.
+  // A message that was dead-lettered in the original is redriven into the copy.
   await Promise.all([copy.resume(), client.queue("copy.dead").resume()]);
   assertEquals(await copy.redrive(), 1);
   assertEquals((await jobs.deadLetters()).length, 1);
@@ -263,7 +263,7 @@ Deno.test("a restored schedule fires with its key and deduplication key", async 
   assertEquals([message!.text(), message!.key, message!.options.unique], ["tick", "k", "u"]);
 });
 
-Deno.test("a restoration goes on when leaders stop, and nobody uses a queue before its end", async () => {
+Deno.test("a restore survives failovers, and its queue is unavailable until it completes", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;
   await using from = await old.connect();
@@ -288,7 +288,7 @@ Deno.test("a restoration goes on when leaders stop, and nobody uses a queue befo
     restorePartition: async (shard, arrival) => {
       if (++requests === 3) stopping.push(stopOne(2).then(() => stopOne(3)));
       const answer = await restoration.restorePartition(shard, arrival);
-      // As if the answer had been lost.
+      // Retry as if the response had been lost.
       assertEquals(await restoration.restorePartition(shard, arrival), answer);
       return answer;
     },
@@ -307,7 +307,7 @@ Deno.test("a restoration goes on when leaders stop, and nobody uses a queue befo
   }
 });
 
-Deno.test("a queue that was getting more partitions goes on with that when it is restored", async () => {
+Deno.test("a queue that was growing resumes its growth after a restore", async () => {
   const { cluster, inside } = await startNode(2);
   await using old = cluster;
   await using from = await old.connect();
@@ -343,7 +343,7 @@ Deno.test("a queue that was getting more partitions goes on with that when it is
   });
 });
 
-Deno.test("what cannot be restored is refused before anything is done", async () => {
+Deno.test("an impossible restore is rejected before it changes anything", async () => {
   const { cluster, inside } = await startNode(1);
   await using _ = cluster;
   await using client = await cluster.connect();

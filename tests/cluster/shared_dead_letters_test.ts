@@ -5,7 +5,10 @@ import type { Client, DeadLetter } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** Publishes messages, rejects all of their queue, and waits until it has so many dead letters. */
+/**
+ * Publishes messages, rejects every message of the queue, and waits for the expected number of dead
+ * letters.
+ */
 async function kill(
   client: Client,
   queue: string,
@@ -25,7 +28,7 @@ async function kill(
 const bodiesOf = (letters: readonly DeadLetter[]) =>
   letters.map(({ body }) => new TextDecoder().decode(body));
 
-Deno.test("several queues have their dead letters in one, and each sees, takes back and removes its own", async () => {
+Deno.test("queues that share a dead-letter queue each list, redrive and purge their own dead letters", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   const call = async (...words: string[]) => {
@@ -53,7 +56,7 @@ Deno.test("several queues have their dead letters in one, and each sees, takes b
     6,
   );
 
-  // Nothing dies twice: what is rejected here is dropped.
+  // A message is not dead-lettered twice: a reject here drops it.
   for await (const delivery of client.queue("morgue").consume({ drain: true })) {
     if (delivery.text() !== "by hand") continue;
     await delivery.reject();
@@ -70,13 +73,13 @@ Deno.test("several queues have their dead letters in one, and each sees, takes b
   await kill(client, "mail", ["m3"], 3);
   assertEquals(await client.queue("sms").purgeDeadLetters(), 2);
   assertEquals(bodiesOf(await client.queue("morgue").deadLetters()), ["m1", "m2", "m3"]);
-  // The shared queue brings back all, each to its source.
+  // A redrive of the shared queue returns each message to its source.
   assertEquals((await client.queue("morgue").redriveDeadLetters()).moved, 3);
   await until("they are back", async () => (await client.queue("mail").info()).ready === 3);
   assertMatch((await call("queue", "info", "mail")).stdout, /dead letters in morgue/);
 });
 
-Deno.test("dead letters on their way to a full shared queue are counted for the queue that they died in", async () => {
+Deno.test("dead letters in transit to a full shared queue are counted for their source queue", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   await client.createQueue("morgue", { maxMessages: 1 });

@@ -9,7 +9,7 @@ import type { ServerTls } from "../../runtime/runtime.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-/** What SDKs are given. */
+/** The credentials of an SDK. */
 interface Key {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -21,7 +21,7 @@ function keyOf({ accessKeyId, token }: UserWithToken): Key {
 
 const someKey = { accessKeyId: "test", secretAccessKey: "test" };
 
-/** Sends a request as SDKs do, signed with a key. Gives the code of the error, or "ok". */
+/** Sends a signed request as an SDK does. Returns the error code, or "ok". */
 async function ask(
   node: HttpNode,
   key: Key | undefined,
@@ -45,7 +45,7 @@ async function ask(
   return `${response.status} ${response.headers.get("x-amzn-query-error")}`;
 }
 
-Deno.test("programs log in with a key for SQS, and do what its user may do", async () => {
+Deno.test("an SQS access key authenticates its user, with that user's permissions", async () => {
   await using node = await HttpNode.start();
   const server = node.cluster.server();
   await using first = await connect(server);
@@ -59,7 +59,7 @@ Deno.test("programs log in with a key for SQS, and do what its user may do", asy
   const QueueUrl = `${node.url}/000000000000/orders`;
   assertEquals(await ask(node, shop, "GetQueueUrl", { QueueName: "orders" }), "ok");
   assertEquals(await ask(node, shop, "DeleteQueue", { QueueUrl }), "403 AccessDenied;Sender");
-  // The user may know of no queue that is called "ord" or "bills".
+  // The user cannot see any queue called "ord" or "bills".
   for (const QueueNamePrefix of ["ord", "bills"]) {
     assertEquals(await ask(node, shop, "ListQueues", { QueueNamePrefix }), "ok");
   }
@@ -72,7 +72,7 @@ Deno.test("programs log in with a key for SQS, and do what its user may do", asy
   assertEquals(await refused(mistyped), "403 SignatureDoesNotMatch;Sender");
   const changed = { "x-amz-target": "AmazonSQS.DeleteQueue" };
   assertEquals(await refused(shop, changed), "403 SignatureDoesNotMatch;Sender");
-  // The token itself will do.
+  // The user's token also works.
   assertEquals(await refused(undefined, { authorization: `Bearer ${shop.secretAccessKey}` }), "ok");
 
   await admin.users.removeToken("shop", made.user.tokens[0]!.hash);
@@ -80,7 +80,7 @@ Deno.test("programs log in with a key for SQS, and do what its user may do", asy
   assertEquals(node.errors, []);
 });
 
-Deno.test("nobody is told the secret of a key again", async () => {
+Deno.test("the secret of an access key is returned only once", async () => {
   await using node = await HttpNode.start();
   const server = node.cluster.server();
   await using first = await connect(server);
@@ -101,11 +101,11 @@ Deno.test("nobody is told the secret of a key again", async () => {
     assertStringIncludes(text, accessKeyId);
     assertEquals(text.includes(secret), false, text);
   }
-  // It is the same key after a change of its user.
+  // The key survives an edit of its user.
   assertEquals(await ask(node, { accessKeyId, secretAccessKey: secret }, "ListQueues"), "ok");
 });
 
-Deno.test("a key for SQS comes back from a backup, and counts on every node", () =>
+Deno.test("an SQS access key is restored from a backup, and is valid on every node", () =>
   withDirectory(async (directory) => {
     const path = `${directory}/all.backup`;
     let boss: Key;
@@ -122,7 +122,7 @@ Deno.test("a key for SQS comes back from a backup, and counts on every node", ()
     assertEquals(await ask(node, boss, "ListQueues"), "ok");
   }));
 
-Deno.test("there are keys for SQS when all nodes know of them, and no secret before", async () => {
+Deno.test("SQS access keys and their secrets are issued only once all nodes support them", async () => {
   await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 1 });
   await using first = await cluster.connect();
   const { token } = await first.users.add("ann", ["admin"]);
@@ -137,7 +137,7 @@ Deno.test("there are keys for SQS when all nodes know of them, and no secret bef
   assertMatch(accessKeyId!, /^FMQ[0-9A-F]{17}$/);
 });
 
-Deno.test("an open cluster takes any key, and no request that a page could send", async () => {
+Deno.test("an open cluster accepts any key, but no request that a web page could send", async () => {
   await using node = await HttpNode.start({}, { origins: ["https://app.example"] });
   assertEquals(await ask(node, undefined, "CreateQueue", { QueueName: "orders" }), "ok");
   assertEquals(await ask(node, someKey, "ListQueues"), "ok");
@@ -165,7 +165,7 @@ Deno.test("an open cluster takes any key, and no request that a page could send"
   }
   assertEquals(await ask(node, someKey, "GetQueueUrl", { QueueName: "orders" }), "ok");
 
-  // An SDK in a page of a named origin, and one that sends all by GET.
+  // An SDK in a web page of an allowed origin, and one that sends only GET requests.
   const origin = "https://app.example";
   const preflight = await node.ask("OPTIONS /", {
     headers: {
@@ -186,7 +186,7 @@ Deno.test("an open cluster takes any key, and no request that a page could send"
   );
 });
 
-Deno.test("signatures fit over HTTPS, where HTTP/2 has no header Host", async () => {
+Deno.test("signatures verify over HTTPS, where HTTP/2 has no Host header", async () => {
   const authority = await createAuthority();
   const { cert, key } = await createCertificate(authority, ["127.0.0.1"]);
   const tls = new Renewable<ServerTls>({ cert, key, endsAtMs: Infinity });
@@ -207,7 +207,7 @@ Deno.test("signatures fit over HTTPS, where HTTP/2 has no header Host", async ()
   }
 });
 
-Deno.test("the paths of the port belong to one part each, whatever headers say", async () => {
+Deno.test("each path is routed to one API, regardless of headers", async () => {
   await using node = await HttpNode.start();
   const headers = { "x-amz-target": "AmazonSQS.ListQueues" };
   const isOfSqs = async (what: string) => {

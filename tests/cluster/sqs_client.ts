@@ -1,20 +1,20 @@
 /**
- * For tests: requests for the SQS API, in both protocols.
+ * Test helpers that send SQS requests in both protocols.
  *
  * @module
  */
 
 import { assertEquals } from "@std/assert";
 
-/** What an action has answered. */
+/** The response to an action. */
 export interface SqsAnswer {
   readonly status: number;
   readonly headers: Headers;
-  /** The body: a record in JSON, and XML as it is. */
+  /** The body: parsed for JSON, unparsed for XML. */
   readonly body: Record<string, unknown>;
 }
 
-/** Asks for an action in JSON. */
+/** Calls an action with the JSON protocol. */
 export async function askJson(
   url: string,
   action: string,
@@ -32,7 +32,7 @@ export async function askJson(
   return { status, headers, body: await response.json() };
 }
 
-/** Asks for an action by the query protocol, and gives back the XML. */
+/** Calls an action with the query protocol, and returns the XML. */
 export async function askQuery(
   url: string,
   action: string,
@@ -43,7 +43,7 @@ export async function askQuery(
   return { status: response.status, xml: await response.text() };
 }
 
-/** Asks in JSON for what has to work. */
+/** Calls an action that must succeed, with the JSON protocol. */
 export async function sqs<T = Record<string, unknown>>(
   url: string,
   action: string,

@@ -1,6 +1,6 @@
 /**
- * Messages by the SQS API. Where a test tells requests and answers one by one, the real service has answered so, as
- * recorded by the LocalStack project (Apache-2.0).
+ * Message actions of the SQS API. Where a test lists requests with their responses, those are
+ * responses of the real service, as recorded by the LocalStack project (Apache-2.0).
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { askJson, askQuery, sqs } from "./sqs_client.ts";
 
-/** A message as an answer has it. */
+/** A message in a response. */
 interface Message {
   readonly MessageId: string;
   readonly ReceiptHandle: string;
@@ -22,7 +22,7 @@ interface Message {
   readonly MD5OfMessageAttributes?: string;
 }
 
-/** A queue of a node, made by SQS. */
+/** A queue created through the SQS API. */
 class SqsQueue {
   private constructor(readonly node: HttpNode, readonly url: string) {}
 
@@ -40,7 +40,7 @@ class SqsQueue {
     return sqs<T>(this.node.url, action, { QueueUrl: this.url, ...input });
   }
 
-  /** Has an action refused, and tells the code and the message. */
+  /** Calls an action that must fail, and returns the error code and message. */
   async refused(action: string, input: object = {}): Promise<[string, string]> {
     const answer = await askJson(this.node.url, action, { QueueUrl: this.url, ...input });
     assertEquals(answer.status, 400);
@@ -53,7 +53,7 @@ class SqsQueue {
     return this.do("SendMessage", { MessageBody, ...input });
   }
 
-  /** Receives messages that are there, or come in a moment. */
+  /** Receives messages that are available now or shortly. */
   async receive(input: object = {}): Promise<readonly Message[]> {
     const wish = { WaitTimeSeconds: 5, MaxNumberOfMessages: 10, ...input };
     const { Messages = [] } = await this.do<{ Messages?: Message[] }>("ReceiveMessage", wish);
@@ -88,7 +88,7 @@ Deno.test("a message is sent, received and deleted", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("every character that SQS takes comes back in both protocols", async () => {
+Deno.test("every character that SQS accepts round-trips in both protocols", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "texts");
   const body = '\ufeff"&quot;&quot;<b>\r\n\t\u007f naïve 🦉 ]]>';
@@ -100,7 +100,7 @@ Deno.test("every character that SQS takes comes back in both protocols", async (
   assertEquals(/<Body>([^]*)<\/Body>/.exec(xml)?.[1], shown);
 });
 
-Deno.test("what SQS refuses is refused in its words", async () => {
+Deno.test("invalid requests are rejected with the errors of SQS", async () => {
   await using node = await HttpNode.start();
   const standard = await SqsQueue.make(node, "standard");
   const fifo = await SqsQueue.make(node, "groups.fifo", { FifoQueue: "true" });
@@ -253,7 +253,7 @@ Deno.test("what SQS refuses is refused in its words", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("a batch fails in part", async () => {
+Deno.test("a batch can partially fail", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "parts", { MaximumMessageSize: "1024" });
   const good = Array.from({ length: 9 }, (_, at) => ({ Id: `${at}`, MessageBody: `${at}` }));
@@ -284,7 +284,7 @@ Deno.test("a batch fails in part", async () => {
     ReceiptHandle,
   }));
   const removal = await queue.do<Result>("DeleteMessageBatch", {
-    // The second is a lease, but of another queue.
+    // The second handle is a lease of another queue.
     Entries: [{ Id: "x", ReceiptHandle: "x" }, ...handles, {
       Id: "y",
       ReceiptHandle: "4000000.0.1s",
@@ -297,7 +297,7 @@ Deno.test("a batch fails in part", async () => {
   ]);
 });
 
-Deno.test("receivers get the attributes that they ask for", async () => {
+Deno.test("receivers get the attributes that they request", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "attributes");
   const sent = await queue.send("message", {
@@ -334,7 +334,7 @@ Deno.test("receivers get the attributes that they ask for", async () => {
   assertEquals([...xml.matchAll(/<Attribute><Name>(\w+)/g)].map(([, name]) => name), ["SenderId"]);
 });
 
-Deno.test("a message says to which trace it belongs", async () => {
+Deno.test("a message carries its trace header", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "traces");
   const trace = "Root=1-5759e988-bd862e3fe1be46a994272793;Parent=53995c3f42cd8ad8;Sampled=1";
@@ -356,7 +356,7 @@ Deno.test("a message says to which trace it belongs", async () => {
   assertEquals(messages.map(({ MessageAttributes }) => MessageAttributes), [undefined, undefined]);
 });
 
-Deno.test("a receiver waits until one message is there, and no longer", async () => {
+Deno.test("a long poll returns as soon as one message is available", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "waiting", { ReceiveMessageWaitTimeSeconds: "20" });
   const began = performance.now();
@@ -367,7 +367,7 @@ Deno.test("a receiver waits until one message is there, and no longer", async ()
   assertEquals(await queue.do("ReceiveMessage", { WaitTimeSeconds: 0 }), {});
 });
 
-Deno.test("a receiver that goes away takes no message with it", async () => {
+Deno.test("a disconnected receiver leases no message", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "left");
   const headers = { "x-amz-target": "AmazonSQS.ReceiveMessage" };
@@ -385,7 +385,7 @@ Deno.test("a receiver that goes away takes no message with it", async () => {
   }
 });
 
-Deno.test("what SQS sends, all others read, and the other way round", async () => {
+Deno.test("messages sent through SQS are readable through other APIs, and vice versa", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "ways");
   await using client: Client = await node.cluster.connect();
@@ -423,7 +423,7 @@ Deno.test("what SQS sends, all others read, and the other way round", async () =
   }
 });
 
-Deno.test("nobody can forge a death that programs stumble over", async () => {
+Deno.test("forged dead-letter metadata cannot break consumers", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "forged");
   const death = { queue: "x", reason: "rejected", deliveries: "1e400", "partition-id": "1e15" };
@@ -436,7 +436,7 @@ Deno.test("nobody can forge a death that programs stumble over", async () => {
   assertEquals(message!.MessageId, MessageId);
 });
 
-Deno.test("a FIFO queue takes a message once", async () => {
+Deno.test("a FIFO queue deduplicates messages", async () => {
   await using node = await HttpNode.start();
   const make = (name: string, attributes: Record<string, string> = {}) =>
     SqsQueue.make(node, name, { FifoQueue: "true", ...attributes });
@@ -479,7 +479,7 @@ Deno.test("a FIFO queue takes a message once", async () => {
   assertEquals(seen!.Attributes!.MessageDeduplicationId, digest);
 });
 
-Deno.test("messages of a FIFO queue are delayed by the queue alone", async () => {
+Deno.test("a FIFO queue supports only a queue-level delay", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "later.fifo", { FifoQueue: "true", DelaySeconds: "2" });
   const options = { MessageGroupId: "1", MessageDeduplicationId: "1", DelaySeconds: 0 };
@@ -488,7 +488,7 @@ Deno.test("messages of a FIFO queue are delayed by the queue alone", async () =>
   assertEquals(bodiesOf(await queue.receive()), ["a"]);
 });
 
-Deno.test("an expired handle is refused by a FIFO queue", async () => {
+Deno.test("a FIFO queue rejects an expired receipt handle", async () => {
   await using node = await HttpNode.start();
   const attributes = { FifoQueue: "true", VisibilityTimeout: "0" };
   const queue = await SqsQueue.make(node, "expired.fifo", attributes);
@@ -512,7 +512,7 @@ Deno.test("an older handle works in a standard queue", async () => {
   await queue.do("ChangeMessageVisibility", { ReceiptHandle, VisibilityTimeout: 0 });
   const again = await queue.receive({ VisibilityTimeout: 0, WaitTimeSeconds: 1 });
   assertEquals(bodiesOf(again), ["a"]);
-  // Nobody has it by now.
+  // The message is no longer leased.
   await queue.do("ChangeMessageVisibility", { ReceiptHandle, VisibilityTimeout: 30 });
   assertEquals(await queue.receive({ WaitTimeSeconds: 0 }), []);
   await queue.do("ChangeMessageVisibility", { ReceiptHandle, VisibilityTimeout: 0 });
@@ -528,7 +528,7 @@ Deno.test("an older handle works in a standard queue", async () => {
   }
 });
 
-Deno.test("no handle works against those who receive by other ways", async () => {
+Deno.test("a receipt handle cannot affect consumers that use other APIs", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "held");
   await queue.send("a");
@@ -542,7 +542,7 @@ Deno.test("no handle works against those who receive by other ways", async () =>
   assertEquals(result!.status, "ok");
 });
 
-Deno.test("messages of a group come together, and in their order", async () => {
+Deno.test("messages of a group are delivered together and in order", async () => {
   await using node = await HttpNode.start();
   const queue = await SqsQueue.make(node, "runs.fifo", {
     FifoQueue: "true",
@@ -575,7 +575,7 @@ Deno.test("messages of a group come together, and in their order", async () => {
   assertEquals(await queue.receive({ WaitTimeSeconds: 1 }), []);
 });
 
-Deno.test("a dead letter is the message that it was", async () => {
+Deno.test("a dead letter preserves the original message", async () => {
   await using node = await HttpNode.start();
   const all = { AttributeNames: ["All"], MessageAttributeNames: ["All"] };
   const MessageAttributes = { a: text("1") };
@@ -608,7 +608,7 @@ Deno.test("a dead letter is the message that it was", async () => {
 Deno.test("a rolling restart loses and repeats no message of a FIFO queue", async () => {
   await using node = await HttpNode.start({}, {}, 3);
   const queue = await SqsQueue.make(node, "restarts.fifo", { FifoQueue: "true" });
-  /** Tries again after an error of the service, as SDKs do: they give up after the third. */
+  /** Retries after a service error, as SDKs do. They stop after the third error. */
   const persist = async <T>(action: string, input: object): Promise<T> => {
     for (let attempt = 1;; attempt++) {
       const wish = { QueueUrl: queue.url, ...input };

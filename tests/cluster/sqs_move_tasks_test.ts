@@ -3,7 +3,7 @@ import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { askJson, sqs } from "./sqs_client.ts";
 
-/** The answers in these tests are those that the LocalStack project (Apache-2.0) has recorded from SQS. */
+/** The expected responses are those that the LocalStack project (Apache-2.0) recorded from SQS. */
 
 interface Task {
   readonly Status: string;
@@ -33,7 +33,10 @@ async function ended(url: string): Promise<Task> {
   return task!;
 }
 
-/** Makes `orders`, whose messages go to `dead` after one receive, and has some die. */
+/**
+ * Creates `orders`, which dead-letters to `dead` after one receive, and dead-letters `count`
+ * messages.
+ */
 async function withDead(url: string, count: number): Promise<string> {
   await sqs(url, "CreateQueue", { QueueName: "dead" });
   const policy = JSON.stringify({ deadLetterTargetArn: SourceArn, maxReceiveCount: 1 });
@@ -76,7 +79,7 @@ async function receiveAll(url: string, QueueUrl: string, count: number): Promise
   return bodies.sort();
 }
 
-Deno.test("a move task brings dead letters back to their queue", async () => {
+Deno.test("a move task redrives dead letters to their source queue", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const QueueUrl = await withDead(url, 3);
@@ -97,7 +100,7 @@ Deno.test("a move task brings dead letters back to their queue", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("a move task keeps to its rate, can be cancelled, and fails without its destination", async () => {
+Deno.test("a move task honors its rate limit, can be canceled, and fails without its destination", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   await withDead(url, 10);
@@ -132,7 +135,7 @@ Deno.test("a move task keeps to its rate, can be cancelled, and fails without it
   assertEquals(node.errors, []);
 });
 
-Deno.test("move tasks that cannot be are refused as SQS refuses them", async () => {
+Deno.test("invalid move tasks are rejected with the errors of SQS", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   await withDead(url, 0);

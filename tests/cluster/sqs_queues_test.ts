@@ -2,9 +2,9 @@ import { assert, assertEquals, assertObjectMatch, assertStringIncludes } from "@
 import { HttpNode } from "./http_port.ts";
 import { askJson, askQuery, sqs, type SqsAnswer } from "./sqs_client.ts";
 
-/** The answers in these tests are those that the LocalStack project (Apache-2.0) has recorded from SQS. */
+/** The expected responses are those that the LocalStack project (Apache-2.0) recorded from SQS. */
 
-Deno.test("queues are made, found, listed and deleted by SQS", async () => {
+Deno.test("queues are created, found, listed and deleted through SQS", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const { QueueUrl } = await sqs(url, "CreateQueue", {
@@ -47,7 +47,7 @@ Deno.test("queues are made, found, listed and deleted by SQS", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("queues are listed by SQS page by page", async () => {
+Deno.test("ListQueues is paginated", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const names = Array.from({ length: 10 }, (_, i) => `list-${i}`);
@@ -75,7 +75,7 @@ interface AttributesAnswer {
   readonly Attributes?: Readonly<Record<string, string>>;
 }
 
-/** All attributes of a queue but the times. */
+/** All attributes of a queue except its timestamps. */
 async function attributesOf(url: string, QueueUrl: unknown): Promise<Record<string, string>> {
   const input = { QueueUrl, AttributeNames: ["All"] };
   const { Attributes } = await sqs<AttributesAnswer>(url, "GetQueueAttributes", input);
@@ -87,7 +87,7 @@ async function attributesOf(url: string, QueueUrl: unknown): Promise<Record<stri
   return attributes;
 }
 
-Deno.test("attributes of queues are settings", async () => {
+Deno.test("queue attributes map to queue settings", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const { QueueUrl } = await sqs(url, "CreateQueue", {
@@ -138,7 +138,7 @@ Deno.test("attributes of queues are settings", async () => {
   assertEquals(await sqs(url, "GetQueueAttributes", { QueueUrl }), {});
 });
 
-Deno.test("FIFO queues of SQS are queues in order by key", async () => {
+Deno.test("SQS FIFO queues map to key-ordered queues", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const Attributes = { FifoQueue: "true", ContentBasedDeduplication: "true" };
@@ -164,7 +164,7 @@ Deno.test("FIFO queues of SQS are queues in order by key", async () => {
   });
 });
 
-Deno.test("PurgeQueue takes all messages, also those in flight", async () => {
+Deno.test("PurgeQueue removes all messages, including those in flight", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const { QueueUrl } = await sqs(url, "CreateQueue", { QueueName: "orders" });
@@ -207,12 +207,12 @@ Deno.test("MaximumMessageSize counts what SQS counts", async () => {
   const types = "weightNumber.kg7".length;
   assertEquals((await send(1_024 - types, { weight })).status, 200);
   assertEquals((await send(1_025 - types, { weight })).status, 400);
-  // A limit from elsewhere counts as it is.
+  // A limit set through another API applies unadjusted.
   await node.json("PATCH /v1/queues/orders.fifo", { body: { messageBytesMax: 5_000 } });
   assertObjectMatch(await attributesOf(url, QueueUrl), { MaximumMessageSize: "5000" });
 });
 
-Deno.test("messages behind a held one of their group count as visible", async () => {
+Deno.test("messages behind an in-flight message of their group count as visible", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const Attributes = { FifoQueue: "true", ContentBasedDeduplication: "true" };
@@ -230,7 +230,7 @@ Deno.test("messages behind a held one of their group count as visible", async ()
   });
 });
 
-Deno.test("all attributes that tools write come back", async () => {
+Deno.test("all attributes that tools set round-trip", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   for (
@@ -270,7 +270,7 @@ Deno.test("all attributes that tools write come back", async () => {
     await sqs(url, "SetQueueAttributes", { ...changed, Attributes: written });
     assertObjectMatch(await attributesOf(url, changed["QueueUrl"]), written);
 
-    // Tools take away by writing nothing, and then choose the other kind of encryption.
+    // Tools clear an attribute with an empty value, then select the other kind of encryption.
     const away = ["KmsMasterKeyId", "Policy", "RedriveAllowPolicy", "RedrivePolicy"];
     const Attributes = Object.fromEntries(away.map((name) => [name, ""]));
     await sqs(url, "SetQueueAttributes", { QueueUrl, Attributes });
@@ -285,7 +285,7 @@ Deno.test("all attributes that tools write come back", async () => {
   }
 });
 
-Deno.test("attributes and names that SQS does not take are refused in its words", async () => {
+Deno.test("invalid attributes and names are rejected with the errors of SQS", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const { QueueUrl } = await sqs(url, "CreateQueue", { QueueName: "orders" });
@@ -355,13 +355,13 @@ Deno.test("attributes and names that SQS does not take are refused in its words"
   assertEquals(node.errors, []);
 });
 
-Deno.test("a RedrivePolicy names the queue for dead letters", async () => {
+Deno.test("a RedrivePolicy sets the dead-letter queue", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const { QueueUrl: deadUrl } = await sqs(url, "CreateQueue", { QueueName: "dead" });
   const { QueueUrl } = await sqs(url, "CreateQueue", { QueueName: "orders" });
   const deadLetterTargetArn = "arn:aws:sqs:us-east-1:000000000000:dead";
-  // Many programs write the number as a text.
+  // Many applications send the number as a string.
   const RedrivePolicy = JSON.stringify({ deadLetterTargetArn, maxReceiveCount: "5" });
   await sqs(url, "SetQueueAttributes", { QueueUrl, Attributes: { RedrivePolicy } });
   assertEquals(
@@ -389,7 +389,7 @@ Deno.test("a RedrivePolicy names the queue for dead letters", async () => {
   assertEquals(await sqs(url, "ListDeadLetterSourceQueues", sources), { queueUrls: [QueueUrl] });
 });
 
-Deno.test("queues of SQS have tags and a policy", async () => {
+Deno.test("SQS queues have tags and a policy", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   const { QueueUrl } = await sqs(url, "CreateQueue", { QueueName: "orders", tags: { team: "a" } });
@@ -446,7 +446,8 @@ Deno.test("queues of SQS have tags and a policy", async () => {
   });
   await sqs(url, "RemovePermission", { QueueUrl, Label });
 
-  // A policy need not have its only statement in a list, and nobody looks into one that is written as a whole.
+  // A single statement need not be in an array, and a policy that is set as a whole is not
+  // validated.
   for (const Statement of [{ Sid: "own" }, [{ Sid: "own" }], [null, { Sid: "own" }]]) {
     const Policy = JSON.stringify({ Statement });
     await sqs(url, "SetQueueAttributes", { QueueUrl, Attributes: { Policy } });
@@ -459,7 +460,7 @@ Deno.test("queues of SQS have tags and a policy", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("a queue that has other tags than SQS takes can get more by SQS", async () => {
+Deno.test("a queue with tags that SQS would reject can get more tags through SQS", async () => {
   await using node = await HttpNode.start();
   const tags = { note: "x".repeat(300), "aws:cloudformation:stack-name": "a" };
   await node.ask("PUT /v1/queues/orders", { body: { tags } });
@@ -470,7 +471,7 @@ Deno.test("a queue that has other tags than SQS takes can get more by SQS", asyn
   });
 });
 
-Deno.test("queues that were made another way are seen by SQS", async () => {
+Deno.test("queues created through other APIs are visible through SQS", async () => {
   await using node = await HttpNode.start();
   const { url } = node;
   await using client = await node.cluster.connect();
@@ -497,7 +498,7 @@ Deno.test("queues that were made another way are seen by SQS", async () => {
     SqsManagedSseEnabled: "true",
     VisibilityTimeout: "2",
   });
-  // What was shown can be written, and changes nothing.
+  // Writing back the returned attributes changes nothing.
   const { VisibilityTimeout, MessageRetentionPeriod, RedrivePolicy } = Attributes!;
   await sqs(url, "SetQueueAttributes", {
     QueueUrl,
@@ -537,7 +538,7 @@ Deno.test("requests find their queue by any of its addresses, in the query or in
   assertEquals(received.headers.get("content-type"), "application/x-amz-json-1.0");
 
   const get = async (query: Record<string, string>) => {
-    // In an open cluster any key will do.
+    // An open cluster accepts any key.
     const headers = { authorization: "AWS4-HMAC-SHA256 Credential=a/20261224/eu-west-1/sqs/b" };
     const address = `${url}/000000000000/one?${new URLSearchParams(query)}`;
     const response = await fetch(address, { headers });
@@ -556,7 +557,7 @@ Deno.test("requests find their queue by any of its addresses, in the query or in
   );
 });
 
-Deno.test("what is no request is the fault of its sender", async () => {
+Deno.test("a malformed request is reported as a sender fault", async () => {
   await using node = await HttpNode.start({}, { messageBytesMax: 1_024 });
   const { url } = node;
   const type = "application/x-amz-json-1.0";
@@ -592,12 +593,12 @@ Deno.test("what is no request is the fault of its sender", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("a queue works on every node as soon as it is made", async () => {
+Deno.test("a queue works on every node as soon as it is created", async () => {
   await using node = await HttpNode.start({}, {}, 3);
   const urls = [node.url, node.open(2), node.open(3)];
   const names = Array.from({ length: 12 }, (_, i) => `queue-${i}`);
   await Promise.all(names.map(async (QueueName, i) => {
-    // Several programs make the queue that they need when they start.
+    // Several applications create the same queue at startup.
     const made = await Promise.all(urls.map((url) => {
       const Attributes = { VisibilityTimeout: `${i}` };
       return sqs(url, "CreateQueue", { QueueName, Attributes });
@@ -609,7 +610,7 @@ Deno.test("a queue works on every node as soon as it is made", async () => {
     const { QueueUrl } = await sqs(first, "CreateQueue", { QueueName: `new-${QueueName}` });
     await sqs(second, "SendMessage", { QueueUrl, MessageBody: "tea" });
     await sqs(first, "DeleteQueue", { QueueUrl });
-    // No message brings it back.
+    // Sending a message does not recreate the queue.
     const gone = await askJson(second, "SendMessage", { QueueUrl, MessageBody: "milk" });
     assertEquals(gone.body["__type"], "com.amazonaws.sqs#QueueDoesNotExist");
     await sqs(first, "CreateQueue", { QueueName: `new-${QueueName}` });
@@ -620,7 +621,7 @@ Deno.test("a queue works on every node as soon as it is made", async () => {
   assertEquals(node.errors, []);
 });
 
-Deno.test("what has to wait for the upgrade of other nodes is no fault of the sender", async () => {
+Deno.test("a request that needs an unfinished upgrade is not a sender fault", async () => {
   await using node = await HttpNode.start({ holdsUpgrade: true, heldLevel: 1 });
   await node.ask("PUT /v1/queues/orders", { body: {} });
   const QueueUrl = `${node.url}/000000000000/orders`;

@@ -1,5 +1,5 @@
 /**
- * For tests: nodes on addresses of this machine, and a client that speaks the bare protocol.
+ * Test fixtures: a cluster on loopback addresses, and a client that speaks the raw protocol.
  *
  * @module
  */
@@ -23,19 +23,19 @@ import { type Client, connect } from "../../mod.ts";
 import { type NodeConfig, type RunningNode, startNode } from "../../broker/mod.ts";
 import { until } from "../waiting.ts";
 
-/** The longest test takes a small part of it, even on a busy machine. */
+/** Far longer than the longest test takes, even on a busy machine. */
 const CLUSTER_SECONDS_MAX = 300;
 
-/** Nodes of one cluster in this process, each with a directory of its own. */
+/** An in-process cluster. Each node has its own data directory. */
 export class TestCluster implements AsyncDisposable {
   readonly nodes = new Map<number, RunningNode>();
   readonly #configs = new Map<number, NodeConfig>();
   readonly #directory = Deno.makeTempDirSync({ prefix: "flowmq-test-" });
-  /** Fails a test that waits for something that never comes, such as a message. */
+  /** Fails a test that hangs, for example while waiting for a message. */
   readonly #deadline: ReturnType<typeof setTimeout>;
 
   private constructor() {
-    // It says which test has started the cluster.
+    // Created here so that the stack trace names the test that started the cluster.
     const error = new Error(`A test has used its cluster for more than ${CLUSTER_SECONDS_MAX} s`);
     this.#deadline = setTimeout(() => {
       throw error;
@@ -45,7 +45,7 @@ export class TestCluster implements AsyncDisposable {
   /**
    * Starts `count` nodes, numbered from 1.
    *
-   * @param settingsFor What a node gets besides, by its host.
+   * @param settingsFor Returns a node's additional settings, given its host.
    */
   static async start(
     count: number,
@@ -73,7 +73,7 @@ export class TestCluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** Starts a node, with other settings than before where they are given. */
+  /** Starts a node. `settings` overrides its previous settings. */
   async startNode(id: number, settings: Partial<NodeConfig> = {}): Promise<RunningNode> {
     const node = await startNode({ ...this.#configs.get(id)!, ...settings });
     this.nodes.set(id, node);
@@ -86,12 +86,12 @@ export class TestCluster implements AsyncDisposable {
     await node?.stop();
   }
 
-  /** Where clients reach a node. */
+  /** A node's client address. */
   address(id: number): Address {
     return this.nodes.get(id)!.clientAddress;
   }
 
-  /** The same as text, for commands. */
+  /** A node's client address as a string, for commands. */
   server(id = 1): string {
     return formatAddress(this.address(id));
   }
@@ -101,7 +101,7 @@ export class TestCluster implements AsyncDisposable {
     return connect(this.server(id), { name, requestTimeoutMs: 20_000 });
   }
 
-  /** Waits until shard 0 has a leader that all nodes know. @returns Its number. */
+  /** Waits until all nodes know the leader of shard 0. @returns The leader's node ID. */
   async leader(): Promise<number> {
     let leader = 0;
     await until("all nodes know the leader", async () => {
@@ -123,12 +123,12 @@ export class TestCluster implements AsyncDisposable {
   }
 }
 
-/** A connection that sends what it is told and keeps what comes. */
+/** A raw protocol connection that records the frames it receives. */
 export class TestClient implements Disposable {
   readonly pushes: Frame[] = [];
   /** Resolves when the broker has closed the connection. */
   readonly ended: Promise<void>;
-  /** The error frame without a request that came last. */
+  /** The last error frame that did not belong to a request. */
   refusal: ReplyOf<"error"> | undefined;
   readonly #connection: Deno.TcpConn;
   readonly #writer: FrameWriter;
@@ -143,32 +143,35 @@ export class TestClient implements Disposable {
     this.ended = readFrames(connection, (frame) => this.#receive(frame)).catch(() => {});
   }
 
-  /** Connects without a word. */
+  /** Connects without a handshake. */
   static async connectSilently(address: Address): Promise<TestClient> {
     return new TestClient(await Deno.connect({ ...address }));
   }
 
-  /** Connects and says hello. */
+  /** Connects and sends `hello`. */
   static async connect(address: Address): Promise<TestClient> {
     const client = await TestClient.connectSilently(address);
     await client.ask({ kind: "hello", protocol: 1, clientName: "test" }, "welcome");
     return client;
   }
 
-  /** Sends a request. @returns The reply, whatever it is. */
+  /** Sends a request. @returns The response, of any kind. */
   request(request: ClientRequest, shard = 0): Promise<ServerReply> {
     const id = ++this.#correlationId;
     this.#writer.send(encodeRequest(request, shard, id));
     return new Promise((resolve) => this.#waiting.set(id, resolve));
   }
 
-  /** Sends a request with any payload. @returns The reply, whatever it is. */
+  /** Sends a request with a raw payload. @returns The response, of any kind. */
   requestBytes(type: number, payload: Uint8Array): Promise<ServerReply> {
     this.sendFrame(type, payload);
     return new Promise((resolve) => this.#waiting.set(this.#correlationId, resolve));
   }
 
-  /** Sends a request, and again while the cluster has no leader. @returns The reply, of this kind. */
+  /**
+   * Sends a request, and retries while the cluster has no leader. @returns The response, which must
+   * be of the given kind.
+   */
   async ask<K extends ServerReply["kind"]>(
     request: ClientRequest,
     kind: K,
@@ -184,12 +187,10 @@ export class TestClient implements Disposable {
     return reply as ReplyOf<K>;
   }
 
-  /** Sends any frame. */
   sendFrame(type: number, payload: Uint8Array): void {
     this.#writer.send(encodeFrame(type, 0, ++this.#correlationId, payload));
   }
 
-  /** Sends any bytes. */
   sendBytes(bytes: Uint8Array): void {
     this.#writer.send(bytes);
   }

@@ -9,7 +9,7 @@ import { until } from "../waiting.ts";
 
 const QUEUES = Array.from({ length: 8 }, (_, i) => `queue-${i}`);
 
-Deno.test("nodes with one thread and with several serve all queues together", async () => {
+Deno.test("single-threaded and multithreaded nodes serve all queues together", async () => {
   let threads = 0;
   await using cluster = await TestCluster.start(
     3,
@@ -21,7 +21,7 @@ Deno.test("nodes with one thread and with several serve all queues together", as
   await Promise.all(
     QUEUES.map((queue) => client.queue(queue).publishBatch(bodies.map((body) => ({ body })))),
   );
-  // All nodes keep what they had, and the shards of a stopped node go on elsewhere.
+  // No node loses data, and the shards of a stopped node fail over.
   await cluster.stopNode(3);
   await cluster.startNode(3);
   await using other = await cluster.connect(3);
@@ -29,7 +29,7 @@ Deno.test("nodes with one thread and with several serve all queues together", as
     const got: string[] = [];
     for await (const delivery of other.queue(queue).consume({ drain: true })) {
       got.push(delivery.text());
-      // The answer goes from one thread to another.
+      // The response crosses threads.
       if (got.length === 1) await delivery.ack({ publish: [{ queue: "answers", body: queue }] });
       else await delivery.ack();
     }
@@ -44,7 +44,7 @@ Deno.test("nodes with one thread and with several serve all queues together", as
   assertEquals([...answers].sort(), QUEUES);
 });
 
-Deno.test("users may do in every thread what they were allowed, and nothing else", async () => {
+Deno.test("every thread enforces the same permissions", async () => {
   await using cluster = await TestCluster.start(1, { shards: 4, threads: 2 });
   await using anonymous = await cluster.connect();
   for (const queue of QUEUES) await anonymous.queue(queue).publish("first");
@@ -62,7 +62,7 @@ Deno.test("users may do in every thread what they were allowed, and nothing else
   assertEquals(reports.map(({ ready, leased }) => ready + leased), QUEUES.map(() => 0));
 });
 
-/** The ports at which the threads of a node take clients. */
+/** The client ports of a node's threads. */
 async function portsOf(cluster: TestCluster, node: number): Promise<readonly number[]> {
   using client = await TestClient.connect(cluster.address(node));
   let ports: readonly number[] = [];
@@ -74,7 +74,7 @@ async function portsOf(cluster: TestCluster, node: number): Promise<readonly num
   return ports;
 }
 
-Deno.test("each thread takes clients, whatever they ask for, and nobody without a login", async () => {
+Deno.test("each thread serves any request, and requires authentication", async () => {
   await using cluster = await TestCluster.start(3, { shards: 4, threads: 2 });
   const { hostname } = cluster.address(2);
   const ports = await portsOf(cluster, 2);
@@ -91,7 +91,7 @@ Deno.test("each thread takes clients, whatever they ask for, and nobody without 
   }
 });
 
-/** The settings of a node alone, with a thread besides the first. */
+/** The configuration of a single node with one extra thread. */
 async function configFor(folder: string): Promise<NodeConfig> {
   await Deno.mkdir(folder, { recursive: true });
   const address = { hostname: "127.0.0.1", port: 0 };
@@ -106,7 +106,7 @@ async function configFor(folder: string): Promise<NodeConfig> {
   };
 }
 
-Deno.test("a thread that cannot start ends the start of its node", async () => {
+Deno.test("a thread that cannot start fails the startup of its node", async () => {
   const folder = await Deno.makeTempDir();
   const module = "data:text/javascript,throw new Error('no memory')";
   const runtime = { ...denoNodeRuntime(), startThread: () => startThread(module) };
@@ -115,7 +115,7 @@ Deno.test("a thread that cannot start ends the start of its node", async () => {
   await Deno.remove(folder, { recursive: true });
 });
 
-Deno.test("a thread that dies ends its node", async () => {
+Deno.test("a crashed thread stops its node", async () => {
   const folder = await Deno.makeTempDir();
   let die: (() => void) | undefined;
   const runtime = {

@@ -1,5 +1,5 @@
 /**
- * Queues whose messages have a schema, with the libraries that people use.
+ * Queues with a message schema, using popular validation libraries.
  *
  * @module
  */
@@ -31,7 +31,7 @@ async function withClient(test: (client: Client) => Promise<void>): Promise<void
   await test(client);
 }
 
-/** Takes all messages, and acks them. */
+/** Consumes and acks all messages. */
 async function valuesOf<Value>(queue: Queue<Value, never>): Promise<Value[]> {
   const values: Value[] = [];
   for await (const delivery of queue.consume({ drain: true })) {
@@ -41,7 +41,7 @@ async function valuesOf<Value>(queue: Queue<Value, never>): Promise<Value[]> {
   return values;
 }
 
-Deno.test("schemas of zod, valibot and arktype check what is published and what comes", async () => {
+Deno.test("zod, valibot and arktype schemas validate published and delivered messages", async () => {
   await withClient(async (client) => {
     for (const [library, schema] of Object.entries(schemas)) {
       const jobs = client.queue<Job>(library, { schema });
@@ -49,7 +49,7 @@ Deno.test("schemas of zod, valibot and arktype check what is published and what 
       const wrong = { to: "ada", pages: "three" } as unknown as Job;
       const error = await assertRejects(() => jobs.publish(wrong), MessageInvalidError, "pages");
       assertEquals(error.maybeApplied, false);
-      // Others do not know the schema.
+      // Other queue handles do not have the schema.
       await client.queue(library).publish(wrong);
       await client.queue(library).publish("no JSON");
       assertEquals(await valuesOf(jobs), [sendJob]);
@@ -65,7 +65,7 @@ Deno.test("schemas of zod, valibot and arktype check what is published and what 
   });
 });
 
-Deno.test("a schema may make something else of what it reads", async () => {
+Deno.test("a schema may transform the values that it reads", async () => {
   await withClient(async (client) => {
     const schema = z.object({
       at: z.iso.datetime().transform((text) => new Date(text)),
@@ -78,12 +78,12 @@ Deno.test("a schema may make something else of what it reads", async () => {
     assertEquals([at.getTime(), count], [Date.UTC(2026, 4, 1, 12), 1]);
 
     const dates = client.queue("dates", { schema: z.object({ at: z.date() }) });
-    // JSON has no dates, so that no consumer could ever take the message.
+    // JSON has no dates, so no consumer could ever accept the message.
     await assertRejects(() => dates.publish({ at: new Date() }), MessageInvalidError, "at: ");
   });
 });
 
-Deno.test("everything that publishes and takes messages knows the schema", async () => {
+Deno.test("every publish and consume method applies the schema", async () => {
   await withClient(async (client) => {
     const schema = z.object({ n: z.number() });
     const queue = client.queue("numbers", { schema });
@@ -127,7 +127,7 @@ Deno.test("everything that publishes and takes messages knows the schema", async
   });
 });
 
-Deno.test("the messages of a schedule fit, too", async () => {
+Deno.test("scheduled messages are validated too", async () => {
   await withClient(async (client) => {
     const queue = client.queue("reports", { schema: z.object({ of: z.string() }) });
     await client.createQueue("reports");
@@ -142,7 +142,7 @@ Deno.test("the messages of a schedule fit, too", async () => {
   });
 });
 
-Deno.test("a worker gets only jobs that fit", async () => {
+Deno.test("a worker gets only valid jobs", async () => {
   await withClient(async (client) => {
     const queue = client.queue("numbers", { schema: z.number().transform((n) => n * 2) });
     await client.queue("numbers").publish("no number");
@@ -160,7 +160,7 @@ Deno.test("a worker gets only jobs that fit", async () => {
   });
 });
 
-Deno.test("a message stays in a dead-letter queue even if it does not fit", async () => {
+Deno.test("a message stays in a dead-letter queue even if it fails the schema", async () => {
   await withClient(async (client) => {
     await client.queue("jobs.dead").publish("no number");
     const queue = client.queue("jobs.dead", { schema: z.number() });

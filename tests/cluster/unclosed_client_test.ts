@@ -1,5 +1,5 @@
 /**
- * A program that nobody told to close its client: it ends when it is done, and not before.
+ * A program that never closes its client exits when its work is done, and not before.
  *
  * @module
  */
@@ -20,13 +20,13 @@ const client = await connect(address);
 const queue = client.queue("jobs");
 await queue.publish("first");
 const consumer = queue.consume();
-// Nobody waits for these in the program, but somebody does.
+// The program does not await these calls, but they must still complete.
 void (await consumer.next()).value.ack();
 void queue.publish("second");
 console.log(await client.queue("prices").request("tea").then((answer) => answer.text()));
 `;
 
-Deno.test("a program ends without close() when what it published and acked is on record", async () => {
+Deno.test("a program exits without close() once its publishes and acks are confirmed", async () => {
   await using cluster = await TestCluster.start(1);
   const listen = { hostname: "127.0.0.1", port: 0 };
   const http = serveHttp(cluster.nodes.get(1)!, denoNodeRuntime(), { listen, log: silentLogger });

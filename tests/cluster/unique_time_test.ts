@@ -1,4 +1,4 @@
-/** Messages that are unique for a time, whatever becomes of the first one. */
+/** Deduplication windows, which apply regardless of what happens to the first message. */
 import { assertEquals, assertRejects } from "@std/assert";
 import { ErrorCode, type FlowMQError } from "../../mod.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -6,7 +6,7 @@ import { until } from "../waiting.ts";
 
 const time = { unique: "order-17", uniqueForMs: 60_000 };
 
-Deno.test("a message is stored once within its time, also when the first is acked and another node leads", async () => {
+Deno.test("a message is stored once within its deduplication window, even after an ack and a failover", async () => {
   await using cluster = await TestCluster.start(3);
   await using client = await cluster.connect();
   const queue = client.queue("orders");
@@ -28,7 +28,7 @@ Deno.test("a message is stored once within its time, also when the first is acke
   assertEquals([ready, repeated], [1, 4]);
 });
 
-Deno.test("what comes back by a replay or a redrive is no repeat", async () => {
+Deno.test("a replayed or redriven message is not a duplicate", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("orders", { historyMs: 60_000 });
@@ -45,7 +45,7 @@ Deno.test("what comes back by a replay or a redrive is no repeat", async () => {
   assertEquals((await queue.publish("acked", time)).duplicate, true);
 });
 
-Deno.test("texts are known in the partitions that a queue gets, while old messages still wait", async () => {
+Deno.test("deduplication keys apply in new partitions while old messages still wait", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   const queue = client.queue("orders");

@@ -1,6 +1,4 @@
-/**
- * Queues of running nodes that end when nobody has consumed from them for a time.
- */
+/** Queues that expire after a period without consumers, on running nodes. */
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { QueueNotFoundError } from "../../mod.ts";
@@ -8,7 +6,7 @@ import type { Logger } from "../../broker/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-Deno.test("an unused queue goes with its messages, and those stay that somebody waits for", async () => {
+Deno.test("an unused queue expires with its messages, and queues with waiting consumers stay", async () => {
   const told: unknown[] = [];
   const info = (message: string, fields?: Record<string, unknown>) => {
     if (message.includes("nobody has consumed")) told.push(fields?.queue);

@@ -11,7 +11,7 @@ import { encodePeerStanding } from "../../wire/mod.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
-Deno.test("one node holds an upgrade off, and the commands say so, until any admin finishes it", async () => {
+Deno.test("one node defers finalization, and commands report that, until an admin finalizes the upgrade", async () => {
   let started = 0;
   await using cluster = await TestCluster.start(3, { shards: 3, threads: 2 }, () => {
     return Promise.resolve({ holdsUpgrade: ++started === 2, heldLevel: 1 });
@@ -79,7 +79,7 @@ Deno.test("one node holds an upgrade off, and the commands say so, until any adm
   assertEquals(await client.promoteMessage(id), "promoted");
 });
 
-Deno.test("a node that is too old for what is stored is turned away, and its log says what to do", async () => {
+Deno.test("a node that is too old for the stored data is rejected, and logs the fix", async () => {
   await using cluster = await TestCluster.start(3);
   const [first, third] = [cluster.nodes.get(1)!, cluster.nodes.get(3)!];
   const has = (level: number) =>

@@ -1,6 +1,6 @@
 /**
- * The client module straight from a URL: this checkout is served over HTTP on loopback, and a script
- * that knows nothing but the URL publishes and consumes.
+ * Imports the client module from a URL. The checkout is served over HTTP on loopback, and a script
+ * that has only the URL publishes and consumes.
  *
  * @module
  */

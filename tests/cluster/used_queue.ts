@@ -1,5 +1,5 @@
 /**
- * For tests: a queue in which everything has happened that somebody can ask about.
+ * Test fixture: a queue with an example of everything that can be inspected.
  *
  * @module
  */
@@ -7,10 +7,13 @@
 import type { Client } from "../../mod.ts";
 import { until } from "../waiting.ts";
 
-/** The settings of such a queue that are not the usual ones. */
+/** The non-default settings of the queue. */
 export const USED_QUEUE = { historyMs: 3_600_000 };
 
-/** Makes a queue with an acked message at offset 0, a dead one at 1, one that waits at 2, and the schedule `daily`. */
+/**
+ * Creates a queue with an acked message at offset 0, a dead-lettered one at 1, a waiting one at 2,
+ * and the schedule `daily`.
+ */
 export async function makeUsedQueue(client: Client, name: string): Promise<void> {
   await client.createQueue(name, USED_QUEUE);
   const queue = client.queue(name);

@@ -5,20 +5,20 @@ import { sleep } from "../../cli/terminal/waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** Three nodes and as many shards: whatever node a client is connected to, others lead some of them. */
+/** Three nodes and three shards, so every client reaches some shards through other nodes. */
 const size = { shards: 3 };
 
 /** A queue with a partition in every shard. */
 const spread = { partitions: 3 };
 
-/** Makes the first user, and gives its client. */
+/** Creates the first user, and returns a client for that user. */
 async function secure(cluster: TestCluster): Promise<Client> {
   await using anonymous = await cluster.connect();
   const { token } = await anonymous.users.add("ann", ["admin"]);
   return await connect(cluster.server(), { token });
 }
 
-Deno.test("with the first user, a cluster asks everybody for a login, and what runs goes on", async () => {
+Deno.test("creating the first user turns on authentication without interrupting running work", async () => {
   await using cluster = await TestCluster.start(3, size);
   await using before = await cluster.connect(2);
   await before.createQueue("jobs", spread);
@@ -38,7 +38,7 @@ Deno.test("with the first user, a cluster asks everybody for a login, and what r
   }
 });
 
-Deno.test("who is removed publishes and receives nothing more, on any node", async () => {
+Deno.test("a removed user can no longer publish or receive on any node", async () => {
   await using cluster = await TestCluster.start(3, size);
   await using admin = await secure(cluster);
   await admin.createQueue("jobs", spread);
@@ -78,7 +78,7 @@ Deno.test("who is removed publishes and receives nothing more, on any node", asy
   assertEquals(received.includes("too late"), false);
 });
 
-Deno.test("who loses a permission gets no more of that queue, and keeps the others", async () => {
+Deno.test("a user who loses a permission gets no more messages from that queue, but keeps the others", async () => {
   await using cluster = await TestCluster.start(3, size);
   await using admin = await secure(cluster);
   for (const name of ["jobs", "news"]) await admin.createQueue(name, spread);
@@ -104,7 +104,7 @@ Deno.test("who loses a permission gets no more of that queue, and keeps the othe
   assertEquals(received, ["job 1", "news 1"]);
 });
 
-Deno.test("a publisher whose user is changed all the time loses and repeats nothing", async () => {
+Deno.test("a publisher whose user is edited constantly loses and duplicates nothing", async () => {
   await using cluster = await TestCluster.start(3, size);
   await using admin = await secure(cluster);
   const { token } = await admin.users.add("shop", ["publish"]);
@@ -130,7 +130,7 @@ Deno.test("a publisher whose user is changed all the time loses and repeats noth
   assertEquals(found.sort((a, b) => a - b), Array.from({ length: count }, (_, i) => i));
 });
 
-Deno.test("a new leader judges by the same users", async () => {
+Deno.test("a new leader authorizes the same users", async () => {
   await using cluster = await TestCluster.start(3);
   await using admin = await secure(cluster);
   await admin.createQueue("jobs");
@@ -146,7 +146,7 @@ Deno.test("a new leader judges by the same users", async () => {
   await assertRejects(() => bob.users.list(), FlowMQError, "that takes the permission admin");
 });
 
-Deno.test("who may use a queue, and not manage it, can ensure that it is as it is", async () => {
+Deno.test("a user who may use but not manage a queue can ensure its current settings", async () => {
   await using cluster = await TestCluster.start(1);
   await using admin = await secure(cluster);
   await admin.createQueue("jobs", { leaseMs: 5_000, maxDeliveries: 3 });
@@ -164,7 +164,7 @@ Deno.test("who may use a queue, and not manage it, can ensure that it is as it i
   assertEquals((await admin.queues()).map(({ name }) => name), ["jobs", "jobs.new"]);
 });
 
-Deno.test("where queues are made by hand, who may only use them makes none", async () => {
+Deno.test("without automatic queue creation, a user who may only use queues creates none", async () => {
   await using cluster = await TestCluster.start(1, { autoCreate: false });
   await using admin = await secure(cluster);
   const { token } = await admin.users.add("app", ["publish"]);
@@ -184,7 +184,7 @@ async function leaderOf(client: Client): Promise<number> {
   return leader;
 }
 
-Deno.test("whoever is quicker than the cluster with its first admin waits for that one", async () => {
+Deno.test("a client that connects before the first admin exists waits for that user", async () => {
   const token = "fmq_first";
   await using cluster = await TestCluster.start(1, { adminTokenHash: hashToken(token) });
   await using admin = await connect(cluster.server(), { token });

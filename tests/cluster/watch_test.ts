@@ -1,5 +1,5 @@
 /**
- * What somebody sees who watches a cluster over HTTP.
+ * The events that a client receives when it watches a cluster over HTTP.
  *
  * @module
  */
@@ -36,7 +36,7 @@ class Watcher implements AsyncDisposable {
     return JSON.parse(line);
   }
 
-  /** What the next event that has some tells of queues. */
+  /** The queue changes in the next event that has any. */
   async changes(): Promise<readonly [name: string, ready: number][]> {
     for (;;) {
       const { queues = [] } = await this.next();
@@ -49,7 +49,7 @@ class Watcher implements AsyncDisposable {
   }
 }
 
-Deno.test("who watches gets everything first, and then what changes", async () => {
+Deno.test("a watcher gets the full state first, then changes", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   await client.queue("mails").publish("hello");
@@ -65,7 +65,7 @@ Deno.test("who watches gets everything first, and then what changes", async () =
     count: 1,
     leaderless: [],
   }]);
-  // Who comes later shares the numbers, and has everything first as well.
+  // A later watcher shares the statistics, and also gets the full state first.
   await using other = new Watcher(await node.ask("GET /v1/watch"));
   assertEquals((await other.next()).queues!.length, 2);
   await client.queue("orders").publish("one coffee");
@@ -76,7 +76,7 @@ Deno.test("who watches gets everything first, and then what changes", async () =
   assertEquals(gone, ["mails"]);
 });
 
-Deno.test("who watches sees the queues and nodes that the permissions are for", async () => {
+Deno.test("a watcher sees only the queues and nodes that its permissions cover", async () => {
   await using node = await HttpNode.start();
   await using client = await node.cluster.connect();
   await client.queue("mails").publish("hello");

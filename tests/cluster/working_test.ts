@@ -1,5 +1,5 @@
 /**
- * Workers of a real cluster: who gets which job, and what becomes of it.
+ * Job distribution and outcomes for workers on a real cluster.
  *
  * @module
  */
@@ -21,7 +21,7 @@ function jobs(count: number, partitions = 1) {
   );
 }
 
-Deno.test("a worker for one job at a time holds one of a queue with many partitions, and does them all", async () => {
+Deno.test("a worker with concurrency 1 leases one job at a time across partitions, and completes all", async () => {
   await using cluster = await TestCluster.start(1, { shards: 3 });
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 6 });
@@ -46,7 +46,7 @@ Deno.test("a worker for one job at a time holds one of a queue with many partiti
   assertEquals([acked, dead, leased], [60, 0, 0]);
 });
 
-Deno.test("an idle worker gets its share, and all jobs at a time can be of one partition", async () => {
+Deno.test("an idle worker gets its share, and all concurrent jobs can come from one partition", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("jobs", { partitions: 4 });
@@ -74,7 +74,7 @@ Deno.test("an idle worker gets its share, and all jobs at a time can be of one p
   await other.close();
 });
 
-Deno.test("jobs that fail come again or go to the dead letters, and none is lost when a worker ends", async () => {
+Deno.test("failed jobs are retried or dead-lettered, and none is lost when a worker stops", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
   await client.createQueue("jobs", { maxDeliveries: 3, backoffFirstMs: 0, partitions: 2 });
@@ -86,7 +86,7 @@ Deno.test("jobs that fail come again or go to the dead letters, and none is lost
     seen.push(job.text());
     if (job.text() === "3") throw new Error("no such user");
     if (seen.length === 9) stop.abort();
-    // Those at hand at the end take longer than they may.
+    // The jobs that are running at shutdown exceed the grace period.
     if (seen.length > 6) {
       await new Promise((_resolve, reject) =>
         signal.addEventListener("abort", () => reject(signal.reason))
@@ -112,7 +112,7 @@ Deno.test("jobs that fail come again or go to the dead letters, and none is lost
   assertEquals([letter!.death!.reason, letter!.death!.detail], ["maxDeliveries", "no such user"]);
 });
 
-Deno.test("a worker goes on when its queue gets more partitions, moves, or is made anew", async () => {
+Deno.test("a worker continues when its queue grows, moves or is recreated", async () => {
   await using cluster = await TestCluster.start(1, { shards: 2 });
   await using client = await cluster.connect();
   const queue = client.queue("jobs");
@@ -130,7 +130,7 @@ Deno.test("a worker goes on when its queue gets more partitions, moves, or is ma
       () => bodies.every((body) => done.has(body)),
     );
   };
-  // The worker has made the queue.
+  // The worker has created the queue.
   await publish("at first");
   await client.editQueue("jobs", { partitions: 5 });
   await publish("after growth");
