@@ -1,7 +1,7 @@
 /**
- * What a node keeps on disk. A {@linkcode DataDirectory} belongs to one node and one process; in it, each
- * shard has a {@linkcode ShardStore}. Both run on a `FileSystem`: the machine's, or a simulator's.
- * `docs/FORMAT.md` specifies the bytes.
+ * A node's on-disk state. A {@linkcode DataDirectory} belongs to one node and one process, and
+ * holds a {@linkcode ShardStore} for each shard. Both use a `FileSystem`, real or simulated.
+ * `docs/FORMAT.md` specifies the file formats.
  *
  * ```text
  * DATA/
@@ -17,31 +17,32 @@
  *     log-1/                      segments and snapshots that came from another node, if it is here
  * ```
  *
- * **What the caller owes.** `persist()` lets entries be read at once, and resolves when they would survive a
- * power cut: answer nobody before. After a {@linkcode StorageFailedError} nobody knows what the disk holds,
- * and the process must end.
+ * **Caller's contract.** Entries passed to `persist()` are readable at once, and durable when it
+ * resolves. Do not acknowledge them earlier. After a {@linkcode StorageFailedError} the disk
+ * contents are unknown, and the process must exit.
  *
- * **Segments.** The newest is *open*: entries are appended to it. When it is full it is synced, and so
- * *closed*, before the next one is made. Once a snapshot stands for old entries, whole segments go. Of some,
- * a few records are still needed, for messages that nobody has acked: such segments are rewritten to one
- * *sparse* segment with these records only. It lies in front of the log, and Raft does not have its entries any more.
- * A *spare* segment is an old one that waits to be written again as the next open one: a sync of bytes that
- * a file already has is faster.
+ * **Segments.** Entries are appended to the newest segment, the *open* one. When it is full, it is
+ * synced and *closed* before the next one is created. Once a snapshot covers old entries, whole
+ * segments are deleted. Segments that still hold a few live records (unacked messages) are
+ * rewritten into one *sparse* segment with only those records. It precedes the log, and its entries
+ * are no longer available to Raft. A *spare* segment is an obsolete file kept for reuse as the next
+ * open segment, because syncing an overwrite is faster than syncing an append.
  *
- * **After a crash** the next start finds, and does:
+ * **Crash recovery** at the next start handles these cases:
  *
- * - A journal. It is read first, and what the logs lack of it is written to them (`journal.ts`).
- * - The open segment ends in a torn write. It was never synced, so nobody counts on it: it is cut off.
- *   Marks in the file say what was synced (`record.ts`). What is left is written and synced once more.
- * - A copy of term and vote is torn. The other copy has the same, or the one before it: the torn one was
- *   never answered for.
- * - `NAME.new`, which was being written, and `NAME.trash`, which was being given back or kept as a spare.
- *   They are removed.
- * - Segments that a sparse one stands for, and logs that `configuration` does not name. They are removed.
- * - No `configuration`. It is written last, so the shard was never finished: it is made anew.
+ * - A journal exists. It is replayed into the logs first (`journal.ts`).
+ * - The open segment ends in a torn write. The write was never synced or acknowledged, so it is
+ *   truncated. Marks in the file record what was synced (`record.ts`). The rest is rewritten and
+ *   synced.
+ * - One copy of the hard state (term and vote) is torn. The other has the same or the previous
+ *   generation, and the torn one was never acknowledged.
+ * - `NAME.new` (an unfinished file) and `NAME.trash` (a file being freed, or a spare) are deleted.
+ * - Segments superseded by a sparse one, and logs that `configuration` does not name, are deleted.
+ * - `configuration` is missing. It is written last, so creation never finished, and the shard is
+ *   created again.
  *
- * Anything else that is not as it was written is damage. Others may count on what was there, so it is never
- * cut off: the error names file and offset, and the node gets a new replica.
+ * Any other deviation is corruption. The data may have been acknowledged, so it is never truncated.
+ * The error names the file and offset, and the node gets a new replica.
  *
  * @module
  */

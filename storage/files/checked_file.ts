@@ -1,14 +1,14 @@
 /**
- * Small files that are read and written as a whole: one line that says what the file is, then JSON.
+ * Small checksummed files that are read and written whole: a header line, then JSON.
  *
  * ```text
  * flowmq meta 1 5a3c0f12
  * {"clusterId":"…","nodeId":1}
  * ```
  *
- * The line holds the kind of file, its format version, and a CRC-32C of the rest of the line and the body.
- * (In version 1 it was of the body only.) New content is written beside the old file, synced, and renamed
- * over it, so one of them is always whole.
+ * The header line has the file kind, the format version, and a CRC-32C of the rest of the line and
+ * the body (in version 1, of the body only). Updates are atomic: write a temporary file, sync it,
+ * and rename it over the old one.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import { type FileSystem, parentPath, writeAll } from "../../runtime/file_system
 import { storageError } from "./failures.ts";
 
 /**
- * Writes a file in place of the one of that name. Resolves when it is durable.
+ * Atomically replaces a file. Resolves when it is durable.
  *
  * @throws {StorageFailedError} when the file system fails.
  */
@@ -52,9 +52,9 @@ export async function writeCheckedFile(
 }
 
 /**
- * Reads a file of some kind; `undefined` where there is none.
+ * Returns `undefined` if the file does not exist.
  *
- * @throws {CorruptFileError} when it is not what was written.
+ * @throws {CorruptFileError} when it is corrupt.
  * @throws {UnsupportedFormatError} when its format is newer.
  */
 export function readCheckedFile(
@@ -73,7 +73,7 @@ export function readCheckedFile(
   }
   const body = bytes.subarray(lineEnd + 1);
   const expected = version === "1" ? crc32c(body) : checksum(startOf(kind, version!), body);
-  // First the checksum: a damaged version must not pass for a newer format.
+  // Verify the checksum first, so that a corrupt version is not mistaken for a newer format.
   if (hex(expected) !== crc) throw new CorruptFileError(path, "wrong checksum");
   if (Number(version) > versionMax) {
     throw new UnsupportedFormatError(path, Number(version), versionMax);

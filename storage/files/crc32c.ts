@@ -1,23 +1,25 @@
 /**
  * CRC-32C (Castagnoli), the checksum of records and files.
  *
- * The work is done by a small WebAssembly module (`crc32c.wat`), embedded as text. It reads its own
- * memory only, so the bytes are copied there first, a chunk at a time that stays in the processor's
- * cache; for a few bytes that costs more than it saves, and a table in plain JavaScript is used.
+ * A small embedded WebAssembly module (`crc32c.wat`) computes it. The module can read only its own
+ * memory, so input is copied there in chunks that fit the CPU cache. For short input the copy costs
+ * more than it saves, and a JavaScript lookup table is used instead.
  *
  * @module
  */
 
 import { crc32cWasm } from "./crc32c_wasm.ts";
 
-/** Where the module expects its input, and how much of it at once. */
+/** Offset and size of the module's input buffer. */
 const inputOffset = 0x10000;
 const inputBytesMax = 0x10000;
 
-/** Up to here plain JavaScript is faster than the call and the copy. Measured: `crc32c_bench.ts`. */
+/** Up to this length JavaScript is faster than the call and copy. See `crc32c_bench.ts`. */
 const plainBytesMax = 24;
 
-/** From here on folding is faster than tables alone; it needs 1,056. Measured likewise. */
+/**
+ * From this length, folding beats tables alone (see the same benchmark). Folding needs 1,056 bytes.
+ */
 const foldedBytesMin = 1792;
 
 interface Crc32cExports {
@@ -31,11 +33,11 @@ const wasm = new WebAssembly.Instance(new WebAssembly.Module(Uint8Array.fromBase
 
 const input = new Uint8Array(wasm.memory.buffer, inputOffset, inputBytesMax);
 
-/** The checksum of each single byte, as the module made it: the first of its tables. */
+/** The module's first lookup table: the checksum of each byte value. */
 const table = new Int32Array(wasm.memory.buffer, 0, 256).slice();
 
 /**
- * The CRC-32C of some bytes. With the checksum of other bytes as `seed`, it is that of both together.
+ * Computes the CRC-32C. To checksum incrementally, pass the previous result as `seed`.
  *
  * @example In parts
  * ```ts
@@ -50,7 +52,7 @@ export function crc32c(bytes: Uint8Array, seed = 0): number {
   return crc32cRange(bytes, 0, bytes.length, seed);
 }
 
-/** The CRC-32C of a part of some bytes. It saves the caller a view where the part is small. */
+/** The CRC-32C of a range. Saves the caller a `subarray()` for short ranges. */
 export function crc32cRange(bytes: Uint8Array, start: number, end: number, seed = 0): number {
   if (end - start <= plainBytesMax) return crc32cPlain(bytes, start, end, seed);
   let crc = seed;
@@ -65,7 +67,7 @@ export function crc32cRange(bytes: Uint8Array, start: number, end: number, seed 
   return crc >>> 0;
 }
 
-/** The same, byte by byte in JavaScript. */
+/** Bytewise JavaScript implementation. */
 function crc32cPlain(bytes: Uint8Array, start: number, end: number, seed: number): number {
   let crc = ~seed;
   for (let i = start; i < end; i++) {

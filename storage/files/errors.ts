@@ -1,21 +1,22 @@
 /**
- * What can go wrong with files, by what the caller does about it.
+ * Storage errors, grouped by how the caller handles them.
  *
- * - The process must end: {@linkcode StorageFailedError}, {@linkcode DiskFullError}.
- * - A copy is damaged and wants repair: {@linkcode CorruptRecordError}, {@linkcode CorruptFileError},
- *   {@linkcode ForgottenEntriesError}, {@linkcode ForgottenTermError}.
- * - The person who started the process gave the wrong directory, or the wrong program:
- *   {@linkcode DataDirectoryLockedError}, {@linkcode DataDirectoryMismatchError},
- *   {@linkcode ForeignDirectoryError}, {@linkcode ForeignStateError}, {@linkcode RemovedNodeError},
+ * - The process must exit: {@linkcode StorageFailedError}, {@linkcode DiskFullError}.
+ * - A replica is corrupt and needs repair: {@linkcode CorruptRecordError},
+ *   {@linkcode CorruptFileError}, {@linkcode ForgottenEntriesError},
+ *   {@linkcode ForgottenTermError}.
+ * - The operator used the wrong directory or version: {@linkcode DataDirectoryLockedError},
+ *   {@linkcode DataDirectoryMismatchError}, {@linkcode ForeignDirectoryError},
+ *   {@linkcode ForeignStateError}, {@linkcode RemovedNodeError},
  *   {@linkcode UnsupportedFormatError}.
  *
  * @module
  */
 
 /**
- * A write or sync failed. From then on nobody knows what the disk holds: after a failed sync the page
- * cache may claim what the disk does not have. So the store accepts nothing more and the process must
- * end; the next start reads what is really there.
+ * A write or sync failed, so the disk contents are unknown: after a failed sync the page cache may
+ * hold data that the disk lacks. The store rejects further writes and the process must exit. The
+ * next start reads the actual state.
  */
 export class StorageFailedError extends Error {
   override name = "StorageFailedError";
@@ -27,16 +28,16 @@ export class StorageFailedError extends Error {
   }
 }
 
-/** The disk is full: a {@linkcode StorageFailedError} for a reason that a person can remove. */
+/** A {@linkcode StorageFailedError} that an operator can fix by freeing disk space. */
 export class DiskFullError extends StorageFailedError {
   override name = "DiskFullError";
 }
 
-/** A record is not what was once written, at a place where a crash cannot have torn it. */
+/** A record is corrupt at a position where a crash cannot have torn it. */
 export class CorruptRecordError extends Error {
   override name = "CorruptRecordError";
   readonly path: string;
-  /** Where in the file the damaged record begins, in bytes. */
+  /** Byte offset of the corrupt record in the file. */
   readonly offset: number;
   /** The log index of the damaged record. */
   readonly index: number;
@@ -51,12 +52,12 @@ export class CorruptRecordError extends Error {
   }
 }
 
-/** A file that is read as a whole is damaged, or missing where others say that it must be there. */
+/** A file is corrupt, or is missing although other files require it. */
 export class CorruptFileError extends Error {
   override name = "CorruptFileError";
   readonly path: string;
   readonly reason: string;
-  /** The first log index of the file, where that helps to tell what is missing. */
+  /** The file's first log index, if it helps to identify what is missing. */
   readonly index: number | undefined;
 
   constructor(path: string, reason: string, index?: number) {
@@ -67,7 +68,7 @@ export class CorruptFileError extends Error {
   }
 }
 
-/** A directory holds files, but none that a node has written: it is somebody else's. */
+/** A directory is not empty and is not a FlowMQ data directory. */
 export class ForeignDirectoryError extends Error {
   override name = "ForeignDirectoryError";
 
@@ -76,7 +77,7 @@ export class ForeignDirectoryError extends Error {
   }
 }
 
-/** A disk was rolled back: others know of entries that it had and no longer has. */
+/** The disk was rolled back: it lacks entries that this node acknowledged. */
 export class ForgottenEntriesError extends Error {
   override name = "ForgottenEntriesError";
 
@@ -88,7 +89,7 @@ export class ForgottenEntriesError extends Error {
   }
 }
 
-/** A disk was rolled back: others have heard this node speak of a later term than it knows. */
+/** The disk was rolled back: peers have seen a later term from this node than it has stored. */
 export class ForgottenTermError extends Error {
   override name = "ForgottenTermError";
 
@@ -97,11 +98,11 @@ export class ForgottenTermError extends Error {
   }
 }
 
-/** Bytes from the network, or from a tool, are not the records that they should be. */
+/** Bytes from the network or a tool are not valid records. */
 export class MalformedRecordError extends Error {
   override name = "MalformedRecordError";
 
-  /** `offset` is where in the bytes the bad record begins. */
+  /** `offset` is the start of the invalid record. */
   constructor(offset: number, reason: string) {
     super(`Malformed record at byte ${offset}: ${reason}`);
   }
@@ -111,7 +112,7 @@ export class MalformedRecordError extends Error {
 export class DataDirectoryLockedError extends Error {
   override name = "DataDirectoryLockedError";
   readonly path: string;
-  /** The process that has it, if it could be told. */
+  /** The process that holds the lock, if known. */
   readonly pid: number | undefined;
 
   constructor(path: string, pid: number | undefined) {
@@ -122,7 +123,7 @@ export class DataDirectoryLockedError extends Error {
   }
 }
 
-/** What a data directory says whose it is. */
+/** The fields that identify a directory's owner. */
 type Ownership = "clusterId" | "nodeId" | "shard";
 
 /** The data directory belongs to another cluster or node than the one that opens it. */
@@ -143,7 +144,7 @@ export class DataDirectoryMismatchError extends Error {
   }
 }
 
-/** The cluster has let the node of this data directory go. */
+/** This directory's node was removed from the cluster. */
 export class RemovedNodeError extends Error {
   override name = "RemovedNodeError";
   readonly path: string;
@@ -163,7 +164,7 @@ export class LeftOutNodeError extends RemovedNodeError {
     `Cannot use data directory ${this.path} because the cluster was recovered without its node ${this.node}`;
 }
 
-/** A file was written by a newer program. */
+/** A file was written by a newer version. */
 export class UnsupportedFormatError extends Error {
   override name = "UnsupportedFormatError";
   readonly path: string;
@@ -180,8 +181,8 @@ export class UnsupportedFormatError extends Error {
 }
 
 /**
- * A snapshot is whole, but this program does not understand the state in it: another version wrote it.
- * Nothing is wrong with the disk, and the replica must not be given up for it.
+ * A snapshot is intact, but holds state from another version that this one cannot decode. The disk
+ * is healthy, so the replica must not be discarded.
  */
 export class ForeignStateError extends Error {
   override name = "ForeignStateError";

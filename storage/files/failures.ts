@@ -1,5 +1,5 @@
 /**
- * Calls of the file system whose failure ends the store.
+ * Wrappers for file system calls whose failure is fatal to the store.
  *
  * @module
  */
@@ -26,7 +26,7 @@ export function attempt<T>(operation: string, path: string, call: () => T): T {
 }
 
 /**
- * Calls the file system, and waits for the disk.
+ * Makes an asynchronous file system call.
  *
  * @throws {StorageFailedError} when the call fails.
  */
@@ -43,7 +43,7 @@ export async function attemptAsync<T>(
 }
 
 /**
- * Makes the names in a directory durable.
+ * Makes a directory's entries durable.
  *
  * @throws {StorageFailedError} when the call fails.
  */
@@ -51,7 +51,7 @@ export function syncDirectory(files: FileSystem, path: string): Promise<void> {
   return attemptAsync("sync", path, () => files.syncDirectory(path));
 }
 
-/** The error for a failed call of the file system. */
+/** Wraps the error of a failed file system call. */
 export function storageError(operation: string, path: string, error: unknown): StorageFailedError {
   if (error instanceof StorageFailedError) return error;
   const code = errorCode(error);
@@ -59,20 +59,16 @@ export function storageError(operation: string, path: string, error: unknown): S
   return new (full ? DiskFullError : StorageFailedError)(operation, path, error);
 }
 
-/**
- * Makes a {@linkcode StorageFailedError} of an error that the file system threw. Others stay as they
- * are.
- */
+/** Wraps file system errors in a {@linkcode StorageFailedError}. Returns other errors unchanged. */
 export function asFailure(operation: string, path: string, error: unknown): unknown {
   return errorCode(error) === undefined ? error : storageError(operation, path, error);
 }
 
 /**
- * Makes a directory, and those above it, so that a power cut does not undo it. One that is there
- * already is no error.
+ * Durably creates a directory and its parents. Succeeds if it already exists.
  *
- * Each is made durable before the next one is made in it. So where one is there already, only its own
- * name may not be durable yet: an earlier process may have ended before it synced that.
+ * Each directory is durable before its child is created. So only the deepest existing directory may
+ * be unsynced, if an earlier process crashed after creating it.
  *
  * @throws {StorageFailedError} when the file system fails.
  */
@@ -83,7 +79,7 @@ export async function makeDirectoryDurable(files: FileSystem, path: string): Pro
   try {
     await files.syncDirectory(parentPath(above));
   } catch (error) {
-    // This process did not make a directory that it may not read.
+    // FlowMQ cannot have created an entry in a directory that it may not read.
     if (!isRefusal(error)) throw storageError("sync", parentPath(above), error);
   }
   for (const made of missing.reverse()) {
@@ -94,7 +90,7 @@ export async function makeDirectoryDurable(files: FileSystem, path: string): Pro
 }
 
 /**
- * Opens a file to be written from its beginning, whatever an earlier process has left there.
+ * Creates a file, or truncates one left by an earlier process.
  *
  * @throws {StorageFailedError} when the file system fails.
  */
@@ -111,7 +107,7 @@ export function openEmpty(files: FileSystem, path: string): FileHandle {
   }
 }
 
-/** Whether the system refuses a call, or Deno does, which may run with few permissions. */
+/** Whether the operating system or Deno denied permission. */
 function isRefusal(error: unknown): boolean {
   return errorCode(error) === "EACCES" || (error as Error).name === "NotCapable";
 }

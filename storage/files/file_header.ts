@@ -1,7 +1,7 @@
 /**
- * The header that segments, snapshots and the slots of term and vote begin with: 64 bytes, with the magic,
- * a u32 of the format version right behind it, and in the last four bytes the CRC-32C of all others. These
- * keep their places in every version.
+ * The 64-byte header of segments, snapshots and hard state slots: the magic, then a u32 format
+ * version, and in the last four bytes a CRC-32C of the rest. These positions are the same in every
+ * version.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { readU32, writeU32 } from "./record.ts";
 export const fileHeaderBytes = 64;
 const checkedBytes = 60;
 
-/** Makes a header: `fill` writes what is between the version and the checksum. */
+/** Encodes a header. `fill` writes the fields between the version and the checksum. */
 export function encodeFileHeader(
   magic: Uint8Array,
   version: number,
@@ -28,9 +28,9 @@ export function encodeFileHeader(
 }
 
 /**
- * The format version of a header, or `undefined` where the bytes are no good header with this magic.
+ * Returns the format version, or `undefined` if the bytes are not a valid header with this magic.
  *
- * @throws {UnsupportedFormatError} when it is a good header of a newer version.
+ * @throws {UnsupportedFormatError} when the header is valid but has a newer version.
  */
 export function fileVersion(
   bytes: Uint8Array,

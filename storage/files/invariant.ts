@@ -1,17 +1,16 @@
 /**
- * Stops a process that has a bug, before it writes another byte.
+ * Assertions that stop a buggy process before it writes anything more.
  *
  * @module
  */
 
-/** A bug: something that can never be false is false. */
+/** An assertion failed, which indicates a bug. */
 export class InvariantError extends Error {
   override name = "InvariantError";
 }
 
 /**
- * Stops the caller when a condition that the code relies on does not hold. The message says what
- * should be so.
+ * Asserts a condition. The message describes the expected state.
  *
  * @throws {InvariantError} when the condition is false.
  */

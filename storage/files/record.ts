@@ -1,5 +1,5 @@
 /**
- * A record: one log entry as it is on disk, and in the frames between peers.
+ * A record is the encoding of one log entry, on disk and in frames between peers.
  *
  * ```text
  *  0  u32  CRC-32C of bytes 4 to 31 and the data
@@ -12,15 +12,16 @@
  * 32  the data, then zeros up to a multiple of 8
  * ```
  *
- * Numbers are little-endian. Records are made once, by the leader, and never made again: followers
- * check the bytes they receive and write those very bytes. So an entry that was decoded from a record
- * remembers it ({@linkcode RecordEntry}).
+ * Numbers are little-endian. The leader encodes each record once. Followers verify the bytes that
+ * they receive and write them unchanged, so a decoded entry keeps a reference to its record
+ * ({@linkcode RecordEntry}).
  *
- * A mark is no entry, and other nodes never see it. It stands in a file between two group commits and
- * says, in the place of the term, which index was durable when it was written. So recovery can tell a torn
- * end, which was never synced and may be cut off, from damage: a bad record is damage if a later mark calls
- * its index durable. The data of a mark say which records follow it (`record_group.ts`). The checksum of a
- * mark is seeded with a secret of the file, so that nobody can forge one by putting its bytes into a message.
+ * A *mark* is a local record between two group commits. It is not an entry and is never replicated.
+ * Its term field holds the index that was durable when it was written. Recovery uses this to
+ * distinguish a torn tail, which was never synced and may be truncated, from corruption: an invalid
+ * record is corrupt if a later mark shows that its index was durable. A mark's data describes the
+ * records that follow it (`record_group.ts`). Its checksum is seeded with the file's secret salt,
+ * so a message payload cannot forge a mark.
  *
  * @module
  */
@@ -35,7 +36,7 @@ export const recordHeaderBytes = 32;
 /** Records begin at multiples of this, counted from the start of the file. */
 export const recordAlignment = 8;
 
-/** The most data a record may hold: four times the largest frame. A longer one is damage. */
+/** Four times the largest frame. A greater length indicates corruption. */
 export const recordDataBytesMax = 64 * 1024 * 1024;
 
 /** The kind of a mark. Those of entries are in `EntryKind`. */
@@ -45,26 +46,26 @@ export const markDataBytes = 8;
 
 export const markBytes = recordHeaderBytes + markDataBytes;
 
-/** From here on the upper half of a 64-bit number makes it more than a safe integer. */
+/** A 64-bit number whose upper half is at least this is not a safe integer. */
 const unsafeHigh = 0x20_0000;
 
 /** The largest kind of an entry. */
 const entryKindMax = 1;
 
-/** An entry that was decoded from a record, and knows where that is. */
+/** An entry that references the record it was decoded from. */
 export class RecordEntry implements Entry {
   readonly index: number;
   readonly term: number;
   readonly kind: EntryKind;
   readonly data: Uint8Array;
-  /** The bytes that the record is in. */
+  /** The buffer that contains the record. */
   readonly bytes: Uint8Array;
-  /** Where in them the record begins. */
+  /** Offset of the record in `bytes`. */
   readonly start: number;
-  /** Where in them the next record would begin. */
+  /** Offset of the next record. */
   readonly end: number;
 
-  /** A good record begins at `start`. The bytes must not change any more. */
+  /** Requires a valid record at `start`. The bytes must not be modified afterward. */
   constructor(bytes: Uint8Array, start: number) {
     const length = readU32(bytes, start + 4);
     this.index = readU64(bytes, start + 16);
@@ -77,14 +78,13 @@ export class RecordEntry implements Entry {
   }
 }
 
-/** How long the record of some data is. */
+/** The record size for a data length, including header and padding. */
 export function recordBytes(dataBytes: number): number {
   return (recordHeaderBytes + dataBytes + recordAlignment - 1) & -recordAlignment;
 }
 
 /**
- * Writes the record of an entry into a buffer of zeros, where there must be room. Returns where the
- * next one goes.
+ * Encodes an entry into a zeroed buffer of sufficient size. Returns the offset of the next record.
  */
 export function encodeRecord(entry: Entry, buffer: Uint8Array, start: number): number {
   writeHeader(buffer, start, entry.data.length, entry.term, entry.index, entry.kind);
@@ -96,7 +96,7 @@ export function encodeRecord(entry: Entry, buffer: Uint8Array, start: number): n
 
 /** Records that are written together, between two syncs. */
 export interface RecordGroup {
-  /** How long they are together. */
+  /** Total length. */
   readonly bytes: number;
   /** The sum of their checksums, modulo 2³². */
   readonly checksum: number;
@@ -105,13 +105,13 @@ export interface RecordGroup {
 export interface Mark {
   /** The index of the record that follows. */
   readonly nextIndex: number;
-  /** The last index that is durable when it is written. */
+  /** The durable index at the time the mark is written. */
   readonly durableIndex: number;
   /** The records that follow. */
   readonly group: RecordGroup;
 }
 
-/** Writes a mark into a buffer of zeros. */
+/** Encodes a mark into a zeroed buffer. */
 export function encodeMark(mark: Mark, buffer: Uint8Array, start: number, salt: number): void {
   const { nextIndex, durableIndex, group } = mark;
   writeHeader(buffer, start, markDataBytes, durableIndex, nextIndex, markKind);
@@ -131,7 +131,7 @@ export function decodeGroup(bytes: Uint8Array, start: number): RecordGroup {
   return { bytes: length, checksum: readU32(bytes, start + 4) };
 }
 
-/** Length and checksum of whole, good records that lie one after the other. */
+/** The length and checksum of consecutive valid records. */
 export function groupOf(bytes: Uint8Array, from: number, to: number): RecordGroup {
   let checksum = 0;
   for (let at = from; at < to; at += recordBytes(readU32(bytes, at + 4))) {
@@ -140,7 +140,7 @@ export function groupOf(bytes: Uint8Array, from: number, to: number): RecordGrou
   return { bytes: to - from, checksum };
 }
 
-/** Counts whole, good records that lie one after the other. */
+/** Counts consecutive valid records. */
 export function countRecords(bytes: Uint8Array): number {
   let count = 0;
   for (let at = 0; at < bytes.length; count++) at += recordBytes(readU32(bytes, at + 4));
@@ -148,8 +148,7 @@ export function countRecords(bytes: Uint8Array): number {
 }
 
 /**
- * The records of some entries, one after the other. Where the entries were decoded from consecutive
- * records, nothing is copied.
+ * Encodes entries as consecutive records. Zero-copy if they were decoded from adjacent records.
  *
  * @example There and back
  * ```ts
@@ -175,7 +174,7 @@ export function encodeRecords(entries: readonly Entry[]): Uint8Array {
   return bytes;
 }
 
-/** The records of some entries. Those that lie one after the other in the same bytes make one span. */
+/** Returns the entries' records, merging adjacent records of one buffer into one span. */
 export function recordSpans(entries: readonly RecordEntry[]): Uint8Array[] {
   const spans: Uint8Array[] = [];
   for (let i = 0; i < entries.length;) {
@@ -188,8 +187,8 @@ export function recordSpans(entries: readonly RecordEntry[]): Uint8Array[] {
 }
 
 /**
- * How many entries from `first` on lie one after the other in the same bytes; 0 where the first was
- * not decoded from a record.
+ * Counts the entries from `first` that are adjacent in one buffer. Returns 0 if the first was not
+ * decoded from a record.
  */
 export function verbatimRun(entries: readonly Entry[], first: number): number {
   const begin = entries[first];
@@ -206,10 +205,10 @@ export function verbatimRun(entries: readonly Entry[], first: number): number {
 }
 
 /**
- * Reads records that came from a peer: whole, good ones of consecutive indexes, or with `sparse` of
- * rising ones. The bytes belong to the entries from now on, and must not change any more.
+ * Decodes and verifies records from a peer. Indexes must be consecutive, or with `sparse`
+ * ascending. The entries take ownership of the bytes, which must not be modified afterward.
  *
- * @throws {MalformedRecordError} when the bytes are anything else.
+ * @throws {MalformedRecordError} when the bytes are invalid.
  */
 export function decodeRecords(bytes: Uint8Array, sparse = false): RecordEntry[] {
   const entries: RecordEntry[] = [];
@@ -234,17 +233,14 @@ export function decodeRecords(bytes: Uint8Array, sparse = false): RecordEntry[] 
   return entries;
 }
 
-/** Why some bytes are no record. */
+/** Why a record is invalid. */
 export interface RecordFault {
   readonly reason: string;
-  /**
-   * How long the record would be, where nothing is wrong but that the bytes end before it does;
-   * else 0.
-   */
+  /** The full record length if the record is merely incomplete, otherwise 0. */
   readonly bytesNeeded: number;
 }
 
-/** Checks a record, or a mark, in bytes that end at `end`. Says what is wrong with it. */
+/** Validates a record or mark in a buffer that ends at `end`. Returns the fault, if any. */
 export function recordFault(
   bytes: Uint8Array,
   start: number,

@@ -1,10 +1,10 @@
 /**
- * Binary search in what rises: log indexes, and positions in files.
+ * Binary search over ascending log indexes and file offsets.
  *
  * @module
  */
 
-/** The place of the last number that is not above another one, or -1. */
+/** The position of the last number that is at most `most`, or -1. */
 export function lastAtMost(numbers: readonly number[], most: number): number {
   let low = -1;
   let high = numbers.length - 1;
@@ -16,7 +16,7 @@ export function lastAtMost(numbers: readonly number[], most: number): number {
   return low;
 }
 
-/** Of parts of a log that follow on each other, the one that an index is in, if any part is. */
+/** Finds the part that contains an index, among consecutive parts of a log. */
 export function partWith<T extends { readonly firstIndex: number; readonly lastIndex: number }>(
   parts: readonly T[],
   index: number,

@@ -1,6 +1,6 @@
 /**
- * A file that counts only when it is whole. Until then it is called `NAME.new`, and the next start removes
- * it. It gets its name once it is durable and has been read back.
+ * A file that is published atomically. It is written as `NAME.new`, which the next start would
+ * delete, and is renamed once it is durable and has been read back.
  *
  * @module
  */
@@ -10,12 +10,12 @@ import { CorruptFileError } from "./errors.ts";
 import { attempt, attemptAsync, openEmpty } from "./failures.ts";
 import { type FileHandle, type FileSystem, readFull, writeAll } from "../../runtime/file_system.ts";
 
-/** Lets others have their turn; resolves when it is ours again. */
+/** Yields to other work. */
 export type Pause = () => Promise<void>;
 
-/** A file that is being written: a header, which comes last, and a body that grows. */
+/** A file being written. The body is appended first, and the header is written last. */
 export class UnfinishedFile {
-  /** The name that it will have. */
+  /** The final path. */
   readonly path: string;
   readonly #fresh: string;
   readonly #files: FileSystem;
@@ -32,12 +32,11 @@ export class UnfinishedFile {
     this.#file = openEmpty(files, this.#fresh);
   }
 
-  /** Whether it is finished, or was given up. */
+  /** Whether the file is finished or discarded. */
   get isClosed(): boolean {
     return this.#file === undefined;
   }
 
-  /** How long the body is so far. */
   get bodyBytes(): number {
     return this.#bodyBytes;
   }
@@ -47,7 +46,6 @@ export class UnfinishedFile {
     return this.#crc;
   }
 
-  /** Adds to the body. */
   append(bytes: Uint8Array): void {
     this.write(bytes, this.#bodyStart + this.#bodyBytes);
     this.#bodyBytes += bytes.length;
@@ -63,10 +61,10 @@ export class UnfinishedFile {
   }
 
   /**
-   * Writes the header, makes all of it durable, and reads it back, a piece at a time. Says whether that is
-   * done; not so where the file was given up meanwhile.
+   * Writes the header, syncs the file, and verifies it by reading it back in chunks. Returns
+   * `false` if the file was discarded meanwhile.
    *
-   * @throws {CorruptFileError} when what is read is not what was written.
+   * @throws {CorruptFileError} when verification fails.
    */
   async finish(header: Uint8Array, pieceBytes: number, pause: Pause): Promise<boolean> {
     this.write(header, 0);
@@ -94,19 +92,25 @@ export class UnfinishedFile {
     return buffer.subarray(0, attempt("read", this.#fresh, () => readFull(file, buffer, position)));
   }
 
-  /** Gives the file its name, in place of one that has it. The directory is yet to be synced. */
+  /**
+   * Renames the file to its final path, replacing any existing file. The caller syncs the
+   * directory.
+   */
   publish(): void {
     this.close();
     attempt("rename", this.#fresh, () => this.#files.rename(this.#fresh, this.path));
   }
 
-  /** Closes the file and leaves it where it is. */
+  /** Closes the file without deleting it. */
   close(): void {
     this.#file?.close();
     this.#file = undefined;
   }
 
-  /** Gives the file up. It is there also where it was finished, and a full disk had no room for its name. */
+  /**
+   * Deletes the temporary file. It also exists if it was finished but the rename failed on a full
+   * disk.
+   */
   remove(): void {
     this.close();
     if (!this.#files.exists(this.#fresh)) return;

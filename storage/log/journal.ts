@@ -1,22 +1,22 @@
 /**
- * The journal: one sync for the logs of several shards.
+ * The journal lets the logs of several shards share one sync.
  *
- * Each shard has its log in files of its own. When several shards write at the same time, the disk would have to sync as
- * many files. So what they write goes to the journal as well: one write and one sync make all of it durable. The files
- * of the logs are synced now and then only. After a crash the next start first writes what the journal holds to where
- * it belongs (`journal_recovery.ts`).
+ * Each shard has its own log files, so concurrent writes would need one sync per shard. Instead,
+ * the writes are also copied to the journal, where one write and one sync (a *round*) make them all
+ * durable. The log files are synced only occasionally. After a crash, the next start first replays
+ * the journal into them (`journal_recovery.ts`).
  *
- * A write that comes alone is synced where it is, and so is a long one. So a busy shard pays nothing for the journal
- * while the others have nothing to write.
+ * A lone or large write is synced in its own file. So a busy shard pays nothing for the journal
+ * while the other shards are idle.
  *
- * **Halves.** The journal is one file with two halves. While one is being filled, all logs are synced. Then nothing of
- * the other one is needed any more, and it is filled next. Each round says which is the oldest that counts. A half is
- * written again only when that is durable: so every round from the oldest to the newest must be there, or the journal is
- * damaged.
+ * **Halves.** The journal is one file with two halves. While one half fills, all logs are synced,
+ * which makes the other half obsolete and ready to be filled next. Each round records the oldest
+ * round that is still needed, and a half is overwritten only once that record is durable. So a
+ * missing round between the oldest and the newest means that the journal is corrupt.
  *
- * **Release.** It does no harm if a start writes bytes to their place once more, as those of a log never change. But a
- * log may be cut, and another file may take the name of one. Before that the journal has to forget what it says of the
- * file ({@linkcode Journal.release}).
+ * **Release.** Replay is idempotent, because log bytes never change. But a log file can be
+ * truncated, or replaced by another file of the same name. Before that, the journal must invalidate
+ * its writes to the file ({@linkcode Journal.release}).
  *
  * @module
  */
@@ -38,61 +38,61 @@ import { recordAlignment } from "../files/record.ts";
 import type { LogWrite, SharedSync } from "../segments/log_options.ts";
 
 interface Waiting extends JournalWrite, LogWrite {
-  /** How much room it takes in a round. */
+  /** Encoded size within a round. */
   readonly bytes: number;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** How long a half is. It is shorter where segments are short. */
+/** Bounds on the size of a half, which scales with the segment size. */
 const halfBytesMin = 4 << 10;
 const halfBytesMax = 8 << 20;
 
-/** A longer write is not worth a copy. */
+/** Larger writes are not worth copying to the journal. */
 const copiedBytesMax = 64 << 10;
 
-/** No journal is begun unless the disk has room for so many. */
+/** A journal is created only if the free disk space is this many times its size. */
 const roomMin = 8;
 
-/** How much of a new journal is written between two syncs, so that each of them is short. */
+/** Bytes written between syncs when creating a journal, to keep each sync short. */
 const pieceBytes = 1 << 20;
 
-/** Makes the logs of some shards durable. See the module comment. */
+/** Makes the writes of several logs durable with one sync. */
 export class Journal implements SharedSync {
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #path: string;
-  /** How long the path of the data directory is, with the slash behind it. */
+  /** Length of the data directory's path, including the trailing slash. */
   readonly #prefixLength: number;
   readonly #salt: number;
   readonly #halfBytes: number;
   #isShared = false;
-  /** Resolves when the journal is gone for good. */
+  /** Resolves when the journal is permanently removed. */
   #ending: Promise<void> | undefined;
   #file: FileHandle | undefined;
-  /** Ends when there is a file, or no room for one. */
+  /** Resolves when the file is created, or creation is skipped for lack of space. */
   #making: Promise<void> | undefined;
   #waiting: Waiting[] = [];
   #running: Promise<void> | undefined;
-  /** By path: how to sync the files that the journal speaks of. */
+  /** The sync function of each file that has writes in the journal, by path. */
   readonly #logs = new Map<string, LogWrite["sync"]>();
   /** The number of the last round. */
   #number = 0;
-  /** The number of the oldest round that counts, and what the last round says of it. */
+  /** The oldest round that is still needed, and that number as recorded in the last round. */
   #oldest = 1;
   #oldestSaid = 1;
-  /** Which half is being filled, from which round on, and how far. */
+  /** The active half, its first round, and its write offset. */
   #half = 0;
   #halfBegin = 1;
   #halfEnd = 0;
-  /** Ends when nothing of the other half is needed any more. */
+  /** Resolves when the other half is obsolete. */
   #emptying: Promise<void> = Promise.resolve();
   #buffer: Uint8Array = new Uint8Array(roundHeaderBytes);
   #failure: unknown;
 
   /**
    * @param directory The data directory.
-   * @param salt Its secret.
+   * @param salt The directory's secret salt.
    */
   constructor(
     files: FileSystem,
@@ -110,18 +110,18 @@ export class Journal implements SharedSync {
     this.#halfBytes = halfBytes & -recordAlignment;
   }
 
-  /** Whether logs share their syncs. Otherwise each of them is synced by itself. */
+  /** Whether logs share syncs. Otherwise each log is synced separately. */
   get isShared(): boolean {
     return this.#isShared && this.#ending === undefined;
   }
 
-  /** From now on logs share their syncs. */
+  /** Enables shared syncs. */
   share(): void {
     this.#isShared = true;
   }
 
   /**
-   * Resolves when a write would survive a power cut.
+   * Resolves when a write is durable.
    *
    * @throws {StorageFailedError} when the file system fails, now or before.
    */
@@ -135,7 +135,8 @@ export class Journal implements SharedSync {
   }
 
   /**
-   * Resolves when a file is durable as it is, and no start will write to it: its bytes may change.
+   * Resolves when a file is durable and recovery will not replay into it, so that it may be
+   * modified.
    *
    * @throws {StorageFailedError} when the file system fails, now or before.
    */
@@ -148,7 +149,7 @@ export class Journal implements SharedSync {
   }
 
   /**
-   * Makes all logs durable without the journal, and removes it. From now on each log is synced by itself.
+   * Syncs all logs and deletes the journal. Afterward each log is synced separately.
    *
    * @throws {StorageFailedError} when the file system fails, now or before.
    */
@@ -176,10 +177,10 @@ export class Journal implements SharedSync {
     });
   }
 
-  /** Writes one round after the other until nobody waits. Never rejects. */
+  /** Writes rounds until no writes are pending. Never rejects. */
   async #run(): Promise<void> {
-    // All logs that are written in this turn of the event loop are in one round. Shards that had to apply something
-    // first are later by one such wait.
+    // Batch all writes of this event loop turn into one round. Shards that apply entries first
+    // arrive one `afterSends()` later.
     for (let i = 0; i < 2; i++) await afterSends();
     while (this.#waiting.length > 0) {
       const round = this.#takeRound();
@@ -187,7 +188,7 @@ export class Journal implements SharedSync {
         await this.#perform(round);
         for (const { resolve } of round) resolve();
       } catch (error) {
-        // Nobody knows what the disk has: the process must end.
+        // The disk contents are unknown, so the process must exit.
         this.#failure = error;
         for (const { reject } of round) reject(error);
       }
@@ -195,7 +196,7 @@ export class Journal implements SharedSync {
     this.#running = undefined;
   }
 
-  /** As much as surely fits into a half. */
+  /** Takes as many pending writes as are certain to fit into a half. */
   #takeRound(): Waiting[] {
     let room = this.#halfBytes / 2;
     const end = this.#waiting.findIndex(({ bytes }) => (room -= bytes) < 0);
@@ -210,7 +211,7 @@ export class Journal implements SharedSync {
     }
   }
 
-  /** Makes writes durable in the journal. Says whether it could: not so without a file. */
+  /** Makes writes durable in the journal. Returns `false` if there is no journal file. */
   async #write(round: readonly Waiting[]): Promise<boolean> {
     if (this.#file === undefined) {
       if (this.#isShared) this.#making ??= this.#make();
@@ -218,7 +219,7 @@ export class Journal implements SharedSync {
     }
     try {
       const bytes = round.reduce((sum, { bytes }) => sum + bytes, roundHeaderBytes);
-      // There is always room for a round without writes: see below.
+      // Always leave space for the empty round that `#goToOtherHalf()` may write.
       const end = this.#halfEnd + bytes + roundHeaderBytes;
       if (end > this.#halfBytes) await this.#goToOtherHalf();
       if (this.#buffer.length < bytes) this.#buffer = new Uint8Array(2 * bytes);
@@ -248,7 +249,7 @@ export class Journal implements SharedSync {
     this.#halfEnd += bytes.length;
   }
 
-  /** Goes on in the other half, once it is durable that nothing there counts any more. */
+  /** Switches to the other half, once a durable round records that it is obsolete. */
   async #goToOtherHalf(): Promise<void> {
     await this.#emptying;
     if (this.#oldestSaid < this.#halfBegin) await this.#append([]);
@@ -256,25 +257,25 @@ export class Journal implements SharedSync {
     this.#halfBegin = this.#number + 1;
     this.#halfEnd = 0;
     this.#emptying = this.#empty(this.#halfBegin);
-    // Whoever needs the half hears of it.
+    // A failure surfaces when the half is needed.
     this.#emptying.catch(() => {});
   }
 
-  /** Makes it so that no round counts before this one. */
+  /** Makes all rounds before `begin` obsolete. */
   async #empty(begin: number): Promise<void> {
     await this.#syncLogs();
     this.#oldest = begin;
   }
 
   /**
-   * One after the other: syncs of appends should not have to wait for all of them. Files that are released meanwhile
-   * are passed over: they may be closed.
+   * Syncs sequentially, so that appends do not wait behind all of these syncs. Skips files released
+   * meanwhile, which may be closed.
    */
   async #syncLogs(): Promise<void> {
     for (const sync of this.#logs.values()) await sync();
   }
 
-  /** Makes the file, beside everything else: until then logs are synced by themselves. Never rejects. */
+  /** Creates the file in the background. Until then logs are synced separately. Never rejects. */
   async #make(): Promise<void> {
     const fresh = `${this.#path}.new`;
     const size = journalHeaderBytes + 2 * this.#halfBytes;
@@ -294,7 +295,7 @@ export class Journal implements SharedSync {
     }
   }
 
-  /** Makes all logs durable where they are, and removes the file. */
+  /** Syncs all logs and deletes the journal file. */
   async #discard(): Promise<void> {
     await this.#emptying;
     await this.#syncLogs();
@@ -304,12 +305,12 @@ export class Journal implements SharedSync {
       attempt("remove", this.#path, () => this.#files.remove(this.#path));
       await syncDirectory(this.#files, this.#directory);
     }
-    // Only now may the files change that it spoke of.
+    // Only now may the journaled files be modified.
     this.#logs.clear();
   }
 }
 
-/** Makes a journal without rounds, with all of its room. On a full disk nothing of it is left. */
+/** Creates an empty, preallocated journal. Deletes the partial file if the disk is full. */
 async function makeFile(files: FileSystem, path: string, size: number): Promise<void> {
   const file = openEmpty(files, path);
   try {

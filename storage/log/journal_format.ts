@@ -1,6 +1,6 @@
 /**
- * The bytes of the journal (`journal.ts`): a header, and rounds in two halves. A round is what several logs write at the
- * same time.
+ * The file format of the journal (`journal.ts`): a header, then rounds in two halves. A round is a
+ * batch of concurrent writes to several logs.
  *
  * ```text
  *  0  "FMJR"
@@ -18,7 +18,8 @@
  *     the data of each write: a mark, and the records that it speaks of
  * ```
  *
- * The mark knows the checksums of its records, so nobody has to go through the data to write a round.
+ * The mark already covers the checksums of its records, so encoding a round need not checksum the
+ * data.
  *
  * @module
  */
@@ -53,23 +54,25 @@ const listedBytes = 20;
 /** Bytes of a round without any writes. */
 export const roundHeaderBytes = 32;
 
-/** What a log writes to its newest file. */
+/** A write to a log's newest segment. */
 export interface JournalWrite {
-  /** Where the file is in the data directory. */
+  /** The file's path, relative to the data directory. */
   readonly name: string;
   readonly position: number;
-  /** A mark and the records that it speaks of, in one or more parts; none to forget what was said of the file. */
+  /**
+   * A mark and its records, in one or more parts. Empty to invalidate earlier writes to the file.
+   */
   readonly parts: readonly Uint8Array[];
 }
 
 export interface JournalRound {
   readonly number: number;
-  /** The number of the oldest round that counts. */
+  /** The oldest round that is still needed. */
   readonly oldest: number;
   readonly writes: readonly JournalWrite[];
 }
 
-/** A round, and where it is in the journal. */
+/** A round with its byte range in the journal. */
 export interface PlacedRound extends JournalRound {
   readonly start: number;
   readonly end: number;
@@ -80,7 +83,7 @@ export function encodeJournalHeader(): Uint8Array {
 }
 
 /**
- * Whether a journal begins with a good header.
+ * Whether a journal has a valid header.
  *
  * @throws {UnsupportedFormatError} when it is one of a newer version.
  */
@@ -93,7 +96,7 @@ export function roundBytesOf({ name, parts }: JournalWrite): number {
   return listedBytesOf(name) + lengthOf(parts);
 }
 
-/** Writes a round to the beginning of a buffer. Returns how long it is. */
+/** Encodes a round at the start of a buffer and returns its length. */
 export function encodeRound(round: JournalRound, buffer: Uint8Array, salt: number): number {
   let at = roundHeaderBytes;
   for (const { name, position, parts } of round.writes) {
@@ -103,7 +106,7 @@ export function encodeRound(round: JournalRound, buffer: Uint8Array, salt: numbe
     writeU32(buffer, at + 8, lengthOf(parts));
     writeU32(buffer, at + 12, parts.length === 0 ? 0 : readU32(parts[0]!, 0));
     writeU32(buffer, at + 16, name.length);
-    // Names are those of our own files: a byte each.
+    // FlowMQ's file names use one byte per character.
     for (let i = 0; i < name.length; i++) buffer[at + listedBytes + i] = name.charCodeAt(i);
     at = next;
   }
@@ -123,7 +126,7 @@ export function encodeRound(round: JournalRound, buffer: Uint8Array, salt: numbe
   return at;
 }
 
-/** Reads the round that begins at a place, if all of it is there. */
+/** Decodes the round at `start`. Returns `undefined` unless it is complete and valid. */
 export function decodeRound(
   bytes: Uint8Array,
   start: number,
@@ -164,7 +167,7 @@ export function decodeRound(
   return { number, oldest, writes, start, end: at };
 }
 
-/** Whether bytes are a mark, and the records that it speaks of. */
+/** Whether the bytes are a valid mark followed by exactly its records. */
 function isWhole(bytes: Uint8Array, salt: number): boolean {
   if (bytes[24] !== markKind) return false;
   for (let at = 0; at < bytes.length; at += recordBytes(readU32(bytes, at + 4))) {

@@ -1,5 +1,5 @@
 /**
- * Reads journals (`journal.ts`), and completes the logs with what they hold: the first thing after a crash.
+ * Replays journals (`journal.ts`) into the logs. This is the first step of crash recovery.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import {
 } from "./journal_format.ts";
 import { recordAlignment } from "../files/record.ts";
 
-/** By name of the file in the data directory: what a start writes to it, in this order. */
+/** The writes to replay, in order, by file path relative to the data directory. */
 export type JournalContents = ReadonlyMap<string, readonly JournalWrite[]>;
 
 /** Whether a name in a data directory is that of a journal. */
@@ -26,10 +26,10 @@ export function isJournal(name: string): boolean {
 }
 
 /**
- * Completes the logs of a data directory. The journals may be removed then. If this is interrupted, the next start does
- * it again.
+ * Replays all journals of a data directory, after which they may be deleted. An interrupted replay
+ * is repeated at the next start.
  *
- * @throws {CorruptFileError} when a journal is damaged: then nothing is changed.
+ * @throws {CorruptFileError} when a journal is corrupt. Nothing is modified in that case.
  * @throws {StorageFailedError} when the file system fails.
  */
 export async function completeLogs(
@@ -44,7 +44,7 @@ export async function completeLogs(
   }
 }
 
-/** Removes the journals of a data directory, and what there is of one that was being made. */
+/** Deletes all journals of a data directory, including unfinished ones. */
 export async function removeJournals(files: FileSystem, directory: string): Promise<void> {
   const names = files.list(directory).map(({ name }) => name)
     .filter((name) => isJournal(name.replace(/\.new$/, "")));
@@ -55,14 +55,14 @@ export async function removeJournals(files: FileSystem, directory: string): Prom
   if (names.length > 0) await syncDirectory(files, directory);
 }
 
-/** How often to look again at a journal that somebody is writing to. */
+/** Read attempts for a journal that is being written concurrently. */
 const attemptsMax = 5;
 
 /**
  * Reads a journal.
  *
- * @throws {CorruptFileError} when it is not what was written.
- * @throws {UnsupportedFormatError} when a newer program made it.
+ * @throws {CorruptFileError} when it is corrupt.
+ * @throws {UnsupportedFormatError} when a newer version wrote it.
  */
 export function readJournal(files: FileSystem, path: string, salt: number): JournalContents {
   for (let attempt = 1;; attempt++) {
@@ -85,7 +85,7 @@ function contentsOf(rounds: readonly JournalRound[]): JournalContents {
   return contents;
 }
 
-/** Reads the rounds of a journal that count, the oldest first; see {@linkcode readJournal}. */
+/** Reads the rounds that are still needed, oldest first. See {@linkcode readJournal}. */
 export function readRounds(files: FileSystem, path: string, salt: number): PlacedRound[] {
   const bytes = attempt("read", path, () => files.readFile(path));
   if (!hasJournalHeader(bytes, path)) {
@@ -104,13 +104,13 @@ export function readRounds(files: FileSystem, path: string, salt: number): Place
   const { oldest, number } = newest;
   return Array.from({ length: number - oldest + 1 }, (_, i) => {
     const round = rounds.get(oldest + i);
-    // Each was written when the one before it was durable.
+    // A gap cannot be a torn write: each round is written after the previous one is durable.
     if (round === undefined) throw new CorruptFileError(path, `round ${oldest + i} is damaged`);
     return round;
   });
 }
 
-/** Writes to a file of a log what it may lack. If it is gone, it was not needed any more. */
+/** Replays writes into a log file. Skips a missing file, which was deleted as obsolete. */
 async function complete(
   files: FileSystem,
   path: string,

@@ -1,9 +1,8 @@
 /**
- * The entries of a log and where they are, as readers see them: the newest in memory, the others in files.
- * Nothing here writes to a file.
+ * The read side of a log: recent entries come from memory, older ones from files. This module never
+ * writes to a file.
  *
- * Invariants: segments follow on each other without a gap; an entry that its file may not yet hold is in
- * memory.
+ * Invariants: segments are contiguous, and an entry that may not be in its file yet is in memory.
  *
  * @module
  */
@@ -20,13 +19,13 @@ import { readChunkWith } from "../segments/segment_reader.ts";
 import { type ArchivedSegment, archivedSegment } from "../segments/sparse_segment.ts";
 import type { TermRuns } from "./term_runs.ts";
 
-/** What must be done to the files to remove a suffix. */
+/** The file operations that remove a log suffix. */
 export interface SuffixCut {
-  /** The segments that go, the newest first. */
+  /** The segments to delete, newest first. */
   readonly removed: readonly Segment[];
-  /** The segment that loses its end, if one does. */
+  /** The segment to truncate, if any. */
   readonly segment: Segment | undefined;
-  /** The length that it keeps. */
+  /** Its new size. */
   readonly size: number;
 }
 
@@ -37,7 +36,7 @@ export class LogContents {
   readonly #terms: TermRuns;
   readonly #recent: RecentBlocks;
   readonly #loaded: LoadedBlocks<RecordBlock>;
-  /** The last one asked for: an entry holds many messages, and they are read one after the other. */
+  /** Caches the last entry read. An entry holds many messages, which are read in sequence. */
   #lastEntry: RecordEntry | undefined;
 
   constructor(
@@ -54,22 +53,22 @@ export class LogContents {
     this.#loaded = new LoadedBlocks(options.loadedBytesMax, options.readAheadBytes);
   }
 
-  /** The index of the first entry, or where it would be. */
+  /** The index of the first entry, even if the log is empty. */
   get firstIndex(): number {
     return this.#segments[0]?.firstIndex ?? 1;
   }
 
-  /** The index of the last entry, `firstIndex - 1` where there is none. */
+  /** `firstIndex - 1` if the log is empty. */
   get lastIndex(): number {
     return this.#segments.at(-1)?.lastIndex ?? 0;
   }
 
-  /** The term of the last entry, 0 where there is none. */
+  /** 0 if the log is empty. */
   get lastTerm(): number {
     return this.term(this.lastIndex) ?? 0;
   }
 
-  /** How many bytes the segments have, once all that was appended is written. */
+  /** Total size of the segments, including pending writes. */
   get bytes(): number {
     let bytes = 0;
     for (const segment of this.#segments) bytes += segment.bytes;
@@ -80,7 +79,7 @@ export class LogContents {
     return this.#segments.length;
   }
 
-  /** How many bytes of segments there are from an index on. */
+  /** Total size of the segments from an index onward. */
   bytesFrom(index: number): number {
     let bytes = 0;
     for (const segment of this.#segments) if (segment.lastIndex >= index) bytes += segment.bytes;
@@ -145,7 +144,7 @@ export class LogContents {
     return spans;
   }
 
-  /** Adds a segment, still empty, behind all others. */
+  /** Appends an empty segment. */
   addSegment(segment: Segment): void {
     invariant(
       this.#segments.length === 0 || segment.firstIndex === this.lastIndex + 1,
@@ -154,10 +153,7 @@ export class LogContents {
     this.#segments.push(segment);
   }
 
-  /**
-   * Adds a record behind all others, at the end of the newest segment. It lies in the buffer from
-   * `start` to `end`.
-   */
+  /** Appends the record in `buffer[start..end]` to the newest segment. */
   addRecord(buffer: Uint8Array, start: number, end: number, index: number, term: number): void {
     const segment = this.#segments.at(-1)!;
     invariant(index === segment.lastIndex + 1, "entries are consecutive");
@@ -166,19 +162,19 @@ export class LogContents {
     segment.append(end - start);
   }
 
-  /** Forgets the entries behind an index. Returns what must be done to the files. */
+  /** Drops the entries after an index and returns the file operations that remain to be done. */
   truncateSuffix(lastIndex: number): SuffixCut {
     const segment = this.#segments.findLast(({ firstIndex }) => firstIndex <= lastIndex) ??
       this.#base;
     const isCut = segment !== undefined && segment.lastIndex > lastIndex;
-    // First the step that may have to read, and can fail.
+    // Do this first, because it may read from disk and fail.
     const size = isCut ? this.#block(lastIndex + 1).position(lastIndex + 1) : 0;
     const removed: Segment[] = [];
     while (this.#segments.at(-1) !== segment) removed.push(this.#segments.pop()!);
     if (isCut) segment.truncateSuffix(lastIndex, size);
     this.#terms.truncateSuffix(lastIndex);
     this.#recent.truncateSuffix(lastIndex);
-    // Cuts each block, and forgets those that are empty then.
+    // Truncate each cached block, and evict those that become empty.
     this.#loaded.forget((block) => {
       block.truncateSuffix(lastIndex);
       return block.lastIndex < block.firstIndex;
@@ -188,8 +184,7 @@ export class LogContents {
   }
 
   /**
-   * Forgets segments at the beginning, up to an index. The newest one stays: it says where the log
-   * goes on.
+   * Drops leading segments up to an index. Keeps the newest, which records where the log continues.
    */
   truncatePrefix(lastIndex: number): Segment[] {
     let count = 0;
@@ -206,26 +201,26 @@ export class LogContents {
     return removed;
   }
 
-  /** All segments as they are now, the oldest first. */
+  /** The current segments, oldest first. */
   get segments(): ArchivedSegment[] {
     return this.#segments.map((segment) => {
       return archivedSegment(segment, this.term(segment.lastIndex)!);
     });
   }
 
-  /** Frees memory beyond the bounds, but never entries that are not durable. */
+  /** Evicts durable entries that exceed the memory limit. */
   evict(durableIndex: number): void {
     this.#recent.evict(durableIndex);
   }
 
-  /** The block that holds an index, from memory or from its file. Its bytes never change. */
+  /** The block that contains an index, from memory or disk. Its bytes never change. */
   #block(index: number): RecordBlock {
     const block = this.#borrowBlock(index);
     block.isKept = true;
     return block;
   }
 
-  /** The same, until the next block is read. */
+  /** Like `#block()`, but valid only until the next block is read. */
   #borrowBlock(index: number): RecordBlock {
     return this.#recent.find(index) ?? this.#loaded.find(index) ?? this.#load(index);
   }
@@ -248,7 +243,7 @@ export class LogContents {
         spare: this.#loaded.takeSpare(),
       },
     );
-    // The file may not yet have all that is in memory.
+    // The file may lag behind the entries in memory.
     offsets.length = Math.min(offsets.length, this.#memoryIndex - firstIndex);
     const cost = bytes.buffer.byteLength;
     const block = new RecordBlock(segment, bytes, position, firstIndex, offsets, cost);
@@ -256,12 +251,15 @@ export class LogContents {
     return block;
   }
 
-  /** The first segment of a log that does not begin at 1. It says where the log begins, so it stays even if it is empty. */
+  /**
+   * The first segment of a log that does not start at index 1. It records where the log starts, so
+   * it is kept even when empty.
+   */
   get #base(): Segment | undefined {
     return this.firstIndex === 1 ? undefined : this.#segments[0];
   }
 
-  /** From here on all entries are in memory. */
+  /** All entries from this index onward are in memory. */
   get #memoryIndex(): number {
     return this.#recent.firstIndex ?? this.lastIndex + 1;
   }

@@ -1,11 +1,11 @@
 /**
- * The beginning of a log on disk: which segments are kept, and which are rewritten to sparse ones.
+ * Compaction of the oldest part of a log: deletes segments, or rewrites them into sparse ones.
  *
- * A crash at any moment of a rewriting is safe. The new segment is whole and durable before it takes its
- * name, that of the first segment that it stands for. Only when the directory is durable with that name do
- * the others go. If the crash takes the name, all is as before. If it brings others back, they lie within the
- * range of the new one, and the next start removes them. Nothing is dropped from the beginning of the log
- * meanwhile, so two things are never half done at once.
+ * A rewrite is crash-safe at every point. The new segment is complete and durable before it is
+ * renamed over the first segment that it replaces. The others are deleted only after the directory
+ * is synced. If a crash undoes the rename, nothing has changed. If it undoes the deletions, those
+ * segments lie within the new one's range, and the next start deletes them. Prefix truncation is
+ * suspended during a rewrite, so the two are never both half done.
  *
  * @module
  */
@@ -25,9 +25,9 @@ import type { SegmentedLog } from "./segmented_log.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 
 export interface Rewritten {
-  /** How many segments became one. */
+  /** The number of segments that were replaced by one. */
   readonly segments: number;
-  /** How many of them were sparse before. */
+  /** How many of those were already sparse. */
   readonly merged: number;
 }
 
@@ -35,16 +35,16 @@ export interface RewriteWork {
   /** Called between pieces of work. */
   readonly pace: Pace;
   /**
-   * How many bytes of the newest log stay as they are, at most, for nodes that are a little behind. More
-   * than the live bytes are never worth it: these could be sent instead.
+   * The maximum size of the log tail that is left intact for slightly lagging followers. Keeping
+   * more than the live bytes never pays off, because those could be sent instead.
    */
   readonly keptBytesMax: number;
-  /** Whether to stop after the segment that is being written: so there is always some progress. */
+  /** Whether to stop. Checked after each segment, which guarantees some progress. */
   readonly isOver: () => boolean;
   readonly done: (rewritten: Rewritten) => void;
 }
 
-/** A log, and the segments in front of it. */
+/** A log together with the archived segments that precede it. */
 export class LogFront {
   readonly #files: FileSystem;
   readonly #directory: string;
@@ -69,60 +69,56 @@ export class LogFront {
     this.#archive = new Archive(files, this.#options, archived);
   }
 
-  /** The first index that is kept in any form. */
+  /** The first index that is retained, in the archive or the log. */
   get firstIndex(): number {
     return this.#archive.firstIndex ?? this.#log.firstIndex;
   }
 
-  /** Without the log itself. */
+  /** Archived segments only. */
   get bytes(): number {
     return this.#archive.bytes;
   }
 
-  /** Without those of the log itself. */
+  /** Archived segments only. */
   get segmentCount(): number {
     return this.#archive.segments.length;
   }
 
-  /** Without that of the log itself. */
+  /** Archived segments only. */
   get memoryBytes(): number {
     return this.#archive.memoryBytes;
   }
 
-  /** All segments as they are now, the oldest first. */
+  /** The current segments, oldest first. */
   get segments(): ArchivedSegment[] {
     return [...this.#archive.segments, ...this.#log.segments];
   }
 
-  /** An entry of the log, or one in front of it that is needed. */
+  /** An entry of the log, or a live entry of the archive. */
   entry(index: number): RecordEntry {
     return index >= this.#log.firstIndex ? this.#log.entry(index) : this.#archive.entry(index);
   }
 
-  /** The same, until the next entry is read. */
+  /** Like `entry()`, but valid only until the next entry is read. */
   borrowEntry(index: number): RecordEntry {
     return (index >= this.#log.firstIndex ? this.#log : this.#archive).borrowEntry(index);
   }
 
-  /**
-   * Ends a rewriting that is under way as soon as possible, and leaves nothing of it behind. From now
-   * on no space is given back.
-   */
+  /** Aborts a running rewrite, deletes its output, and stops reclaiming space. */
   stop(): void {
     this.#isStopped = true;
     void this.#log.trash.stop();
   }
 
-  /** Another log takes the place of this one: from now on no file of it is touched. */
+  /** Called when another log replaces this one. Its files are not touched afterward. */
   retire(): void {
     this.stop();
     this.#isRetired = true;
   }
 
   /**
-   * Gives up whole segments up to an index, unless segments are being rewritten. Resolves when a
-   * power cut would not bring them back. It never waits for writes to the log: on a full disk they
-   * may wait for this.
+   * Deletes whole segments up to an index, unless a rewrite is running. Resolves when the deletion
+   * is durable. Never waits for log writes, because on a full disk they may be waiting for this.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -133,7 +129,7 @@ export class LogFront {
       ...this.#log.releasePrefix(lastIndex),
     ];
     const { trash, spares } = this.#log;
-    // Each is surely removed before the next: a crash leaves a longer log, and never a gap.
+    // Each deletion is durable before the next starts, so a crash never leaves a gap.
     for (const { path } of released) {
       if (this.#isRetired) return;
       await trash.discard([path], spares);
@@ -141,8 +137,8 @@ export class LogFront {
   }
 
   /**
-   * Rewrites all segments that are worth it, a few at a time, but none behind `lastIndex`. `live` has
-   * the entries up to there that are needed, now or later.
+   * Rewrites all worthwhile segments up to `lastIndex`, a few at a time. `live` has the entries in
+   * that range that are or will be needed.
    *
    * @throws {CorruptRecordError} when a record that is needed is damaged or missing.
    * @throws {StorageFailedError} when the file system fails.
@@ -173,7 +169,7 @@ export class LogFront {
     }
   }
 
-  /** The last index that may leave the log if so many bytes of it have to stay. */
+  /** The last index that may be archived while `keptBytes` remain in the log. */
   #lastToLeave(keptBytes: number): number {
     let bytes = 0;
     for (const segment of this.#log.segments.reverse()) {
@@ -183,7 +179,7 @@ export class LogFront {
     return this.#log.firstIndex - 1;
   }
 
-  /** Makes one segment of some. Says whether to go on. */
+  /** Rewrites the chosen segments into one. Returns whether to continue. */
   async #become(
     chosen: readonly ArchivedSegment[],
     live: IndexSet,
@@ -211,14 +207,17 @@ export class LogFront {
     return !this.#isStopped && !isOver();
   }
 
-  /** Whether the log still has all that was copied: it may have lost its end meanwhile. */
+  /** Whether the log still has all copied entries. Its suffix may have been truncated meanwhile. */
   #isStillThere({ sources }: Rewriting): boolean {
     const { lastIndex } = sources.at(-1)!;
     return lastIndex < this.#log.firstIndex ||
       this.#log.closedSegments(lastIndex).at(-1)?.lastIndex === lastIndex;
   }
 
-  /** Readers must know of the new file at once: there is no await between {@linkcode publish} and this. */
+  /**
+   * Readers must switch to the new file at once, so do not await between {@linkcode publish} and
+   * this.
+   */
   async #replace({ sources, result }: Rewriting): Promise<void> {
     if (result.lastIndex >= this.#log.firstIndex) {
       this.#archive.replace(this.#log.releasePrefix(result.lastIndex));
@@ -232,7 +231,7 @@ export class LogFront {
   }
 }
 
-/** Gives the new segment its name. Says whether there was room for that: if not, it can wait. */
+/** Renames the new segment into place. Returns `false` on a full disk: the rewrite can wait. */
 function publish({ writer }: Rewriting): boolean {
   try {
     writer.publish();

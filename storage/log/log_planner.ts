@@ -1,6 +1,6 @@
 /**
- * Plans what a log has to write (`segment_writer.ts` carries the plans out). Each entry gets its place in a
- * file, and in memory its final form, as soon as it is appended.
+ * Plans a log's file operations, which `segment_writer.ts` executes. Each entry is encoded and
+ * assigned its file offset as soon as it is appended.
  *
  * @module
  */
@@ -21,7 +21,9 @@ import {
 import { Segment, segmentName } from "../segments/segment.ts";
 import type { Plan } from "./segment_writer.ts";
 
-/** A run of received records this long is written from where it is, a shorter one is copied. */
+/**
+ * Runs of received records of at least this size are written zero-copy. Shorter ones are copied.
+ */
 const verbatimBytesMin = 32 * 1024;
 
 /** Plans the writes of one log. */
@@ -30,11 +32,11 @@ export class LogPlanner {
   readonly #options: Required<SegmentedLogOptions>;
   readonly #contents: LogContents;
   #plan: Plan;
-  /** The least index that the log was cut back to since the last plan was taken. */
+  /** The lowest index that the log was truncated to since the last plan was taken. */
   #keptIndex = Infinity;
   #buffer = new Uint8Array();
   #bufferUsed = 0;
-  /** The file ends in records that no mark speaks of. */
+  /** The file ends in records that no mark follows. */
   #unmarked: boolean;
 
   constructor(
@@ -72,7 +74,7 @@ export class LogPlanner {
     return plan;
   }
 
-  /** Appends entries that go on from the last one. */
+  /** Appends entries that directly follow the last one. */
   append(entries: readonly Entry[]): void {
     for (let i = 0; i < entries.length;) {
       const run = verbatimRun(entries, i);
@@ -97,7 +99,7 @@ export class LogPlanner {
     if (this.#unmarked && segment !== undefined) this.#planMark(segment);
   }
 
-  /** Appends an entry that has no record yet. */
+  /** Encodes and appends an entry. */
   #encode(entry: Entry): void {
     if (entry.data.length > recordDataBytesMax) {
       throw new RangeError(
@@ -112,7 +114,7 @@ export class LogPlanner {
     this.#place(segment, this.#buffer, start, start + size, entry);
   }
 
-  /** Appends entries whose records lie one after the other, without making them anew. */
+  /** Appends entries with adjacent records without re-encoding them. */
   #appendRun(entries: readonly RecordEntry[], from: number, to: number): void {
     const long = entries[to - 1]!.end - entries[from]!.start >= verbatimBytesMin;
     for (let i = from; i < to; i++) {
@@ -129,7 +131,10 @@ export class LogPlanner {
     }
   }
 
-  /** The segment for the next record: a new one if the newest is full. Puts a mark before a new write. */
+  /**
+   * Returns the segment for the next record, rolling over if the newest is full. Starts each new
+   * write with a mark.
+   */
   #segmentFor(size: number, term: number): Segment {
     let segment = this.#contents.newestSegment;
     if (segment === undefined || this.#isFull(segment, size)) {
@@ -158,13 +163,13 @@ export class LogPlanner {
     return !isEmpty && segment.bytes + size > this.#options.segmentBytesMax;
   }
 
-  /** Whether the plan writes already: one mark is enough for all that is written without a break. */
+  /** Whether the plan already ends in a write. One mark covers a contiguous run of writes. */
   #planWrites(): boolean {
     const last = this.#plan.steps.at(-1);
     return last?.kind === "create" || last?.kind === "write";
   }
 
-  /** Leaves room for the mark that a write begins with. */
+  /** Reserves space for the mark that starts a write. */
   #planMark(segment: Segment): void {
     const start = this.#take(markBytes);
     this.#plan.steps.push({
@@ -180,7 +185,7 @@ export class LogPlanner {
     this.#unmarked = false;
   }
 
-  /** Takes room for encoding. Its bytes are zero. */
+  /** Allocates zeroed space in the encoding buffer. */
   #take(size: number): number {
     if (this.#bufferUsed + size > this.#buffer.length) {
       this.#buffer = new Uint8Array(Math.max(size, this.#options.bufferBytes));
@@ -191,7 +196,7 @@ export class LogPlanner {
     return start;
   }
 
-  /** Gives a record that is ready its place in file and memory. */
+  /** Plans the write of an encoded record and makes it readable. */
   #place(segment: Segment, buffer: Uint8Array, start: number, end: number, entry: Entry): void {
     this.#planWrite(segment, buffer, start, end);
     this.#contents.addRecord(buffer, start, end, entry.index, entry.term);

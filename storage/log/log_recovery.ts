@@ -1,5 +1,5 @@
 /**
- * Reads every segment when a log is opened, and repairs what a crash has left (`mod.ts`).
+ * Reads every segment when a log is opened, and repairs the effects of a crash (see `mod.ts`).
  *
  * @module
  */
@@ -18,26 +18,27 @@ import { TermRuns } from "./term_runs.ts";
 /** How much of a file is read at once. */
 const chunkBytes = 1024 * 1024;
 
-/** What there is of a log on disk, as far as a walk has come. */
+/** The on-disk state of a log, accumulated during a walk. */
 export class RecoveredLog {
-  /** The segments behind the last sparse one. */
+  /** The segments after the last sparse one. */
   readonly segments: Segment[] = [];
-  /** The segments in front of the log. */
+  /** The segments that precede the log. */
   readonly archive: ArchivedSegment[] = [];
   /** The entries in `archive`. */
   readonly archived: IndexSet = new IndexSet();
-  /** Files that a sparse segment stands for, and that are to be removed. */
+  /** Files superseded by a sparse segment, to be deleted. */
   readonly leftovers: string[] = [];
   terms: TermRuns = new TermRuns();
-  /** Where membership changes are. They are few, and Raft needs them first of all. */
+  /** Indexes of membership changes. They are rare, and Raft needs them at startup. */
   readonly changeIndexes: number[] = [];
   readonly tornTails: TornTail[] = [];
-  /** Whether the newest segment ends in records, with no mark behind them. */
+  /** Whether the newest segment ends in records that no mark follows. */
   endsUnmarked = false;
-  /** How much of the newest segment is called durable by a mark: all before the last one. */
+  /**
+   * The prefix of the newest segment that is known to be durable: everything before its last mark.
+   */
   provenBytes = 0;
 
-  /** Notes what a walk has found. */
   add(found: Exclude<Found, Damage>): void {
     switch (found.kind) {
       case "leftover":
@@ -63,7 +64,7 @@ export class RecoveredLog {
     }
   }
 
-  /** The segments before a sparse one are not part of the log any more, either. */
+  /** Segments before a sparse one belong to the archive, too. */
   #archiveSegments(): void {
     for (const segment of this.segments) {
       this.archive.push(archivedSegment(segment, this.terms.termAt(segment.lastIndex)));
@@ -108,7 +109,7 @@ export class RecoveredLog {
 }
 
 /**
- * Reads the segments of a log. Changes nothing: torn ends are reported, for {@linkcode repairLog}.
+ * Reads a log's segments without modifying them. Torn tails are reported for {@linkcode repairLog}.
  *
  * @throws {CorruptRecordError} when a record is damaged.
  * @throws {CorruptFileError} when a segment is missing, or its header is damaged.
@@ -128,9 +129,9 @@ export function readLog(
 }
 
 /**
- * Cuts off torn ends, and makes the rest durable. A record that can be read may be in the page cache
- * only. If the sync of an earlier process failed, the page cache even takes it for written, and
- * another sync would do nothing: so the records that no mark calls durable are written once more.
+ * Truncates torn tails and makes the rest durable. A readable record may exist only in the page
+ * cache. After a failed sync in an earlier process, its pages are even marked clean, and another
+ * sync would do nothing. So records that no mark proves durable are written again.
  *
  * @throws {StorageFailedError} when a call of the file system fails.
  */
@@ -142,7 +143,7 @@ export async function repairLog(
   let path = directory;
   try {
     if (log.leftovers.length > 0) {
-      // The sparse segments that stand for them must be durable first.
+      // The sparse segments that supersede them must be durable first.
       await files.syncDirectory(directory);
       for (path of log.leftovers) files.remove(path);
     }
@@ -169,7 +170,7 @@ export async function repairLog(
   }
 }
 
-/** Writes the bytes of a file to the same place again. */
+/** Overwrites a byte range with its own contents. */
 function rewrite(file: FileHandle, from: number, to: number): void {
   const buffer = new Uint8Array(Math.min(chunkBytes, to - from));
   for (let at = from; at < to; at += buffer.length) {

@@ -1,12 +1,13 @@
 /**
- * The one walk over the segments of a log: for starting, verifying, inspecting and dumping.
+ * The segment scan shared by startup, verify, inspect and dump.
  *
- * It changes nothing, and tells what it comes upon, also damage. What that means is for its user to say: a start
- * refuses a damaged log (`log_recovery.ts`), `flowmq log verify` goes on and lists all damage.
+ * The walk is read-only and yields what it finds, including corruption. The caller decides what to
+ * do: startup rejects a corrupt log (`log_recovery.ts`), while `flowmq log verify` continues and
+ * lists every problem.
  *
- * Only the end of the newest segment can be torn. A mark behind a bad record proves that the record was
- * synced: then it is damage. What no mark speaks of is taken for torn. That can be wrong only for the last
- * group of writes before an unclean end.
+ * Only the tail of the newest segment can be torn. A mark after an invalid record proves that the
+ * record was synced, so it is corrupt. Without such a mark it is treated as torn. That can be wrong
+ * only for the last group of writes before an unclean shutdown.
  *
  * @module
  */
@@ -56,69 +57,71 @@ import {
 /** How much of a file is read at once. */
 const chunkBytes = 1024 * 1024;
 
-/** A torn end of the newest segment. The next start cuts it off. */
+/** A torn write at the end of the newest segment. The next start truncates it. */
 export interface TornTail {
   readonly path: string;
-  /** The new length of the file; 0 where all of it goes. */
+  /** The new file size, or 0 if the file is deleted. */
   readonly offset: number;
-  /** How many bytes go. */
+  /** The number of bytes dropped. */
   readonly bytes: number;
-  /** The index of the first record that goes. */
+  /** The index of the first dropped record. */
   readonly index: number;
   readonly reason: string;
 }
 
-/** Something that is not as it was written. The walk goes on behind it for those who ask for more. */
+/** Corruption. The walk continues past it if the caller keeps iterating. */
 export interface Damage {
   readonly kind: "damage";
   readonly error: unknown;
-  /** Whether a segment is missing, incomplete or in the wrong place. The records that are there are good. */
+  /**
+   * Whether the records present are valid, and a segment is only missing, incomplete or misplaced.
+   */
   readonly isReadable: boolean;
   readonly isNewest: boolean;
 }
 
-/** What a walk comes upon, in the order of the log. */
+/** An event of the walk. Events come in log order. */
 export type Found =
-  /** A file that a sparse segment stands for: a crash has left it, or brought it back. */
+  /** A file superseded by a sparse segment, left behind or restored by a crash. */
   | { readonly kind: "leftover"; readonly path: string }
   /** A segment begins. Its records follow. */
   | { readonly kind: "segment"; readonly path: string; readonly header: SegmentHeader }
-  /** A sparse segment begins. Its records follow, whose places are yet to be noted in it. */
+  /** A sparse segment begins. Its records follow, and the caller adds their offsets to it. */
   | { readonly kind: "sparse"; readonly segment: ArchivedSegment }
-  /** Good records. Their bytes are valid until the walk goes on. */
+  /** Valid records. Their bytes are overwritten when the walk continues. */
   | { readonly kind: "records"; readonly path: string; readonly chunk: SegmentChunk }
   | { readonly kind: "torn"; readonly tail: TornTail }
-  /** The good part of a segment that is not sparse ends here. */
+  /** The valid part of a non-sparse segment ends here. */
   | { readonly kind: "end"; readonly position: number }
   | Damage;
 
 export interface WalkOptions {
-  /** The shard that the log is of, if it matters. */
+  /** The expected shard, or `undefined` to accept any. */
   readonly shard: number | undefined;
-  /** For the marks in a segment that has lost its header. */
+  /** Verifies marks in a segment whose header is lost. */
   readonly salt: number;
-  /** Whether to look for good records behind a bad one. */
+  /** Whether to search for valid records after an invalid one. */
   readonly readsOn?: boolean;
 }
 
-/** A segment that the walk is at. */
+/** The segment being scanned. */
 interface OpenSegment {
   readonly path: string;
   readonly file: FileHandle;
-  /** As its name says. */
+  /** Taken from the file name. */
   readonly firstIndex: number;
   readonly isNewest: boolean;
 }
 
-/** Where a log ends, up to some segment. */
+/** The end of the log scanned so far. */
 interface LogEnd {
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** The segment, where it is a sparse one. Behind that the log always goes on. */
+  /** Set if the last segment is sparse. Another segment must follow it. */
   readonly sparsePath?: string;
 }
 
-/** Goes over the segments in a directory, the oldest first. */
+/** Scans the segments in a directory, oldest first. */
 export function* walkLog(
   files: FileSystem,
   directory: string,
@@ -133,7 +136,7 @@ export function* walkLog(
   }
   const { names, sparse, leftovers } = segments;
   for (const name of leftovers) yield { kind: "leftover", path: joinPath(directory, name) };
-  // Unknown where damage leaves it open.
+  // `undefined` if corruption makes it unknown.
   let end: LogEnd | undefined;
   for (const name of names) {
     const path = joinPath(directory, name);
@@ -160,17 +163,17 @@ export function* walkLog(
 
 /** The segments in the directory of a log. */
 interface SegmentNames {
-  /** The segments that count, the oldest first. */
+  /** The segments in use, oldest first. */
   readonly names: readonly string[];
   readonly sparse: ReadonlyMap<string, SparseHeader>;
-  /** Segments that a sparse one stands for. */
+  /** Segments superseded by a sparse one. */
   readonly leftovers: readonly string[];
 }
 
 /**
- * Looks at the segments in a directory.
+ * Lists and classifies the segments in a directory.
  *
- * @throws {CorruptFileError} when the stretches of two sparse segments overlap.
+ * @throws {CorruptFileError} when the ranges of two sparse segments overlap.
  */
 function listSegments(files: FileSystem, directory: string): SegmentNames {
   const names: string[] = [];
@@ -238,7 +241,7 @@ function* walkSegment(
   return yield* walkRecords(segment, header, options);
 }
 
-/** Reads the records of a segment, and tells reserved room, a torn end and damage apart. */
+/** Reads a segment's records, distinguishing preallocated space, a torn tail and corruption. */
 function* walkRecords(
   { path, file, isNewest }: OpenSegment,
   header: SegmentHeader,
@@ -261,7 +264,7 @@ function* walkRecords(
         place = { ...again, previousTerm: lastTerm };
         continue;
       }
-      // In a file that was another segment before, these are old records.
+      // In a recycled file, these are stale records.
       if (!isReserved(rest) && header.firstGroup === undefined) {
         const bytes = file.size() - position;
         const tail = { path, offset: position, index: nextIndex, reason: fault.reason, bytes };
@@ -273,7 +276,7 @@ function* walkRecords(
   }
 }
 
-/** A sparse segment is never torn: anything wrong with one is damage. */
+/** A sparse segment is never torn, so any fault in it is corruption. */
 function* walkSparse(
   { path, file, isNewest }: OpenSegment,
   header: SparseHeader,
@@ -350,7 +353,7 @@ function otherShard(
   return new DataDirectoryMismatchError(path, "shard", `${header.shard}`, `${shard}`);
 }
 
-/** A segment must go on exactly where the one before it ends. */
+/** A segment must start exactly where the previous one ends. */
 function gapBefore(
   path: string,
   header: { readonly firstIndex: number; readonly previousTerm?: number },
@@ -366,7 +369,7 @@ function gapBefore(
   return new CorruptFileError(path, reason, firstIndex);
 }
 
-/** Finds the first good record or mark behind a bad one that can belong to the same log. */
+/** Finds the first valid record or mark after an invalid one that could belong to the same log. */
 function findRecord(
   file: FileHandle,
   position: number,

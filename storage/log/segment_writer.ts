@@ -1,27 +1,28 @@
 /**
- * Writes segments: carries out the plans of a log in order, and makes them durable.
+ * Executes a log's plans in order and makes them durable.
  *
- * A plan is made in memory (`log_planner.ts`), and carried out here while the next one grows. Recovery counts
- * on the order of steps and syncs:
+ * `log_planner.ts` builds the next plan in memory while the current one executes. Recovery relies
+ * on this order of operations and syncs:
  *
- * - A segment is synced in full before the next one is made. So only the newest can be torn.
- * - To cut a suffix, later segments go first, the newest before the others, each surely removed before the
- *   next. Then the file is cut and synced, and only then is anything written in their place. So a crash
- *   leaves a longer or a shorter log, but never old records behind new ones.
+ * - A segment is fully synced before the next one is created, so only the newest can be torn.
+ * - Suffix truncation deletes later segments first, newest to oldest, each durably. Then it
+ *   truncates and syncs the remaining file, and only then writes new records. So a crash leaves a
+ *   longer or shorter log, but never old records after new ones.
  *
- * Small writes go into room that was reserved with zeros, from the second small plan in a row on. A sync
- * then takes a third less time, since the file does not get longer. Room that is left is cut off before the
- * next segment is made, and at an orderly end.
+ * From the second consecutive small plan, writes go into space preallocated with zeros. This makes
+ * a sync a third faster, because the file does not grow. Unused space is truncated before the next
+ * segment is created and on graceful shutdown.
  *
- * A spare segment becomes the next one with a new header and then a new name. All of it is reserved room,
- * with old records in place of zeros. Such a file must not be cut in the middle (`record_group.ts`): to lose
- * a suffix, it is replaced by a copy of its beginning.
+ * A spare segment is recycled by writing a new header and then renaming it. The whole file acts as
+ * preallocated space, with stale records instead of zeros. Such a file must not be truncated
+ * mid-group (`record_group.ts`), so it is replaced by a copy of its prefix instead.
  *
- * Where several logs write at the same time, small writes are made durable in the journal (`journal.ts`), and the file
- * is synced later. Before a file is cut or closed, the journal forgets it.
+ * When several logs write concurrently, small writes are made durable in the journal
+ * (`journal.ts`), and the file is synced later. A file is released from the journal before it is
+ * truncated or closed.
  *
- * A write that finds the disk full waits for free space, and is tried again at the same place. After any other
- * failure, above all that of a sync, the writer must not be used any more.
+ * On a full disk, a write waits for free space and is retried at the same offset. After any other
+ * failure, especially a failed sync, the writer must not be used again.
  *
  * @module
  */
@@ -41,20 +42,20 @@ import { encodeMark, groupOf, markBytes, type RecordGroup } from "../files/recor
 import { encodeSegmentHeader, type Segment } from "../segments/segment.ts";
 import type { SpareSegments } from "../segments/spare_segments.ts";
 
-/** How much of a segment is copied between two syncs, so that each of them is short. */
+/** Bytes copied between syncs, to keep each sync short. */
 const copyBytes = 1024 * 1024;
 
-/** A plan that writes more reserves nothing: the disk would only have to write twice as much. */
+/** Larger plans do not preallocate, because that would only double the bytes written. */
 const reservingBytesMax = 16 * 1024;
 
 export interface CreateStep {
   readonly kind: "create";
   readonly segment: Segment;
-  /** The records that are written right behind the header, which have no mark. Known when the plan is carried out. */
+  /** The records directly after the header, which have no mark. Set when the plan executes. */
   firstGroup?: RecordGroup;
 }
 
-/** Records are written, one after the other. */
+/** Writes consecutive records. */
 export interface WriteStep {
   readonly kind: "write";
   readonly segment: Segment;
@@ -62,21 +63,21 @@ export interface WriteStep {
   readonly buffer: Uint8Array;
   readonly start: number;
   end: number;
-  /** If the bytes begin with a mark that is yet to be filled in: the index of the first record behind it. */
+  /** If the bytes start with a mark that is not yet filled in, the index of the record after it. */
   readonly markedIndex?: number;
 }
 
-/** Something to do to the files. */
+/** A file operation. */
 export type Step = CreateStep | WriteStep | ({ readonly kind: "truncate" } & SuffixCut);
 
-/** What to do to the files, in order, before one sync. */
+/** The file operations to execute, in order, before one sync. */
 export interface Plan {
   readonly steps: Step[];
-  /** The last index of the log once the plan is carried out. */
+  /** The log's last index after the plan executes. */
   lastIndex: number;
 }
 
-/** Carries out the plans of one log. Only the newest segment is open. */
+/** Executes the plans of one log. Only the newest segment is kept open. */
 export class SegmentWriter {
   readonly #files: FileSystem;
   readonly #directory: string;
@@ -86,12 +87,12 @@ export class SegmentWriter {
   readonly #journal: SharedSync | undefined;
   #segment: Segment | undefined;
   #file: FileHandle | undefined;
-  /** Where the records in the file end; `#reservedEnd` is where the room behind them ends. */
+  /** The end of the records in the file. `#reservedEnd` is the end of the preallocated space. */
   #end = 0;
   #reservedEnd = 0;
-  /** Whether the last plan wrote little. */
+  /** Whether the last plan was small. */
   #wasSmall = false;
-  /** The sync that is under way, or that has failed. */
+  /** The sync in progress, or the one that failed. */
   #syncing: Promise<void> | undefined;
 
   constructor(
@@ -109,8 +110,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Carries out a plan. Resolves when all of it is durable. `durableIndex` is the last index that was
-   * durable before.
+   * Executes a plan and resolves when it is durable. `durableIndex` is the durable index before the
+   * plan.
    *
    * @throws {StorageFailedError} when a call of the file system fails.
    */
@@ -137,7 +138,7 @@ export class SegmentWriter {
         }
         case "truncate":
           await this.#truncate(step);
-          // What this plan wrote before is synced by now, or removed.
+          // This plan's earlier writes are now synced or deleted.
           unsynced = false;
           break;
       }
@@ -160,7 +161,7 @@ export class SegmentWriter {
   }
 
   /**
-   * Cuts off reserved room, and closes the file.
+   * Truncates preallocated space and closes the file.
    *
    * @throws {StorageFailedError} when a call of the file system fails.
    */
@@ -196,7 +197,7 @@ export class SegmentWriter {
     await this.#write(segment, encodeSegmentHeader(segment.header), 0);
   }
 
-  /** The header is durable before the name changes: no file ever has the new name with the old header. */
+  /** Syncs the header before the rename, so that no file has the new name and the old header. */
   async #reuse(spare: string, segment: Segment, firstGroup: RecordGroup): Promise<void> {
     const file = attempt("open", spare, () => this.#files.open(spare, { write: true }));
     this.#file = file;
@@ -222,23 +223,26 @@ export class SegmentWriter {
     });
   }
 
-  /** Reserves room after the second small plan in a row, if none is left. */
+  /** Preallocates space after the second consecutive small plan, if none is left. */
   #reserveFor(written: number): void {
     const wasSmall = this.#wasSmall;
     this.#wasSmall = written <= reservingBytesMax;
     if (!wasSmall || !this.#wasSmall || this.#reservedEnd > this.#end) return;
-    // Before the write: if that fails, it may leave some zeros, which `#trim()` has to cut off.
+    // Update first: a failed write may leave some zeros, which `#trim()` must truncate.
     this.#reservedEnd += this.#zeros.length;
     try {
       writeAll(this.#file!, this.#zeros, this.#end);
     } catch (error) {
-      // A full disk does no harm yet: the next write of records waits for free space.
+      // A full disk is harmless here. The next record write waits for free space.
       const failure = storageError("write", this.#segment!.path, error);
       if (!(failure instanceof DiskFullError)) throw failure;
     }
   }
 
-  /** Cuts off reserved room that was not used. Returns whether there was any: then the file has to be synced. */
+  /**
+   * Truncates unused preallocated space. Returns whether it did, in which case the file needs a
+   * sync.
+   */
   #trim(): boolean {
     if (this.#file === undefined || this.#reservedEnd === this.#end) return false;
     attempt("truncate", this.#segment!.path, () => this.#file!.truncateSync(this.#end));
@@ -246,10 +250,7 @@ export class SegmentWriter {
     return true;
   }
 
-  /**
-   * Does work that needs space on the disk. If the disk is full, this returns a promise, waits for free
-   * space, and does the work again.
-   */
+  /** Runs `work`. If the disk is full, returns a promise that waits for free space and retries. */
   #retryWhenFull(work: () => void): Promise<void> | undefined {
     try {
       work();
@@ -276,10 +277,13 @@ export class SegmentWriter {
     await this.#sync();
   }
 
-  /** Replaces a segment's file by a copy of its first `size` bytes, unless it has no more than these. */
+  /**
+   * Replaces a segment's file with a copy of its first `size` bytes, unless it already has that
+   * size.
+   */
   async #replaceByCopy(segment: Segment, size: number): Promise<void> {
     this.close();
-    // Without a first group, the header says that no old records lie behind those of the segment.
+    // A header without a first group means that the file has no stale records.
     const { path, header: { firstGroup: _, ...header } } = segment;
     const fresh = `${path}.new`;
     const from = attempt("open", path, () => this.#files.open(path, { read: true }));
@@ -324,7 +328,7 @@ export class SegmentWriter {
   }
 
   /**
-   * Makes the open file durable without the journal, which forgets it.
+   * Syncs the open file and releases it from the journal.
    *
    * @throws {StorageFailedError} when a call of the file system fails.
    */
@@ -332,7 +336,7 @@ export class SegmentWriter {
     if (this.#segment !== undefined) await this.#journal?.release(this.#segment.path);
   }
 
-  /** One sync at a time: the system tells of a failure only once, and all who wait must hear of it. */
+  /** Serializes syncs: the kernel reports a failure only once, and every waiter must see it. */
   async #sync(): Promise<void> {
     while (this.#syncing !== undefined) await this.#syncing;
     const { path } = this.#segment!;
@@ -343,8 +347,8 @@ export class SegmentWriter {
 }
 
 /**
- * Fills in the marks of a plan. A mark describes the records behind it, up to the next mark or segment: so the
- * last step goes first.
+ * Fills in a plan's marks. A mark describes the records up to the next mark or segment, so the
+ * steps are processed in reverse.
  */
 function completeMarks(steps: readonly Step[], durableIndex: number): void {
   let group: RecordGroup = { bytes: 0, checksum: 0 };
@@ -369,7 +373,7 @@ function completeMarks(steps: readonly Step[], durableIndex: number): void {
 
 let zeros = new Uint8Array(0);
 
-/** What reserved room is filled with. All logs share it, as nobody changes it. */
+/** Zeros for preallocation. The buffer is never modified, so all logs share it. */
 function zerosOf(length: number): Uint8Array {
   if (zeros.length < length) zeros = new Uint8Array(length);
   return zeros.subarray(0, length);

@@ -1,16 +1,16 @@
 /**
- * The log of a shard: consecutive entries in segment files, and the newest of them in memory.
+ * A shard's log: consecutive entries in segment files, with the newest cached in memory.
  *
- * An entry can be read as soon as it is appended. It gets its place in a file, and in memory its final form,
- * right away. The file follows when the log is flushed ({@linkcode SegmentedLog.takePlan} and
- * {@linkcode SegmentedLog.perform}): many appends share one write and one sync. The same bytes go to the file
- * and to other nodes, without another copy.
+ * An appended entry is encoded, assigned its file offset and readable at once. It is written when
+ * the log is flushed ({@linkcode SegmentedLog.takePlan} and {@linkcode SegmentedLog.perform}), so
+ * many appends share one write and one sync. The same bytes go to the file and to peers without
+ * another copy.
  *
- * Memory is bounded by the options, plus the entries that are not yet durable. Other entries are read from
- * their file in large pieces, so that a reader who goes on finds the next ones in memory.
+ * Memory use is bounded by the options, plus the entries that are not yet durable. Other entries
+ * are read from disk with read-ahead, so sequential reads hit the cache.
  *
- * Invariants: segments follow on each other without a gap; `durableIndex <= lastIndex`; entries that are not
- * durable are in memory.
+ * Invariants: segments are contiguous; `durableIndex <= lastIndex`; entries that are not durable
+ * are in memory.
  *
  * @module
  */
@@ -34,9 +34,9 @@ export class SegmentedLog {
   readonly #contents: LogContents;
   readonly #writer: SegmentWriter;
   readonly tornTails: readonly TornTail[];
-  /** Where membership changes were when the log was opened. */
+  /** Indexes of the membership changes found when the log was opened. */
   readonly changeIndexes: readonly number[];
-  /** The segments in front of the log when it was opened. */
+  /** The archived segments found when the log was opened. */
   readonly archive: readonly ArchivedSegment[];
   /** The entries in them, until `ShardLog.noteLive()` takes the set. */
   archived: IndexSet | undefined;
@@ -65,7 +65,7 @@ export class SegmentedLog {
   }
 
   /**
-   * Opens the log in a directory: an empty one where there are no segments. A torn tail is cut off.
+   * Opens the log in a directory and truncates a torn tail. Without segments, the log is empty.
    *
    * @throws {CorruptRecordError} when a record is damaged.
    * @throws {CorruptFileError} when a segment is missing or its header is damaged.
@@ -90,9 +90,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Makes a log that does not begin at 1, in a directory that has none. It has no entries yet, and is
-   * there once its first plan is carried out. `previousTerm` is the term of the entry before
-   * `firstIndex`.
+   * Creates an empty log that starts at `firstIndex`, in a directory without one. It exists on disk
+   * once its first plan has executed. `previousTerm` is the term of the entry before `firstIndex`.
    */
   static create(
     files: FileSystem,
@@ -107,12 +106,12 @@ export class SegmentedLog {
     return log;
   }
 
-  /** The index of the first entry, or where it would be. */
+  /** The index of the first entry, even if the log is empty. */
   get firstIndex(): number {
     return this.#contents.firstIndex;
   }
 
-  /** The index of the last entry, `firstIndex - 1` where there is none. */
+  /** `firstIndex - 1` if the log is empty. */
   get lastIndex(): number {
     return this.#contents.lastIndex;
   }
@@ -122,7 +121,7 @@ export class SegmentedLog {
     return this.#durableIndex;
   }
 
-  /** How many bytes the segments have, once all that was appended is written. */
+  /** Total size of the segments, including pending writes. */
   get bytes(): number {
     return this.#contents.bytes;
   }
@@ -141,8 +140,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Appends consecutive entries, in place of those in the log with their indexes and all behind. The
-   * data of entries that were decoded from records belong to the log from now on; others are copied.
+   * Appends consecutive entries, replacing any existing entries from their first index onward. The
+   * log takes ownership of the data of decoded records, and copies other data.
    */
   append(entries: readonly Entry[]): void {
     const first = entries[0];
@@ -159,30 +158,30 @@ export class SegmentedLog {
     this.#contents.evict(this.#durableIndex);
   }
 
-  /** All segments as they are now, the oldest first. */
+  /** The current segments, oldest first. */
   get segments(): ArchivedSegment[] {
     return this.#contents.segments;
   }
 
-  /** The closed segments up to an index. They are durable, and surely followed by another one on disk. */
+  /** The closed segments up to an index. Each is durable and has a successor on disk. */
   closedSegments(lastIndex: number): ArchivedSegment[] {
     const last = Math.min(lastIndex, this.#durableIndex - 1);
     return this.segments.slice(0, -1).filter((segment) => segment.lastIndex <= last);
   }
 
-  /** Gives up segments at the beginning of the log, up to an index. Their files stay. */
+  /** Detaches leading segments up to an index, without deleting their files. */
   releasePrefix(lastIndex: number): ArchivedSegment[] {
     const released = this.closedSegments(lastIndex);
     if (released.length > 0) this.#contents.truncatePrefix(released.at(-1)!.lastIndex);
     return released;
   }
 
-  /** How many bytes of segments there are from an index on. */
+  /** Total size of the segments from an index onward. */
   bytesFrom(index: number): number {
     return this.#contents.bytesFrom(index);
   }
 
-  /** How many bytes are yet to be written, or to be made durable. */
+  /** Bytes that are not yet written or not yet durable. */
   get pendingBytes(): number {
     return this.#planner.bytes + (this.#underWay === undefined ? 0 : writtenBy(this.#underWay));
   }
@@ -193,15 +192,15 @@ export class SegmentedLog {
   }
 
   /**
-   * Takes the plan for all that was appended since the last call. It must be carried out before the
-   * next one is taken.
+   * Takes the plan for everything appended since the last call. Execute it before taking the next
+   * one.
    */
   takePlan(): Plan {
     return this.#planner.takePlan();
   }
 
   /**
-   * Carries out a plan. Resolves when its entries are durable.
+   * Executes a plan. Resolves when its entries are durable.
    *
    * @throws {StorageFailedError} when the file system fails. The log must not be written any more.
    */
@@ -223,8 +222,8 @@ export class SegmentedLog {
   }
 
   /**
-   * An entry for somebody who copies from it at once: its data may change when the next entry is read. That saves
-   * memory for each piece of a file (`loaded_blocks.ts`).
+   * An entry for a caller that copies from it at once: the next read may overwrite its data. This
+   * saves an allocation per block (`loaded_blocks.ts`).
    *
    * @throws {CorruptRecordError} when it had to be read from its file and is damaged.
    */
@@ -253,8 +252,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Ends the file with a mark, so that even its last records cannot be taken for a torn tail, and
-   * closes it. Everything that was planned must have been carried out.
+   * Closes the log with a final mark, so that corruption of the last records is not mistaken for a
+   * torn tail. All plans must have been executed.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -269,7 +268,7 @@ export class SegmentedLog {
   }
 
   /**
-   * Makes the file durable without the journal. Before that it must not be closed.
+   * Syncs the file and releases it from the journal. Required before closing it.
    *
    * @throws {StorageFailedError} when the file system fails.
    */

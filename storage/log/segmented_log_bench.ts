@@ -1,7 +1,6 @@
 /**
- * What a log costs the processor, without a disk: append by a leader (encode), append by a follower
- * (check, and write the same bytes), and reading. Each round is 10 MiB or about a second's work of a
- * busy node.
+ * CPU cost of the log without a disk: leader append (encode), follower append (verify and write),
+ * and reads. Each iteration is 10 MiB, about one second of work for a busy node.
  */
 
 import type { Entry } from "../../raft/state/types.ts";
@@ -9,7 +8,7 @@ import type { FileHandle, FileSystem } from "../../runtime/file_system.ts";
 import { decodeRecords } from "../files/record.ts";
 import { SegmentedLog } from "./segmented_log.ts";
 
-/** Files that take everything and keep nothing. */
+/** A file system that discards all writes. */
 const nullFiles: FileSystem = {
   open: (): FileHandle => ({
     writeSync: (bytes) => bytes.length,

@@ -1,6 +1,6 @@
 /**
- * The terms of all entries of a log, in a few numbers: terms change rarely, so it is enough to keep
- * where each one begins.
+ * The terms of a log's entries, run-length encoded: terms change rarely, so only the first index of
+ * each is stored.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import { invariant } from "../files/invariant.ts";
 import { lastAtMost } from "../files/search.ts";
 
-/** Which term the entry at an index has. Invariant: both indexes and terms rise strictly. */
+/** Maps indexes to terms. Invariant: both lists are strictly ascending. */
 export class TermRuns {
   readonly #firstIndexes: number[] = [];
   readonly #terms: number[] = [];
@@ -18,7 +18,7 @@ export class TermRuns {
     return this.#terms.at(-1) ?? 0;
   }
 
-  /** Notes the term of an entry behind all others. */
+  /** Records the term of an appended entry. */
   append(index: number, term: number): void {
     const last = this.#terms.length - 1;
     if (last >= 0 && this.#terms[last] === term) return;
@@ -29,7 +29,7 @@ export class TermRuns {
 
   /** The term of an entry; 0 for an index before all entries. */
   termAt(index: number): number {
-    // Mostly the question is about the newest term.
+    // Fast path: most lookups are for the newest term.
     const newest = this.#terms.length - 1;
     if (newest >= 0 && this.#firstIndexes[newest]! <= index) return this.#terms[newest]!;
     return this.#terms[lastAtMost(this.#firstIndexes, index)] ?? 0;
@@ -42,7 +42,7 @@ export class TermRuns {
     }
   }
 
-  /** Forgets the terms of the entries behind an index. */
+  /** Drops the terms of the entries after an index. */
   truncateSuffix(lastIndex: number): void {
     while (this.#firstIndexes.length > 0 && this.#firstIndexes.at(-1)! > lastIndex) {
       this.#firstIndexes.pop();

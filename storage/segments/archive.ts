@@ -1,10 +1,11 @@
 /**
- * The segments in front of a log: sparse ones, and whole ones between them.
+ * The archive: the segments that precede a log. They are sparse segments and any full ones between
+ * them.
  *
- * Callers ask only for entries that are still needed. So an entry that is missing here is damage.
+ * Callers request only live entries, so a missing entry indicates corruption.
  *
- * Invariants: segments follow on each other without a gap, up to where the log begins. The last one is
- * sparse: whole segments at the end would belong to the log.
+ * Invariants: segments are contiguous up to the start of the log. The last one is sparse, because
+ * trailing full segments would belong to the log.
  *
  * @module
  */
@@ -24,7 +25,7 @@ export class Archive {
   readonly #options: Required<SegmentedLogOptions>;
   #segments: ArchivedSegment[];
   readonly #loaded: LoadedBlocks<Block>;
-  /** The last one asked for: an entry holds many messages, and they are read one after the other. */
+  /** Caches the last entry read. An entry holds many messages, which are read in sequence. */
   #lastEntry: RecordEntry | undefined;
 
   constructor(
@@ -43,7 +44,7 @@ export class Archive {
     return this.#segments;
   }
 
-  /** The first index that the archive stands for, or `undefined` where it is empty. */
+  /** The first index that the archive covers, or `undefined` if it is empty. */
   get firstIndex(): number | undefined {
     return this.#segments[0]?.firstIndex;
   }
@@ -59,7 +60,7 @@ export class Archive {
   }
 
   /**
-   * An entry that is needed, before the log. Its data are a view of bytes that never change.
+   * A live archived entry. Its data is a view of immutable bytes.
    *
    * @throws {CorruptRecordError} when it is damaged, or missing.
    */
@@ -70,12 +71,15 @@ export class Archive {
     return this.#lastEntry = block.entry(index);
   }
 
-  /** The same, but its data may change when the next entry is read. */
+  /** Like `entry()`, but the next read may overwrite its data. */
   borrowEntry(index: number): RecordEntry {
     return this.#block(index).entry(index);
   }
 
-  /** Puts segments in place of those with the same indexes, or behind all others. Returns those whose files can be removed. */
+  /**
+   * Replaces the segments that cover the same indexes, or appends. Returns the segments whose files
+   * can be deleted.
+   */
   replace(added: readonly ArchivedSegment[]): ArchivedSegment[] {
     const first = added[0]!.firstIndex;
     const last = added.at(-1)!.lastIndex;
@@ -100,7 +104,7 @@ export class Archive {
     return replaced.filter(({ path }) => !names.has(path));
   }
 
-  /** Forgets segments at the beginning, up to an index. */
+  /** Drops leading segments up to an index. */
   truncatePrefix(lastIndex: number): ArchivedSegment[] {
     const removed = this.#segments.filter((segment) => segment.lastIndex <= lastIndex);
     if (removed.length === 0) return removed;
@@ -140,11 +144,11 @@ export class Archive {
   }
 }
 
-/** Records of one segment, as they lie in its file. */
+/** Records of one segment, laid out as in its file. */
 class Block implements LoadedBlock {
   readonly segment: ArchivedSegment;
   readonly buffer: Uint8Array;
-  /** Where in the file the bytes begin. */
+  /** File offset of the buffer. */
   readonly position: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -173,7 +177,7 @@ class Block implements LoadedBlock {
     return this.buffer.buffer.byteLength;
   }
 
-  /** @throws {CorruptRecordError} when the entry was left out. */
+  /** @throws {CorruptRecordError} when the sparse segment omits the entry. */
   entry(index: number): RecordEntry {
     const offsets = this.#offsets;
     let low = 0;

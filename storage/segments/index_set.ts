@@ -1,9 +1,9 @@
 /**
  * A set of log indexes, such as those of the entries that a state refers to.
  *
- * Indexes come in runs, and far fewer of them are in use than there ever were. So the set has a bit
- * for each, in chunks, and no chunk where there is nothing: ten million in a row take 2 MB, a lone
- * one some hundred bytes.
+ * Indexes come in runs, and only a small fraction stay in use. So the set is a chunked bitmap that
+ * omits empty chunks: ten million consecutive indexes take 2 MB, and an isolated one a few hundred
+ * bytes.
  *
  * @module
  */
@@ -18,7 +18,7 @@ interface Chunk {
   count: number;
 }
 
-/** The chunks in their order, and how many indexes are in all before each of them. */
+/** The sorted chunk numbers, and the cumulative count of indexes before each chunk. */
 interface Order {
   readonly numbers: number[];
   readonly before: number[];
@@ -41,9 +41,9 @@ interface Order {
  */
 export class IndexSet {
   readonly #chunks = new Map<number, Chunk>();
-  /** Made when it is first needed after a change. */
+  /** Rebuilt lazily after a change. */
   #order: Order | undefined;
-  /** Where the last index went: the next one most often goes there too. */
+  /** Caches the last chunk used, which usually gets the next index too. */
   #lastNumber = -1;
   #lastChunk: Chunk | undefined;
 
@@ -53,7 +53,7 @@ export class IndexSet {
     return set;
   }
 
-  /** A set of all indexes from `low` to before `high`. */
+  /** The set of indexes `low <= index < high`. */
   static range(low: number, high: number): IndexSet {
     const set = new IndexSet();
     for (let index = low; index < high; index++) set.add(index);
@@ -83,12 +83,12 @@ export class IndexSet {
     return (word & (1 << (bit & 31))) !== 0;
   }
 
-  /** How many indexes there are from `low` to before `high`. */
+  /** Counts the indexes `low <= index < high`. */
   countIn(low: number, high: number): number {
     return low >= high ? 0 : this.#countBelow(high) - this.#countBelow(low);
   }
 
-  /** The index at place `n` of the order, from 0. */
+  /** The n-th smallest index, counting from 0. */
   nth(n: number): number | undefined {
     const { numbers, before, size } = this.#ordered;
     if (n < 0 || n >= size) return undefined;

@@ -1,9 +1,9 @@
 /**
- * A cache of records that were read from files. What was not used for the longest time goes first.
+ * An LRU cache of record blocks read from disk.
  *
- * Consumers that are behind have a node read its whole log. New memory for each block would make V8 search its whole
- * heap several times a second. So the next block is read into the memory of one that has left the cache, if its entries
- * were only borrowed.
+ * Lagging consumers make a node read its whole log. Allocating a buffer per block would trigger a
+ * full garbage collection several times per second. So the buffer of an evicted block is reused if
+ * its entries were only borrowed.
  *
  * @module
  */
@@ -17,15 +17,15 @@ export interface LoadedBlock {
   readonly lastIndex: number;
   /** The records. */
   readonly buffer: Uint8Array;
-  /** Whether somebody may keep a view of the records: then they must never change. */
+  /** Whether a caller may retain a view of the records. If so, the buffer must not be reused. */
   isKept: boolean;
-  /** About how many bytes of memory it uses. */
+  /** Approximate memory use in bytes. */
   readonly cost: number;
-  /** Where in the file the last record ends. */
+  /** File offset of the end of the last record. */
   readonly endPosition: number;
 }
 
-/** The blocks, the last used one at the end. That one is kept even if it alone costs more than `costMax`. */
+/** Blocks in LRU order. The most recently used is kept even if it alone exceeds `costMax`. */
 export class LoadedBlocks<B extends LoadedBlock> {
   readonly #blocks: B[] = [];
   readonly #costMax: number;
@@ -33,7 +33,7 @@ export class LoadedBlocks<B extends LoadedBlock> {
   #cost = 0;
   #spare: Uint8Array | undefined;
 
-  /** `blockBytes` is how much is read at once. Only a block with a long record is longer. */
+  /** `blockBytes` is the read size. Only a block with a large record exceeds it. */
   constructor(costMax: number, blockBytes: number) {
     this.#costMax = costMax;
     this.#blockBytes = blockBytes;
@@ -53,14 +53,14 @@ export class LoadedBlocks<B extends LoadedBlock> {
     }
   }
 
-  /** Hands out memory to read the next block into, if there is some. */
+  /** Takes a reusable buffer for the next block, if there is one. */
   takeSpare(): Uint8Array | undefined {
     const spare = this.#spare;
     this.#spare = undefined;
     return spare;
   }
 
-  /** Finds the block that an index is in, and notes that it was used. */
+  /** Finds the block that contains an index and marks it as recently used. */
   find(index: number): B | undefined {
     const blocks = this.#blocks;
     for (let i = blocks.length - 1; i >= 0; i--) {
@@ -76,8 +76,8 @@ export class LoadedBlocks<B extends LoadedBlock> {
   }
 
   /**
-   * Where to begin to read for an index that is in no block: at the last place before it that the segment has
-   * noted, or behind a block that ends between that place and the index.
+   * Where to start reading for an uncached index: at the segment's nearest indexed offset before
+   * it, or at the end of a cached block between that offset and the index.
    */
   placeBefore(segment: B["segment"], index: number): RecordPlace {
     const place = segment.places.before(index);

@@ -8,34 +8,34 @@ import type { DiskFullError } from "../files/errors.ts";
 
 const readAheadBytesMin = 4096;
 
-/** Bytes that are in the newest file of a log, and yet to be made durable. */
+/** A write to a log's newest segment that is not yet durable. */
 export interface LogWrite {
   readonly path: string;
   readonly position: number;
-  /** A mark and the records that it speaks of. */
+  /** A mark and the records that it describes. */
   readonly parts: readonly Uint8Array[];
   /** Makes the file itself durable, if it is still open. */
   readonly sync: () => Promise<void>;
-  /** The same where this write is synced by itself: the next ones may be, too. */
+  /** Like `sync`, for a write that bypasses the journal. The next writes may bypass it too. */
   readonly syncAlone: () => Promise<void>;
 }
 
 /** Makes several logs durable together: the journal. */
 export interface SharedSync {
-  /** Whether logs share their syncs. Otherwise each of them is synced by itself. */
+  /** Whether logs share syncs. Otherwise each log is synced separately. */
   readonly isShared: boolean;
   /** Makes a write durable, together with those of other logs. */
   sync(write: LogWrite): Promise<void>;
-  /** Makes sure that the journal does not need a file any more. */
+  /** Ensures that the journal no longer needs a file. */
   release(path: string): Promise<void>;
 }
 
 /** Settings of a {@linkcode SegmentedLog}. */
 export interface SegmentedLogOptions {
-  /** The shard, noted in each segment. */
+  /** The shard number, stored in each segment. */
   readonly shard: number;
   /**
-   * Begin a new segment before one gets longer than this.
+   * The log rolls over to a new segment before exceeding this size.
    *
    * @default {67108864}
    */
@@ -53,38 +53,38 @@ export interface SegmentedLogOptions {
    */
   readonly loadedBytesMax?: number;
   /**
-   * How much to read of a file at once.
+   * The size of each file read.
    *
    * @default {1048576}
    */
   readonly readAheadBytes?: number;
   /**
-   * How much memory to take at once for encoding.
+   * The size of each encoding buffer.
    *
    * @default {262144}
    */
   readonly bufferBytes?: number;
   /**
-   * How much room to reserve in the newest segment for small writes; 0 for none.
+   * Space to preallocate in the newest segment for small writes, or 0 for none.
    *
    * @default {262144}
    */
   readonly reserveBytes?: number;
   /**
-   * How many segments to keep that are not needed any more, to write them again; 0 for none.
+   * The number of obsolete segments to keep for reuse, or 0 for none.
    *
    * @default {2}
    */
   readonly sparesMax?: number;
   /**
-   * A secret of the node, a 32-bit number, for the marks in the segments.
+   * The node's secret 32-bit seed for the checksums of marks.
    *
    * @default {0}
    */
   readonly salt?: number;
   /**
-   * Called when a write finds the disk full. Nothing is lost then. The write is tried again when the promise
-   * resolves, and fails when it rejects.
+   * Called when a write fails on a full disk. No data is lost. The write is retried when the
+   * promise resolves, and fails when it rejects.
    *
    * @default {rejects with the error}
    */
@@ -99,13 +99,13 @@ export interface SegmentedLogOptions {
 
 export type WhenFull = (error: DiskFullError) => Promise<void>;
 
-/** Does not wait. */
+/** Fails at once instead of waiting for free space. */
 export const giveUp: WhenFull = (error) => Promise.reject(error);
 
 /**
  * Fills in the defaults, and checks the options.
  *
- * @throws {RangeError} when one makes no sense.
+ * @throws {RangeError} when an option is invalid.
  */
 export function completeOptions(options: SegmentedLogOptions): Required<SegmentedLogOptions> {
   const { whenFull = giveUp, journal, ...sizes } = options;

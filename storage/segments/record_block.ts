@@ -1,6 +1,6 @@
 /**
- * Encoded records in memory, exactly as they lie in a segment's file: a stretch of a file, or what
- * will be one. Entries and spans are views of it.
+ * Encoded records in memory, laid out exactly as they are, or will be, in a segment file. Entries
+ * and spans are views of these buffers.
  *
  * @module
  */
@@ -16,13 +16,13 @@ export class RecordBlock {
   readonly buffer: Uint8Array;
   readonly firstIndex: number;
   cost: number;
-  /** Whether somebody may keep a view of the records. */
+  /** Whether a caller may retain a view of the records. */
   isKept = false;
-  /** Position in the file less position in the buffer. */
+  /** File offset minus buffer offset. */
   readonly #shift: number;
   readonly #offsets: number[];
 
-  /** `offsets` say where in the buffer each record begins. The block owns the array. */
+  /** `offsets` has the buffer offset of each record. The block takes ownership of the array. */
   constructor(
     segment: Segment,
     buffer: Uint8Array,
@@ -48,12 +48,12 @@ export class RecordBlock {
     return this.#end(this.#offsets.length - 1) + this.#shift;
   }
 
-  /** Whether a record at this place would go on where the block ends. */
+  /** Whether a record at this location would extend the block. */
   continuesWith(segment: Segment, buffer: Uint8Array, shift: number): boolean {
     return this.buffer === buffer && this.#shift === shift && this.segment === segment;
   }
 
-  /** Adds a record behind all others. It lies in the buffer from `start` to `end`. */
+  /** Appends the record in `buffer[start..end]`. */
   push(start: number, end: number): void {
     this.#offsets.push(start);
     this.cost += end - start;
@@ -66,15 +66,15 @@ export class RecordBlock {
     return entry;
   }
 
-  /** Where in the file the record of an index is. */
+  /** The file offset of a record. */
   position(index: number): number {
     return this.#offset(index) + this.#shift;
   }
 
   /**
-   * Adds the bytes of records from `low` to before `high` to `spans`, in as few spans as the marks
-   * between them allow. Stops after `bytesMax` bytes; but if `spans` is empty, the first record is
-   * taken whatever its size. Returns the index after the last record that was taken.
+   * Adds the records `low <= index < high` to `spans`, splitting only at marks. Stops at `bytesMax`
+   * bytes, but always takes one record if `spans` is empty. Returns the index after the last record
+   * taken.
    */
   spans(low: number, high: number, bytesMax: number, spans: Uint8Array[]): number {
     const last = Math.min(high, this.lastIndex + 1);
@@ -97,7 +97,7 @@ export class RecordBlock {
     return index;
   }
 
-  /** Forgets the records behind an index. */
+  /** Drops the records after an index. */
   truncateSuffix(lastIndex: number): void {
     if (lastIndex >= this.lastIndex) return;
     this.#offsets.length = Math.max(0, lastIndex - this.firstIndex + 1);
@@ -116,8 +116,8 @@ export class RecordBlock {
 }
 
 /**
- * Blocks of rising, consecutive indexes up to the end of the log: what was appended last. The oldest
- * go first, but never one whose records are not yet durable, because the file may not hold them.
+ * The most recently appended blocks, contiguous up to the end of the log. The oldest are evicted
+ * first, but never before they are durable, because the file may not have them yet.
  */
 export class RecentBlocks {
   readonly #blocks: RecordBlock[] = [];
@@ -138,7 +138,7 @@ export class RecentBlocks {
     return this.#blocks[0]?.firstIndex;
   }
 
-  /** Adds a record behind all others. */
+  /** Appends a record. */
   push(
     segment: Segment,
     buffer: Uint8Array,
@@ -158,7 +158,7 @@ export class RecentBlocks {
     return partWith(this.#blocks, index);
   }
 
-  /** Forgets the records behind an index. */
+  /** Drops the records after an index. */
   truncateSuffix(lastIndex: number): void {
     for (let newest = this.#blocks.at(-1); newest !== undefined; newest = this.#blocks.at(-1)) {
       if (newest.lastIndex <= lastIndex) return;
@@ -169,7 +169,7 @@ export class RecentBlocks {
     }
   }
 
-  /** Forgets the blocks that end before an index. */
+  /** Drops the blocks that end before an index. */
   truncatePrefix(firstIndex: number): void {
     let count = 0;
     while (count < this.#blocks.length && this.#blocks[count]!.lastIndex < firstIndex) {

@@ -1,17 +1,17 @@
 /**
- * Finds the end of a segment whose file was another segment before.
+ * Finds the end of a recycled segment.
  *
- * Behind the newest records of such a file lie old ones, whose checksums are still good. Reading on from the
- * last record must not run into them. Their indexes do not tell them apart: an old record holds bytes that a
- * client chose, and these could look like the next record. So each mark says how long the records behind it
- * are, and what their checksums add up to; the header says so of the first ones. No client can forge a mark:
- * its checksum is seeded with the salt. So behind a whole group there is a mark, or the end. (An old record
- * could still pass for one that a crash tore out of a group. For that it needs the same index, term and
- * checksum at the same place.)
+ * In a recycled file, stale records with valid checksums follow the newest ones, and a scan must
+ * not run into them. Indexes cannot distinguish them, because a stale payload holds client-chosen
+ * bytes that could imitate the next record. So each mark stores the total length and checksum sum
+ * of the records after it, and the header does the same for the first group. Clients cannot forge a
+ * mark, because its checksum is seeded with the salt. A complete group is therefore followed by
+ * either a mark or the end. (A stale record could still pass for one that a crash tore out of a
+ * group, but only with the same index, term and checksum at the same offset.)
  *
- * A group that is not whole was never synced, so none of it is taken. For the same reason such a segment is
- * never cut within a group: where a suffix of the log is replaced, the rest is copied to a new file
- * (`segment_writer.ts`).
+ * An incomplete group was never synced, so all of it is dropped. For the same reason, a recycled
+ * segment is never truncated within a group: to replace a log suffix, the prefix is copied to a new
+ * file (`segment_writer.ts`).
  *
  * @module
  */
@@ -33,14 +33,14 @@ import { type SegmentHeader, segmentHeaderBytes, wasDurable } from "./segment.ts
 /** How much of a file is read at once. */
 const chunkBytes = 1024 * 1024;
 
-/** How often to look again at a file that somebody is writing to. */
+/** Read attempts for a file that is being written concurrently. */
 const attemptsMax = 5;
 
 export type GroupedSegment = Pick<SegmentHeader, "firstIndex" | "salt" | "firstGroup">;
 
 /**
- * Where to stop reading the newest segment of a log: behind its last whole group of records, if old
- * records follow, else at the end of the file.
+ * Where to stop reading a log's newest segment: after the last complete group if the file is
+ * recycled, otherwise at the end of the file.
  */
 export function usedBytes(file: FileHandle, header: GroupedSegment): number {
   const size = file.size();
@@ -50,25 +50,24 @@ export function usedBytes(file: FileHandle, header: GroupedSegment): number {
     const rest = new Uint8Array(size - end);
     const length = readFull(file, rest, end);
     if (!wasDurable(rest.subarray(0, length), nextIndex, header.salt)) return end;
-    // A mark behind the end: a node has written on just now, or there is damage.
+    // A mark follows the end. Either a node has just appended, or the file is corrupt.
   }
-  // Reading on will find the damage.
+  // The caller's scan will report the corruption.
   return size;
 }
 
-/** How far the records of a segment go. */
+/** The end of a segment's records. */
 interface GroupEnd {
   readonly end: number;
   /** The index of the record that would follow. */
   readonly nextIndex: number;
 }
 
-/** Goes from group to group, and reads only the heads of records, but for the last group. */
+/** Skips from group to group by reading record headers. Only the last group is read in full. */
 class GroupReader {
   readonly #file: FileHandle;
   readonly #size: number;
   readonly #salt: number;
-  /** A piece of the file. */
   #chunk = new Uint8Array();
   #chunkStart = 0;
   #nextIndex: number;
@@ -85,7 +84,7 @@ class GroupReader {
   lastGroup(): GroupEnd {
     let start = segmentHeaderBytes;
     for (;;) {
-      // After a crash in a group, the next start wrote another mark right behind the first.
+      // After a crash within a group, recovery writes another mark directly after the first.
       for (let group = this.#groupAt(start); group !== undefined; group = this.#groupAt(start)) {
         this.#group = group;
         start += markBytes;
@@ -100,14 +99,14 @@ class GroupReader {
     }
   }
 
-  /** Whether the heads of a group's records fit its mark. */
+  /** Whether a group's record headers match its mark. */
   #skipGroup(start: number, end: number): boolean {
     let checksum = 0;
     let at = start;
     while (at < end) {
       const head = this.#read(at, recordHeaderBytes);
       if (head === undefined || readU64(head, 16) !== this.#nextIndex) return false;
-      // A torn head may hold any number.
+      // A torn header may hold any length.
       const length = readU32(head, 4);
       if (length > end - at) return false;
       this.#nextIndex++;
@@ -117,7 +116,7 @@ class GroupReader {
     return at === end && checksum === this.#group.checksum;
   }
 
-  /** Whether all records of a group are good. */
+  /** Whether all records of a group are valid. */
   #isGood(start: number, end: number): boolean {
     const bytes = this.#read(start, end - start);
     if (bytes === undefined) return false;
@@ -127,7 +126,7 @@ class GroupReader {
     return true;
   }
 
-  /** The group that a mark at a position speaks of, if there is a mark. */
+  /** The group described by the mark at an offset, if there is a mark. */
   #groupAt(at: number): RecordGroup | undefined {
     const bytes = this.#read(at, markBytes);
     if (bytes === undefined || bytes[24] !== markKind) return undefined;
@@ -136,7 +135,7 @@ class GroupReader {
     return decodeGroup(bytes, recordHeaderBytes);
   }
 
-  /** So many bytes from a position on, or `undefined` where the file ends before. */
+  /** Returns `undefined` if the range extends past the end of the file. */
   #read(position: number, length: number): Uint8Array | undefined {
     const from = position - this.#chunkStart;
     if (from >= 0 && from + length <= this.#chunk.length) {

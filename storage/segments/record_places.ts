@@ -1,23 +1,23 @@
 /**
- * Roughly where in a file each record is: a place for every 64 KiB, from which to read on.
+ * A sparse index of record offsets in a file, with one entry per 64 KiB to scan from.
  *
  * @module
  */
 
 import { lastAtMost } from "../files/search.ts";
 
-/** Remember where a record is whenever this many bytes have passed since the last one. */
+/** The minimum distance between indexed offsets. */
 const placeBytes = 64 * 1024;
 
-/** A place in a file where a record begins. */
+/** A record's index and file offset. */
 export interface RecordPlace {
   readonly nextIndex: number;
   readonly position: number;
 }
 
-/** Records between two places. */
+/** The records between two indexed offsets. */
 export interface Stretch extends RecordPlace {
-  /** The index behind those of its records. */
+  /** One past the index of the last record. */
   readonly endIndex: number;
   readonly endPosition: number;
 }
@@ -26,7 +26,7 @@ export class RecordPlaces {
   readonly #indexes: number[] = [];
   readonly #positions: number[] = [];
 
-  /** Notes a record behind all others. */
+  /** Registers an appended record. */
   note(index: number, position: number): void {
     const last = this.#positions.at(-1);
     if (last !== undefined && position - last < placeBytes) return;
@@ -34,13 +34,13 @@ export class RecordPlaces {
     this.#positions.push(position);
   }
 
-  /** The place of a record, or of one not far before it. */
+  /** The nearest indexed record at or before an index. */
   before(index: number): RecordPlace {
     const at = Math.max(0, lastAtMost(this.#indexes, index));
     return { nextIndex: this.#indexes[at]!, position: this.#positions[at]! };
   }
 
-  /** All records, from place to place. */
+  /** Iterates over the ranges between indexed offsets. */
   *stretches(lastIndex: number, bytes: number): Generator<Stretch, void> {
     for (const [i, nextIndex] of this.#indexes.entries()) {
       const position = this.#positions[i]!;
@@ -49,7 +49,7 @@ export class RecordPlaces {
     }
   }
 
-  /** Forgets the records behind an index. */
+  /** Drops the records after an index. */
   truncateSuffix(lastIndex: number): void {
     while (this.#indexes.length > 0 && this.#indexes.at(-1)! > lastIndex) {
       this.#indexes.pop();

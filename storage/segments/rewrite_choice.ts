@@ -1,13 +1,13 @@
 /**
  * Decides which segments are worth rewriting to a sparse one.
  *
- * Two rules bound how much is copied. A segment is rewritten when half of it is dead, so no more is copied
- * than becomes free. Small segments side by side become one, but not together with a much larger one: so the
- * bytes that are copied again and again grow by half each time, and a lone message at the head of a long log
- * costs one small file.
+ * Two rules bound write amplification. A segment is rewritten once half of it is dead, so a rewrite
+ * copies no more than it frees. Adjacent small segments are merged, but not with a much larger one.
+ * So data that is copied repeatedly grows by half each time, and a lone message at the head of a
+ * long log costs one small file.
  *
- * How much of a segment is alive is an estimate: within 64 KiB, records count as equally long. A wrong guess
- * costs one copy, after which the segment holds exactly the records that were alive.
+ * Live bytes are estimated by assuming equal record sizes within each 64 KiB. A wrong estimate
+ * costs one copy, after which the segment holds exactly the live records.
  *
  * @module
  */
@@ -15,35 +15,35 @@
 import type { IndexSet } from "./index_set.ts";
 import type { ArchivedSegment } from "./sparse_segment.ts";
 
-/** A file counts for at least this share of the longest one, however little is in it. */
+/** The minimum weight of a file, as a fraction of the maximum segment size. */
 const weightShareMin = 1 / 1024;
 
-/** The most segments that become one at a time, so that a crash does not undo much. */
+/** The most segments merged at once, which limits the work lost in a crash. */
 const groupMax = 16;
 
-/** A segment that need not be rewritten may make up no more than this share of a group. */
+/** A segment that needs no rewrite may make up at most this fraction of a group. */
 const heavyShare = 2 / 3;
 
 interface Candidate {
   readonly segment: ArchivedSegment;
   /** Half of it, or more, is dead. */
   readonly isDead: boolean;
-  /** How many bytes would be copied of it, at least what a file counts for. */
+  /** The bytes that a rewrite would copy, or the minimum weight if that is greater. */
   readonly weight: number;
 }
 
-/** Goes over the segments in their order, and finds those that are to become one. */
+/** Scans segments in order and selects groups to merge. */
 export class RewriteChooser {
   readonly #bytesMax: number;
   #run: Candidate[] = [];
   #bytes = 0;
 
-  /** `bytesMax` is how long a segment should be at most. */
+  /** `bytesMax` is the target maximum segment size. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
-  /** Looks at the next segment. Returns segments before it that are to become one, often none. */
+  /** Takes the next segment. Returns earlier segments to merge, often none. */
   next(segment: ArchivedSegment, liveBytes: number): readonly ArchivedSegment[] {
     const isDead = liveBytes <= segment.bytes / 2;
     const isSmall = segment.sparse && liveBytes <= this.#bytesMax / 2;
@@ -60,7 +60,7 @@ export class RewriteChooser {
     return chosen;
   }
 
-  /** There is no further segment. Returns the last ones that are to become one, if any. */
+  /** Ends the scan. Returns the last segments to merge, if any. */
   finish(): readonly ArchivedSegment[] {
     const chosen = choose(this.#run);
     this.#run = [];

@@ -43,10 +43,10 @@ import { RecordPlaces } from "./record_places.ts";
 /** Bytes of a segment before its first record. */
 export const segmentHeaderBytes = fileHeaderBytes;
 
-/** The format of segments with all of their records. */
+/** The format version of full (non-sparse) segments. */
 const segmentVersion = 1;
 
-/** The format of sparse segments (`sparse_segment.ts`), the newest that we read. */
+/** The format version of sparse segments (`sparse_segment.ts`), and the newest supported. */
 export const sparseVersion = 2;
 
 export const segmentMagic: Uint8Array = new TextEncoder().encode("FLOWMQSG");
@@ -57,14 +57,14 @@ export interface SegmentHeader {
   readonly previousTerm: number;
   readonly salt: number;
   /**
-   * The first records, where the file was another segment before: old records may lie behind the newest
-   * ones (`record_group.ts`).
+   * The first group of records. Set only for a recycled file, in which stale records may follow the
+   * newest ones (`record_group.ts`).
    */
   readonly firstGroup?: RecordGroup;
 }
 
 /**
- * The name of a segment's file. The order of names is that of indexes.
+ * A segment's file name. Names sort in index order.
  *
  * @example
  * ```ts
@@ -96,16 +96,16 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   });
 }
 
-/** The first bytes of a segment's file: its header, if it is there. */
+/** Reads the header bytes, or fewer if the file is shorter. */
 export function readHeaderBytes(file: FileHandle): Uint8Array {
   const bytes = new Uint8Array(segmentHeaderBytes);
   return bytes.subarray(0, readFull(file, bytes, 0));
 }
 
 /**
- * Reads the header of a segment with all of its records; `undefined` where it is no good one.
+ * Decodes the header of a full segment. Returns `undefined` if it is invalid.
  *
- * @throws {UnsupportedFormatError} when it is a good header of a newer version.
+ * @throws {UnsupportedFormatError} when the header is valid but has a newer version.
  */
 export function decodeSegmentHeader(bytes: Uint8Array, path: string): SegmentHeader | undefined {
   if (segmentVersionOf(bytes, path) !== segmentVersion) return undefined;
@@ -119,22 +119,23 @@ export function decodeSegmentHeader(bytes: Uint8Array, path: string): SegmentHea
 }
 
 /**
- * The format version of a segment: it tells sparse ones from others. `undefined` without a good header.
+ * The format version, which distinguishes sparse from full segments. `undefined` for an invalid
+ * header.
  *
- * @throws {UnsupportedFormatError} when it is a good header of a newer version.
+ * @throws {UnsupportedFormatError} when the header is valid but has a newer version.
  */
 export function segmentVersionOf(bytes: Uint8Array, path: string): number | undefined {
   return fileVersion(bytes, segmentMagic, sparseVersion, path);
 }
 
-/** A segment as it is known in memory: how far it goes, and roughly where its records are. */
+/** In-memory metadata of a segment: its extent and a sparse index of record offsets. */
 export class Segment {
   readonly path: string;
   readonly header: SegmentHeader;
   readonly places: RecordPlaces = new RecordPlaces();
-  /** Whether old records may lie behind its own. */
+  /** Whether the file is recycled, so that stale records may follow its own. */
   isReused: boolean;
-  /** Length of the file once all that was appended is written. */
+  /** The file size, including pending writes. */
   bytes = segmentHeaderBytes;
   /** The index of the last record, `firstIndex - 1` where there is none. */
   lastIndex: number;
@@ -150,14 +151,13 @@ export class Segment {
     return this.header.firstIndex;
   }
 
-  /** Notes a record of some length behind all others. */
+  /** Registers an appended record. */
   append(size: number): void {
     this.lastIndex++;
     this.places.note(this.lastIndex, this.bytes);
     this.bytes += size;
   }
 
-  /** Forgets the last records. */
   truncateSuffix(lastIndex: number, bytes: number): void {
     this.lastIndex = lastIndex;
     this.bytes = bytes;
@@ -165,22 +165,22 @@ export class Segment {
   }
 }
 
-/** Records found one after the other in some bytes of a segment. */
+/** The consecutive records found in a buffer. */
 export interface RecordScan {
-  /** Where in the bytes each of the records begins. */
+  /** The buffer offset of each record. */
   readonly offsets: number[];
-  /** Where the good records end: at the end of the bytes, or at a fault. */
+  /** The end of the valid records: the end of the buffer, or a fault. */
   readonly end: number;
-  /** The index behind that of the last record. */
+  /** One past the index of the last record. */
   readonly nextIndex: number;
   readonly lastTerm: number;
-  /** Why the scan ended before the bytes did. */
+  /** Why the scan stopped early. */
   readonly fault?: RecordFault;
 }
 
 /**
- * Finds the records in some bytes of a segment, and checks them. In a sparse segment, indexes may be
- * left out, and `index` is the least that the first record may have.
+ * Scans and validates the records in a buffer. A sparse segment may skip indexes, and `index` is
+ * then a lower bound for the first record.
  */
 export function scanRecords(
   bytes: Uint8Array,
@@ -208,7 +208,8 @@ export function scanRecords(
 }
 
 /**
- * Looks behind a fault for the proof that it is damage: a mark that calls the bad record durable.
+ * Searches past a fault for a mark that proves the invalid record was durable, and so is corrupt,
+ * not torn.
  */
 export function wasDurable(bytes: Uint8Array, index: number, salt: number): boolean {
   const last = bytes.length - recordHeaderBytes;
@@ -220,12 +221,12 @@ export function wasDurable(bytes: Uint8Array, index: number, salt: number): bool
   return false;
 }
 
-/** Whether bytes are room that was reserved for later records. */
+/** Whether the bytes are unused preallocated space. */
 export function isReserved(bytes: Uint8Array): boolean {
   return bytes.every((byte) => byte === 0);
 }
 
-/** A good record can still be in the wrong place: left over from a log that was overwritten. */
+/** A valid record can still be misplaced, if it is left over from an overwritten log. */
 function misplaced(
   bytes: Uint8Array,
   at: number,

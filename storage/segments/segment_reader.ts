@@ -1,5 +1,5 @@
 /**
- * Reads a segment's file from one record to the next, in large pieces.
+ * Reads a segment file sequentially in large chunks.
  *
  * @module
  */
@@ -11,18 +11,18 @@ import { readU64, type RecordFault } from "../files/record.ts";
 import { scanRecords } from "./segment.ts";
 
 export interface SegmentChunk {
-  /** The bytes that were read; they may end in a part of a further record. */
+  /** The bytes read, which may end in a partial record. */
   readonly bytes: Uint8Array;
-  /** Where in the file they begin. */
+  /** Their file offset. */
   readonly position: number;
-  /** The index of the first record, in a sparse segment the least that it may have. */
+  /** The index of the first record, or a lower bound for it in a sparse segment. */
   readonly firstIndex: number;
-  /** Where in the bytes each record begins. */
+  /** The buffer offset of each record. */
   readonly offsets: number[];
 }
 
 export interface SegmentEnd {
-  /** Where the good records end. */
+  /** The end of the valid records. */
   readonly position: number;
   /** The index of the next one. */
   readonly nextIndex: number;
@@ -43,13 +43,16 @@ export interface ReadSegmentOptions {
   readonly size: number;
   /** How much to read at once, at least. */
   readonly chunkBytes: number;
-  /** Memory to read into, as long as it is large enough. */
+  /** A buffer to read into, used while it is large enough. */
   readonly spare?: Uint8Array | undefined;
-  /** Whether indexes may be left out: then `nextIndex` is the least that may come. */
+  /** Whether indexes may be skipped. `nextIndex` is then a lower bound. */
   readonly sparse?: boolean;
 }
 
-/** Reads the records of a segment and checks them. Each chunk is read over the one before. Returns where they end. */
+/**
+ * Reads and validates a segment's records. Each chunk overwrites the previous one. Returns where
+ * the records end.
+ */
 export function* readSegment(
   file: FileHandle,
   options: ReadSegmentOptions,
@@ -69,7 +72,7 @@ export function* readSegment(
     position += scan.end;
     nextIndex = scan.nextIndex;
     previousTerm = scan.lastTerm;
-    // It is no fault if a record only goes on behind this chunk.
+    // A record that continues past this chunk is not a fault.
     const bytesNeeded = scan.fault?.bytesNeeded ?? 0;
     const goesOn = bytesNeeded > 0 && position + bytesNeeded <= size && bytes.length === length;
     if (scan.fault !== undefined && !goesOn) {
@@ -85,10 +88,10 @@ export function* readSegment(
 }
 
 /**
- * Reads on to the record of an index, and returns the chunk that it is in. In a sparse segment the record
- * may be missing there.
+ * Scans forward to an index and returns the chunk that contains it. A sparse segment may omit the
+ * record.
  *
- * @throws {CorruptRecordError} when there is damage before, or the segment ends.
+ * @throws {CorruptRecordError} when corruption or the end of the segment comes first.
  * @throws {StorageFailedError} when the file system fails.
  */
 export function readChunkWith(
@@ -113,7 +116,7 @@ export function readChunkWith(
   }
 }
 
-/** All of a file from a position on. */
+/** Reads from an offset to the end of the file. */
 export function restOf(file: FileHandle, position: number): Uint8Array {
   const bytes = new Uint8Array(Math.max(0, file.size() - position));
   return bytes.subarray(0, readFull(file, bytes, position));

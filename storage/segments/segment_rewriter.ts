@@ -1,8 +1,7 @@
 /**
- * Copies the records that are still needed of some segments into one sparse segment.
+ * Copies the live records of several segments into one sparse segment.
  *
- * It works in small pieces, with pauses between them that the caller decides on, and reads only the parts of a
- * segment that hold such records.
+ * It works in small steps paced by the caller, and reads only the ranges that contain live records.
  *
  * @module
  */
@@ -19,18 +18,18 @@ import { type ArchivedSegment, SparseSegmentWriter } from "./sparse_segment.ts";
 /** How much is read at once. */
 const chunkBytes = 256 * 1024;
 
-/** Lets others have their turn, after so many bytes of work. */
+/** Yields to other work after `bytes` of progress. */
 export type Pace = (bytes: number) => Promise<void>;
 
-/** What may end a rewriting. */
+/** The conditions that abort a rewrite. */
 export interface RewriteFate {
-  /** Whether to give it up, and leave nothing of it behind. */
+  /** Whether to abort and delete the output. */
   isStopped(): boolean;
-  /** Whether another log has taken the place of this one: then no file is touched any more. */
+  /** Whether another log has replaced this one. If so, no file may be touched. */
   isRetired(): boolean;
 }
 
-/** Segments, and the one that is to take their place. */
+/** Source segments and their replacement. */
 export interface Rewriting {
   readonly sources: readonly ArchivedSegment[];
   readonly result: ArchivedSegment;
@@ -38,9 +37,8 @@ export interface Rewriting {
 }
 
 /**
- * Copies the records that are needed into one new segment, which has no name yet. It may take only
- * the first of the segments, if these fill it. Returns `undefined` where the work was stopped or the
- * disk full.
+ * Copies the live records into a new, unpublished segment. Consumes only a prefix of `sources` if
+ * that fills it. Returns `undefined` if the rewrite was stopped or the disk is full.
  *
  * @throws {CorruptRecordError} when a record that is needed is damaged or missing.
  * @throws {StorageFailedError} when the file system fails.
@@ -72,7 +70,7 @@ export async function rewriteSegments(
     });
     return result && { sources: done, result, writer };
   } catch (error) {
-    // Rewriting can wait for room. Appends will report the full disk.
+    // The rewrite can wait for free space. Appends will report the full disk.
     if (error instanceof DiskFullError) return undefined;
     throw error;
   } finally {
@@ -81,7 +79,7 @@ export async function rewriteSegments(
   }
 }
 
-/** Says whether all of it was copied. */
+/** Returns whether the copy completed. */
 async function copy(
   files: FileSystem,
   source: ArchivedSegment,
@@ -135,7 +133,7 @@ function* readStretch(file: FileHandle, source: ArchivedSegment, stretch: Stretc
   throw new CorruptRecordError(path, next.value.position, next.value.nextIndex, fault.reason);
 }
 
-/** Moves the records that are needed to the front of the bytes. */
+/** Moves the live records to the front of the buffer. */
 function compact(bytes: Uint8Array, offsets: readonly number[], live: IndexSet): Uint8Array {
   let end = 0;
   for (const offset of offsets) {

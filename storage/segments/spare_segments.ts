@@ -1,12 +1,13 @@
 /**
- * The spare segments of a log: old ones that will be written again as its next ones.
+ * Spare segments: obsolete files that a log recycles as its next segments.
  *
- * That saves the file system the journal for what is freed and for what a file grows by: a sync takes a third
- * to a half less time, and nobody's sync waits for that of a file that was removed. The old records still lie
- * behind the new ones (`record_group.ts`).
+ * Recycling saves the file system from journaling freed blocks and file growth. A sync takes a
+ * third to a half less time, and no sync waits behind a file deletion. Stale records remain after
+ * the new ones (`record_group.ts`).
  *
- * A few are kept, of about the length of a segment, and only while the disk has room for many more. They are
- * called `NAME.trash`, so after a crash, or an orderly end, the next start removes them.
+ * Only a few files of about segment size are kept, and only while the disk has space for many more.
+ * They are named `NAME.trash`, so the next start deletes them, after a crash or a graceful
+ * shutdown.
  *
  * @module
  */
@@ -15,7 +16,7 @@ import { attempt } from "../files/failures.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import type { SegmentedLogOptions } from "./log_options.ts";
 
-/** None is kept unless the disk has room for so many more. */
+/** A spare is kept only if the disk has space for this many more segments. */
 const roomMin = 8;
 
 export class SpareSegments {
@@ -33,7 +34,7 @@ export class SpareSegments {
   }
 
   /**
-   * Keeps a file, if it is of use. Says whether it does.
+   * Keeps a file as a spare if it is useful. Returns whether it was kept.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -43,7 +44,7 @@ export class SpareSegments {
     try {
       const size = file.size();
       if (size < this.#fileBytes / 2 || size > this.#fileBytes * 2) return false;
-      // Somebody may still read the file: it must not change then.
+      // A file that still has a reader must not be modified.
       if (!attempt("lock", path, () => file.tryLock())) return false;
     } finally {
       file.close();
@@ -52,13 +53,13 @@ export class SpareSegments {
     return true;
   }
 
-  /** Hands out a file to be written again, if there is one. */
+  /** Takes a spare file, if there is one. */
   take(): string | undefined {
     return this.#paths.shift();
   }
 
   /**
-   * Removes all spare segments: somebody needs their space.
+   * Deletes all spare segments to free disk space.
    *
    * @throws {StorageFailedError} when the file system fails.
    */

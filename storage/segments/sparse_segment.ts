@@ -1,5 +1,5 @@
 /**
- * A sparse segment: the records of a stretch of the log that are still needed.
+ * A sparse segment holds only the live records of a log range.
  *
  * ```text
  *  0  u8×8 magic "FLOWMQSG"
@@ -15,8 +15,8 @@
  * 64  records (`record.ts`), their indexes rising; no marks
  * ```
  *
- * It takes its name only when it is whole, synced, and has been read back. So it is never torn: anything
- * wrong with it is damage. Other files of the same stretch beside it are left over.
+ * It is renamed into place only after it is complete, synced and read back. So it is never torn,
+ * and any fault in it is corruption. Other files that cover the same range are leftovers.
  *
  * @module
  */
@@ -38,21 +38,20 @@ import { type Pause, UnfinishedFile } from "../files/unfinished_file.ts";
 /** How much of a file is read back at once. */
 const chunkBytes = 256 * 1024;
 
-/** So much is written between two syncs, so that each of them is short. */
+/** Bytes written between syncs, to keep each sync short. */
 const syncBytes = 4 * 1024 * 1024;
 
-/** What the header says. */
 export interface SparseHeader {
   readonly shard: number;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** The term of the entry at the last index, even if the entry was left out. */
+  /** The term at the last index, even if that entry is omitted. */
   readonly lastTerm: number;
   readonly records: number;
   readonly crc: number;
 }
 
-/** A segment in front of the log: a sparse one, or a whole one between sparse ones. */
+/** A segment that precedes the log: a sparse one, or a full one between sparse ones. */
 export interface ArchivedSegment {
   readonly path: string;
   readonly firstIndex: number;
@@ -67,7 +66,7 @@ export interface ArchivedSegment {
   readonly places: RecordPlaces;
 }
 
-/** A whole segment as one in front of the log. */
+/** Describes a full segment as an archived one. */
 export function archivedSegment(segment: Segment, lastTerm: number): ArchivedSegment {
   const { path, firstIndex, lastIndex, bytes, places, header: { salt } } = segment;
   const records = lastIndex - firstIndex + 1;
@@ -86,9 +85,9 @@ function encodeSparseHeader(header: SparseHeader): Uint8Array {
 }
 
 /**
- * Reads the header of a sparse segment; `undefined` where it is none of a sparse segment.
+ * Decodes a sparse segment's header. Returns `undefined` for any other bytes.
  *
- * @throws {UnsupportedFormatError} when it is a good header of a newer version.
+ * @throws {UnsupportedFormatError} when the header is valid but has a newer version.
  */
 export function decodeSparseHeader(bytes: Uint8Array, path: string): SparseHeader | undefined {
   if (segmentVersionOf(bytes, path) !== sparseVersion) return undefined;
@@ -117,17 +116,15 @@ export class SparseSegmentWriter {
     this.#firstIndex = firstIndex;
   }
 
-  /** How long the file is so far. */
   get bytes(): number {
     return segmentHeaderBytes + this.#file.bodyBytes;
   }
 
-  /** How many records there are so far. */
   get records(): number {
     return this.#records;
   }
 
-  /** Writes whole, good records of rising indexes behind all others. Does nothing once it was given up. */
+  /** Appends valid records with ascending indexes. Does nothing once the file is discarded. */
   write(bytes: Uint8Array): void {
     if (this.#file.isClosed || bytes.length === 0) return;
     const position = this.bytes;
@@ -149,10 +146,10 @@ export class SparseSegmentWriter {
   }
 
   /**
-   * Makes the file whole and durable, and reads it back. {@linkcode publish} gives it its name. Returns
-   * `undefined` where it was given up.
+   * Completes, syncs and reads back the file, ready for {@linkcode publish}. Returns `undefined` if
+   * it was discarded.
    *
-   * @throws {CorruptFileError} when what is read is not what was written.
+   * @throws {CorruptFileError} when verification fails.
    */
   async finish(
     lastIndex: number,
@@ -172,17 +169,17 @@ export class SparseSegmentWriter {
     return { path, firstIndex, lastIndex, lastTerm, records, bytes, sparse: true, salt: 0, places };
   }
 
-  /** Gives the finished file its name, in place of a file that has it. The directory is yet to be synced. */
+  /** Renames the file into place, replacing any existing file. The caller syncs the directory. */
   publish(): void {
     this.#file.publish();
   }
 
-  /** Gives the file up and removes it. */
+  /** Deletes the unfinished file. */
   discard(): void {
     this.#file.remove();
   }
 
-  /** Closes the file and leaves it where it is: the next start removes it. */
+  /** Closes the file and leaves it for the next start to delete. */
   abandon(): void {
     this.#file.close();
   }

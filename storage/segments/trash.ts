@@ -1,14 +1,14 @@
 /**
- * Gives back the space of files that a log does not need any more.
+ * Reclaims the space of a log's obsolete files.
  *
- * To remove a long file keeps the disk busy: while the file system commits that 64 MiB are free, every sync
- * on the disk waits for tens of milliseconds, those of other processes as well. So a file first gets the name
- * `NAME.trash`, which is quick. Once that is durable (before, a crash may bring the old name back) the file is
- * cut from its end, step by step, each with a sync of its own, and the rest is removed. No write waits for
- * that.
+ * Deleting a large file stalls the disk. While the file system commits 64 MiB of freed blocks,
+ * every sync on that disk waits for tens of milliseconds, even in other processes. So a file is
+ * first renamed to `NAME.trash`, which is fast. Once the rename is durable (until then a crash
+ * could restore the old name), the file is truncated in steps, each with its own sync, and then
+ * deleted. Writes never wait for this.
  *
- * A file that somebody reads (`FileHandle.share()`) must not get shorter: it is removed as it is, and its
- * space comes back when it is closed.
+ * A file with a reader (`FileHandle.share()`) must not shrink. It is deleted as is, and its space
+ * is freed when it is closed.
  *
  * @module
  */
@@ -19,19 +19,22 @@ import type { FileSystem } from "../../runtime/file_system.ts";
 import type { SpareSegments } from "./spare_segments.ts";
 
 /**
- * How much of a file is given back in a step, at most. In steps of 1 MiB it takes 80 ms to free 64 MiB,
- * little more than at once, and no other sync on the disk waits for more than 5 ms.
+ * The most bytes freed per step. With 1 MiB steps, freeing 64 MiB takes 80 ms, little more than in
+ * one step, and no other sync on the disk waits longer than 5 ms.
  */
 const biteBytesMax = 1024 * 1024;
 
-/** A long file goes in at least so many steps, so that tests with short files see steps, too. */
+/**
+ * The minimum number of steps for a full-size file, so that tests with small files exercise them
+ * too.
+ */
 const bitesMin = 4;
 
 export class Trash {
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #biteBytes: number;
-  /** All that was discarded so far, one file after the other. After a failure nothing is freed any more. */
+  /** The queue of files being freed, one at a time. It stops at the first failure. */
   #emptied: Promise<void> = Promise.resolve();
   #isStopped = false;
 
@@ -42,8 +45,8 @@ export class Trash {
   }
 
   /**
-   * Takes files out of the way, in this order, unless `spares` keeps them to be written again.
-   * Resolves when a power cut would not bring back their names. Their space follows.
+   * Moves files to the trash in order. Resolves when the renames are durable. Their space is freed
+   * in the background, unless `spares` keeps them for reuse.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -54,13 +57,12 @@ export class Trash {
     for (const path of discarded) {
       this.#emptied = this.#emptied.then(() => this.#free(path, spares));
     }
-    // Callers of emptied() hear of a failure; if there are none, it must not end the process.
+    // `emptied()` reports a failure. Without a caller, it must not become an unhandled rejection.
     this.#emptied.catch(() => {});
   }
 
   /**
-   * Waits until the space of all that was discarded so far is given back, or {@linkcode stop} was
-   * called.
+   * Waits until all files discarded so far are freed, or {@linkcode stop} is called.
    *
    * @throws {StorageFailedError} when the file system fails, now or before.
    */
@@ -69,15 +71,15 @@ export class Trash {
   }
 
   /**
-   * Gives back nothing more: all files stay where they are. Resolves when none is in use any more.
-   * Never rejects.
+   * Stops freeing space and leaves the remaining files. Resolves when none is in use. Never
+   * rejects.
    */
   stop(): Promise<void> {
     this.#isStopped = true;
     return this.#emptied.catch(() => {});
   }
 
-  /** Returns the path that the file has now, or `undefined` where it had to be removed. */
+  /** Returns the new path, or `undefined` if the file had to be deleted instead. */
   #rename(path: string): string | undefined {
     const discarded = `${path}.trash`;
     try {
@@ -85,7 +87,7 @@ export class Trash {
       return discarded;
     } catch (error) {
       if (!(error instanceof DiskFullError)) throw error;
-      // A directory may have no room for another name. To remove one takes none.
+      // A rename can need directory space. A deletion does not.
       attempt("remove", path, () => this.#files.remove(path));
       return undefined;
     }
@@ -97,7 +99,7 @@ export class Trash {
     if (!this.#isStopped) attempt("remove", path, () => this.#files.remove(path));
   }
 
-  /** Cuts a file down to what can be removed at once. */
+  /** Truncates a file until it is small enough to delete in one step. */
   async #shorten(path: string): Promise<void> {
     const file = attempt("open", path, () => this.#files.open(path, { write: true }));
     try {
@@ -105,7 +107,8 @@ export class Trash {
       let size = file.size();
       if (size <= bite || !attempt("lock", path, () => file.tryLock())) return;
       while (size > bite && !this.#isStopped) {
-        // Cuts at multiples of the step free whole blocks. A block that is freed in part is written again.
+        // Truncate at multiples of the step to free whole blocks. A partly freed block would be
+        // rewritten.
         size = (Math.ceil(size / bite) - 1) * bite;
         await attemptAsync("truncate", path, () => file.truncate(size));
         await attemptAsync("sync", path, () => file.syncData());
