@@ -1,6 +1,6 @@
 /**
- * Measures a backup while others publish: how long it takes, how large it is, and what the publishers feel. Then it is
- * restored into another cluster, and compared message by message.
+ * Measures a backup under publish load: its duration, its size, and its effect on publish latency.
+ * Then restores it into another cluster, and compares every message.
  *
  * `deno run -A tests/process/backup_speed.ts --messages 1000000 --bytes 200 --rate 5000 --nodes 3`
  *
@@ -19,11 +19,11 @@ import { program } from "./program.ts";
 
 const QUEUES = ["orders", "mails", "invoices"];
 const BATCH = 1_000;
-/** How often some messages are published, in milliseconds. */
+/** The interval between bursts of publishes. */
 const BEAT_MS = 10;
 const CALM_MS = 10_000;
 
-/** Text that a compressor can do something with, but not everything. */
+/** A partly compressible body. */
 function bodyOf(number: number, bytes: number): string {
   const order = {
     number,
@@ -35,7 +35,7 @@ function bodyOf(number: number, bytes: number): string {
   return JSON.stringify({ ...order, text: text.slice(0, bytes - JSON.stringify(order).length) });
 }
 
-/** Publishes at an even rate, and measures how long each confirmation takes. */
+/** Publishes at a steady rate, and measures confirmation latency. */
 class Publisher {
   waits = new Histogram();
   isOver = false;
@@ -125,7 +125,9 @@ if (import.meta.main) {
   console.log(`${same} messages are the same, one by one`);
 }
 
-/** Compares the copy of a queue with the original, which has got more messages since. */
+/**
+ * Compares a restored queue with the original, which has received more messages since the backup.
+ */
 async function compare(original: Queue, copy: Queue): Promise<number> {
   let count = 0;
   const { length } = (await copy.info()).partitions;

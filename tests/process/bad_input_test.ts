@@ -1,5 +1,5 @@
 /**
- * Commands that fail: each says why in one line on stderr, and by its exit code.
+ * A failing command reports the cause in one line on stderr and in its exit code.
  *
  * @module
  */
@@ -12,15 +12,15 @@ import { freePort } from "../../cli/local_cluster/ports.ts";
 import type { Shell } from "./shell.ts";
 import { within } from "../waiting.ts";
 
-/** A command line that must fail, and how. */
+/** A command line that must fail, and the expected failure. */
 interface BadInput {
   readonly line: string;
   readonly code: ExitCode;
-  /** What the line on stderr must say. */
+  /** Patterns that the line on stderr must match. */
   readonly says: readonly RegExp[];
 }
 
-/** Runs it: nothing on stdout, one line on stderr, and the exit code. */
+/** Checks for an empty stdout, one line on stderr, and the exit code. */
 async function assertFails(shell: Shell, { line, code, says }: BadInput): Promise<void> {
   const result = await shell.run(line);
   assertEquals(
@@ -76,58 +76,62 @@ const usage: readonly BadInput[] = [
   },
 ];
 
-processTest("a command line that cannot be understood is told what is wrong with it", {
+processTest("an invalid command line gets an error that names the problem", {
   nodes: 0,
 }, async ({ shell }) => {
   for (const bad of usage) await assertFails(shell, bad);
 });
 
-processTest("what a server refuses is told with its name or size", { nodes: 1 }, async (test) => {
-  const { shell } = test;
-  await assertFails(shell, {
-    line: "flowmq sub nosuch --no-wait",
-    code: ExitCode.notFound,
-    says: [/no queue "nosuch"/, /flowmq queue ls/],
-  });
-  for (const verb of ["edit --lease 1s", "pause", "resume", "purge"]) {
+processTest(
+  "a rejection by the server is reported with the offending name or size",
+  { nodes: 1 },
+  async (test) => {
+    const { shell } = test;
     await assertFails(shell, {
-      line: `flowmq queue ${verb} nosuch`,
+      line: "flowmq sub nosuch --no-wait",
+      code: ExitCode.notFound,
+      says: [/no queue "nosuch"/, /flowmq queue ls/],
+    });
+    for (const verb of ["edit --lease 1s", "pause", "resume", "purge"]) {
+      await assertFails(shell, {
+        line: `flowmq queue ${verb} nosuch`,
+        code: ExitCode.notFound,
+        says: [/no queue "nosuch"/],
+      });
+    }
+    await assertFails(shell, {
+      line: "flowmq queue info nosuch",
       code: ExitCode.notFound,
       says: [/no queue "nosuch"/],
     });
-  }
-  await assertFails(shell, {
-    line: "flowmq queue info nosuch",
-    code: ExitCode.notFound,
-    says: [/no queue "nosuch"/],
-  });
-  await assertFails(shell, {
-    line: "flowmq pub nosuch x --no-create",
-    code: ExitCode.notFound,
-    says: [/no queue "nosuch"/],
-  });
-  await assertFails(shell, {
-    line: "head -c 1048577 /dev/zero | flowmq pub big --whole",
-    code: ExitCode.refused,
-    says: [/1,048,577 bytes/, /1,048,576/, /--message-bytes-max/],
-  });
-  // The queue works as before.
-  await shell.output("head -c 1000000 /dev/zero | flowmq pub big --whole");
-  await assertFails(shell, {
-    line: "{ seq 1 3; head -c 1048577 /dev/zero; } | flowmq pub lines",
-    code: ExitCode.refused,
-    says: [/3 messages confirmed/, /line 4/],
-  });
-  await shell.output("flowmq queue add fixed --partitions 2");
-  await assertFails(shell, {
-    line: "flowmq queue add fixed --partitions 3",
-    code: ExitCode.refused,
-    says: [/fixed/],
-  });
-});
+    await assertFails(shell, {
+      line: "flowmq pub nosuch x --no-create",
+      code: ExitCode.notFound,
+      says: [/no queue "nosuch"/],
+    });
+    await assertFails(shell, {
+      line: "head -c 1048577 /dev/zero | flowmq pub big --whole",
+      code: ExitCode.refused,
+      says: [/1,048,577 bytes/, /1,048,576/, /--message-bytes-max/],
+    });
+    // The queue works as before.
+    await shell.output("head -c 1000000 /dev/zero | flowmq pub big --whole");
+    await assertFails(shell, {
+      line: "{ seq 1 3; head -c 1048577 /dev/zero; } | flowmq pub lines",
+      code: ExitCode.refused,
+      says: [/3 messages confirmed/, /line 4/],
+    });
+    await shell.output("flowmq queue add fixed --partitions 2");
+    await assertFails(shell, {
+      line: "flowmq queue add fixed --partitions 3",
+      code: ExitCode.refused,
+      says: [/fixed/],
+    });
+  },
+);
 
 processTest(
-  "a server that is not there, or goes away, is told with its address",
+  "an unreachable or lost server is reported with its address",
   { nodes: 1 },
   async (test) => {
     const { shell, cluster } = test;
@@ -155,7 +159,7 @@ processTest(
   },
 );
 
-/** Sends bytes to a port. @returns What came back, once the other end has closed the connection. */
+/** Sends bytes to a port. @returns The response, once the peer has closed the connection. */
 async function sendNonsense(address: string, bytes: Uint8Array): Promise<Uint8Array> {
   const [hostname, port] = address.split(":");
   using connection = await Deno.connect({ hostname: hostname!, port: Number(port) });
@@ -164,7 +168,7 @@ async function sendNonsense(address: string, bytes: Uint8Array): Promise<Uint8Ar
   try {
     await within("the server has closed the connection", toChunks(connection, answer));
   } catch (error) {
-    // Bytes that were on their way when the server closed the connection reset it.
+    // Bytes in flight when the server closes the connection cause a reset.
     if (!(error instanceof Deno.errors.ConnectionReset)) throw error;
   }
   return concat(answer);
@@ -175,7 +179,7 @@ async function toChunks(connection: Deno.TcpConn, chunks: Uint8Array[]): Promise
 }
 
 processTest(
-  "a connection that talks nonsense is closed, and hurts nobody else",
+  "a connection that sends garbage is closed without affecting others",
   {},
   async (test) => {
     const { cluster } = test;
@@ -185,10 +189,10 @@ processTest(
     const random = crypto.getRandomValues(new Uint8Array(1_000));
     const nonsense: readonly Uint8Array[] = [
       new TextEncoder().encode("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
-      // A frame said to be 4 GiB long, and one shorter than its own header.
+      // A frame that claims to be 4 GiB long, and one shorter than its own header.
       new Uint8Array([0xff, 0xff, 0xff, 0xff, 1, 0, 0, 0, 1, 0, 0, 0]),
       new Uint8Array([1, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0]),
-      // A length in bounds, and then noise.
+      // A valid length followed by random bytes.
       new Uint8Array([200, 0, 0, 0, ...random]),
     ];
     for (const bytes of nonsense) {
@@ -210,7 +214,7 @@ function serve(test: ProcessTest, more: string): string {
 }
 
 processTest(
-  "flowmq serve says why it does not start: a port, a directory, a cluster",
+  "flowmq serve reports why it cannot start: port, directory or cluster",
   { nodes: 0 },
   async (test) => {
     const { shell } = test;

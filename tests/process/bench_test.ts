@@ -1,6 +1,6 @@
 /**
- * `flowmq bench`, in small: every workload runs to its end and says what it should, and what cannot be
- * measured has an exit code.
+ * Short runs of `flowmq bench`: every workload completes with the expected report, and an
+ * impossible measurement has an exit code.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
 import type { Shell } from "./shell.ts";
 
-/** What `--json` prints, as far as it is looked at. */
+/** The fields of the `--json` output that the tests check. */
 interface BenchRecord {
   readonly workload: string;
   readonly messages: number;
@@ -45,7 +45,7 @@ const small = [
 for (const flags of small) {
   const [name] = flags.split(" ");
   processTest(
-    `flowmq bench --workload ${name} measures a cluster of its own, and its check holds`,
+    `flowmq bench --workload ${name} measures its own cluster, and its check passes`,
     { nodes: 0 },
     async ({ shell }) => {
       const [record, ...rest] = await bench(shell, `--workload ${flags} --check`);
@@ -84,7 +84,7 @@ processTest(
       shell,
       "--workload latency-at-rate --rate 200 --duration 500ms --limit",
     );
-    // Both sides send at the rate that was asked for.
+    // Both sides send at the requested rate.
     assert(record!.limitRatio > 0.5 && record!.limitRatio < 1.5, `ratio ${record!.limitRatio}`);
     assert(record!.limitP50Ratio > 0);
   },
@@ -118,7 +118,7 @@ processTest(
 );
 
 processTest(
-  "flowmq bench measures a cluster that runs, leaves nothing there, and never harms it",
+  "flowmq bench measures an existing cluster, cleans up, and never injects faults into it",
   { nodes: 1 },
   async ({ shell }) => {
     const table = await shell.output("flowmq bench --workload publish --messages 1000 --check");

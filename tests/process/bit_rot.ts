@@ -1,12 +1,12 @@
 /**
- * Damages one bit of a node's files at a time. The node must find it, name the file, and get from the
- * other nodes what is damaged, while publishing goes on.
+ * Flips one bit of a node's files at a time. The node must detect it, name the file, and repair the
+ * damage from its peers while publishing continues.
  *
- * `deno run -A tests/process/bit_rot.ts --flips 200` does it at many places;
- * `bit_rot_test.ts` at a few.
+ * `deno run -A tests/process/bit_rot.ts --flips 200` tries many positions; `bit_rot_test.ts` tries
+ * a few.
  *
- * A node is stopped in good order before a bit is flipped: after a crash, damage to the very last group
- * of records cannot be told from a torn tail (`docs/FORMAT.md`).
+ * The node is stopped gracefully before each flip, because after a crash, corruption in the last
+ * group of records is indistinguishable from a torn tail (`docs/FORMAT.md`).
  *
  * @module
  */
@@ -34,15 +34,18 @@ export interface Flip {
   readonly path: string;
   readonly offset: number;
   readonly bit: number;
-  /** What the node said about it when it started. */
+  /** What the node logged about it at startup. */
   readonly said: string;
-  /** Whether the node got a new replica; the others mended a second copy, or went on without it. */
+  /**
+   * Whether the node replaced its replica. Otherwise it repaired a second copy, or continued
+   * without that copy.
+   */
   readonly replaced: boolean;
-  /** From the start until the node had its vote and all that is committed, in milliseconds. */
+  /** The time from startup until the node was a voter with all committed entries. */
   readonly repairMs: number;
 }
 
-/** A cluster whose files get damaged. */
+/** A cluster whose files are corrupted. */
 export class BitRot {
   readonly #cluster: LocalCluster;
   readonly #watcher: Client;
@@ -57,8 +60,8 @@ export class BitRot {
   }
 
   /**
-   * Damages a bit of a node, and waits until the node is whole again. If it has no file of this kind, the
-   * next kind is taken.
+   * Flips a bit in a node's file, and waits until the node has recovered. Uses the next kind if the
+   * node has no file of this kind.
    */
   async flip(kind: Kind): Promise<Flip> {
     const node = this.#cluster.node(1 + this.#below(this.#cluster.nodes.length));
@@ -113,7 +116,7 @@ export class BitRot {
 const SLOT_BYTES = 64;
 const SLOT_DISTANCE = 4_096;
 
-/** Where the newest slot is. Damage to the other one changes nothing. */
+/** The position of the newest slot. Corruption of the other slot has no effect. */
 function newestSlot(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer);
   const generation = (slot: number) =>
@@ -121,7 +124,7 @@ function newestSlot(bytes: Uint8Array): number {
   return generation(0) > generation(SLOT_DISTANCE) ? 0 : SLOT_DISTANCE;
 }
 
-/** What there is in a data directory, by kind. */
+/** The files of a data directory, by kind. */
 function filesOf(directory: string): Record<Kind, string[]> {
   const files: Record<Kind, string[]> = {
     "meta": [`${directory}/meta`],
@@ -144,7 +147,7 @@ function filesOf(directory: string): Record<Kind, string[]> {
   return files;
 }
 
-/** Damages a cluster of three again and again while messages are published and consumed. */
+/** Repeatedly corrupts a three-node cluster while messages are published and consumed. */
 export async function rotWhileWorking(
   cluster: LocalCluster,
   flips: number,
@@ -172,7 +175,7 @@ export async function rotWhileWorking(
   return workload.history;
 }
 
-/** Makes every node write a snapshot, so that there is one to damage. */
+/** Makes every node write a snapshot, so that there is one to corrupt. */
 export async function fillUntilSnapshot(cluster: LocalCluster): Promise<void> {
   await using client = await connect(cluster.servers, { name: "filler" });
   const queue = client.queue("filler");

@@ -1,5 +1,5 @@
 /**
- * Damaged files of real nodes.
+ * File corruption on real nodes.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { fillUntilSnapshot, type Flip, rotWhileWorking } from "./bit_rot.ts";
 import { processTest } from "./process_test_case.ts";
 
 processTest(
-  "a flipped bit in any kind of file is found, named and repaired while work goes on",
+  "a flipped bit in any kind of file is detected, reported and repaired under load",
   { seconds: 180 },
   async ({ cluster }) => {
     await fillUntilSnapshot(cluster);
@@ -21,7 +21,7 @@ processTest(
       flips.map(({ kind }) => kind),
       ["meta", "configuration", "hard state", "segment", "snapshot"],
     );
-    // Of term and vote there is a second copy.
+    // Term and vote are stored twice.
     assertEquals(flips.map(({ replaced }) => replaced).slice(0, 4), [true, true, false, true]);
     assertGreater(history.totals.confirmed, 200);
   },

@@ -1,5 +1,5 @@
 /**
- * Command lines against a cluster, as a person types them.
+ * Runs shell command lines against a cluster.
  *
  * @module
  */
@@ -8,12 +8,12 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
 import { until } from "../waiting.ts";
 
-/** The objects of an output with one a line. */
+/** Parses newline-delimited JSON. */
 function jsonLines(text: string): Record<string, unknown>[] {
   return text.trim().split("\n").map((line) => JSON.parse(line));
 }
 
-processTest("what is piped into flowmq pub comes out of flowmq sub", { nodes: 1 }, async (test) => {
+processTest("lines piped into flowmq pub are printed by flowmq sub", { nodes: 1 }, async (test) => {
   const { shell } = test;
   const { code, stdout, stderr } = await shell.run("seq 1 5000 | flowmq pub numbers");
   assertEquals({ code, stdout }, { code: 0, stdout: "" });
@@ -54,7 +54,7 @@ processTest(
 );
 
 processTest(
-  "a node writes for its user alone, and nothing among temporary files",
+  "a node's files are private to its user, and it writes no temporary files",
   { nodes: 0 },
   async ({ shell }) => {
     await shell.output(
@@ -72,13 +72,13 @@ processTest(
   async ({ shell }) => {
     await shell.output("seq 1 100 | flowmq pub numbers");
     assertEquals(await shell.output("flowmq sub numbers --count 3"), "1\n2\n3\n");
-    // The reader of the pipe has gone before the rest is written: that is no failure.
+    // The reader closes the pipe before the rest is written, which is not an error.
     assertEquals(
       await shell.output("flowmq sub numbers --prefetch 1 | head -n 1; echo ${PIPESTATUS[0]}"),
       "4\n0\n",
     );
     const rest = (await shell.output("flowmq sub numbers --no-wait")).trim().split("\n");
-    // Messages that head was given and did not print are gone as well, but never one before them.
+    // Messages that head read but did not print are consumed too, but no earlier one is lost.
     assertEquals(rest.at(-1), "100");
     assert(Number(rest[0]) > 4, `the next one is ${rest[0]}`);
     assertEquals(rest.length, 101 - Number(rest[0]));
@@ -118,7 +118,7 @@ processTest("several flowmq sub share a queue, message by message", { nodes: 1 }
       numbers.flat().sort((a, b) => a - b),
       Array.from({ length: 100 }, (_, i) => i + 1),
     );
-    // Strictly in turn: each has every other one.
+    // Strict round-robin: each consumer gets every other message.
     for (const own of numbers) {
       assertEquals(new Set(own.map((number) => number % 2)).size, 1, `one of them got ${own}`);
     }
@@ -128,7 +128,7 @@ processTest("several flowmq sub share a queue, message by message", { nodes: 1 }
 });
 
 processTest(
-  "flowmq queue makes, lists, describes and removes queues",
+  "flowmq queue creates, lists, describes and removes queues",
   { nodes: 1 },
   async ({ shell }) => {
     const added = await shell.output("flowmq queue add mail --partitions 3 --lease 10s --json");
@@ -155,30 +155,34 @@ processTest(
   },
 );
 
-processTest("flowmq cluster status tells who leads and who is down", {}, async (test) => {
-  const { shell } = test;
-  const nemesis = await test.nemesis();
-  await nemesis.leader();
-  await until("all nodes take part", async () => {
-    return (await shell.run("flowmq cluster status")).code === 0;
-  });
-  const nodes = jsonLines(await shell.output("flowmq cluster status --json"));
-  assertEquals(nodes.map(({ node }) => node), [1, 2, 3]);
-  assertEquals(nodes.map(({ up }) => up), [true, true, true]);
-  const roles = nodes.map(({ shards }) => (shards as { role: string }[])[0]!.role);
-  assertEquals(roles.toSorted(), ["follower", "follower", "leader"]);
-  assertMatch(await shell.output("flowmq cluster status"), /3 of 3 nodes up, 1 node may fail/);
+processTest(
+  "flowmq cluster status shows the leader and the nodes that are down",
+  {},
+  async (test) => {
+    const { shell } = test;
+    const nemesis = await test.nemesis();
+    await nemesis.leader();
+    await until("all nodes take part", async () => {
+      return (await shell.run("flowmq cluster status")).code === 0;
+    });
+    const nodes = jsonLines(await shell.output("flowmq cluster status --json"));
+    assertEquals(nodes.map(({ node }) => node), [1, 2, 3]);
+    assertEquals(nodes.map(({ up }) => up), [true, true, true]);
+    const roles = nodes.map(({ shards }) => (shards as { role: string }[])[0]!.role);
+    assertEquals(roles.toSorted(), ["follower", "follower", "leader"]);
+    assertMatch(await shell.output("flowmq cluster status"), /3 of 3 nodes up, 1 node may fail/);
 
-  const victim = await nemesis.leadingNode();
-  await victim.kill();
-  await nemesis.leader();
-  const down = await shell.run("flowmq cluster status --json");
-  assertEquals(down.code, 1, "a cluster with a node down is not healthy");
-  assertEquals(
-    jsonLines(down.stdout).map(({ up }) => up),
-    [1, 2, 3].map((node) => node !== victim.id),
-  );
-});
+    const victim = await nemesis.leadingNode();
+    await victim.kill();
+    await nemesis.leader();
+    const down = await shell.run("flowmq cluster status --json");
+    assertEquals(down.code, 1, "a cluster with a node down is not healthy");
+    assertEquals(
+      jsonLines(down.stdout).map(({ up }) => up),
+      [1, 2, 3].map((node) => node !== victim.id),
+    );
+  },
+);
 
 processTest("flowmq --help shows every command, and every command's --help an example", {
   nodes: 0,

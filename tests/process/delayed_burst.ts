@@ -1,6 +1,6 @@
 /**
- * Measures very many delayed messages that are due at the same moment: how late the last one comes, how
- * much memory the nodes take, and how long a publish to another queue takes meanwhile.
+ * Measures a large burst of delayed messages that are due at once: the lateness of the last one,
+ * node memory, and publish latency on another queue.
  *
  * `deno run -A tests/process/delayed_burst.ts --messages 1000000 --nodes 3`
  *
@@ -24,13 +24,13 @@ const CONSUMERS = 4;
 const PREFETCH = 1_000;
 
 /**
- * All messages are published long before they are due. Publishing to the other queue is measured for a
- * while before.
+ * All messages are published well before they are due. Latency on the other queue is measured for a
+ * while beforehand.
  */
 const PUBLISHING_MS_FOR_EACH_MESSAGE = 0.05;
 const CALM_MS = 5_000;
 
-/** How often the other queue gets a message. */
+/** The interval between publishes to the other queue. */
 const PROBE_EVERY_MS = 10;
 
 async function publishAll(client: Client, total: number, at: Date): Promise<void> {
@@ -45,7 +45,7 @@ async function publishAll(client: Client, total: number, at: Date): Promise<void
   }));
 }
 
-/** Publishes to another queue all the time, until it is told to stop. */
+/** Publishes to another queue until stopped. */
 class Probe {
   latency = new Histogram();
   #isStopped = false;
@@ -63,7 +63,7 @@ class Probe {
     })();
   }
 
-  /** What publishing took since this was asked last. */
+  /** The publish latency since the previous call. */
   take(): string {
     const { latency } = this;
     this.latency = new Histogram();
@@ -91,7 +91,7 @@ async function measure(total: number, nodes: number): Promise<void> {
       formatBytes(memoryPeakBytes / nodes)
     } at most`;
   };
-  // All of it is there a while before it is due.
+  // Publishing finishes a while before the messages are due.
   const dueMs = Date.now() + total * PUBLISHING_MS_FOR_EACH_MESSAGE + 3 * CALM_MS;
   await publishAll(publisher, total, new Date(dueMs));
   const { delayed } = await publisher.queue("delayed").info();

@@ -11,12 +11,12 @@ import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
 import { Workload } from "./workload.ts";
 
-/** Fast enough to have messages everywhere all the time, slow enough for two cores. */
+/** Fast enough to keep messages in every stage, and slow enough for two cores. */
 const pace = { ratePerSecond: 2_000 } as const;
 
 /**
- * Everything was confirmed, came once, and was acked; and nothing else happened. The consumers lived
- * all the time, so that no fault of a node is a reason to take a message from them.
+ * Checks that every message was confirmed, delivered once and acked, and that nothing else
+ * happened. The consumers never stopped, so no node fault justifies a redelivery.
  */
 function assertKeptPromises(history: History): void {
   console.log(history.summary());
@@ -38,7 +38,7 @@ function assertKeptPromises(history: History): void {
 }
 
 processTest(
-  "ten kills, every node in turn, lose nothing and bring no acked message back",
+  "ten kills, every node in turn, lose nothing and redeliver no acked message",
   {},
   async (test) => {
     const nemesis = await test.nemesis();
@@ -49,7 +49,7 @@ processTest(
   },
 );
 
-processTest("three kills of whoever leads lose nothing", {}, async (test) => {
+processTest("three leader kills lose nothing", {}, async (test) => {
   const nemesis = await test.nemesis();
   await using work = await Workload.start((name) => test.connect(name), pace);
   for (let kill = 0; kill < 3; kill++) {
@@ -60,7 +60,7 @@ processTest("three kills of whoever leads lose nothing", {}, async (test) => {
 });
 
 processTest(
-  "all nodes killed at once still have everything that was confirmed",
+  "killing all nodes at once loses no confirmed message",
   {},
   async (test) => {
     const nemesis = await test.nemesis();
@@ -76,7 +76,7 @@ processTest(
 );
 
 processTest(
-  "a backlog that nobody has consumed yet outlives the death of all nodes",
+  "an unconsumed backlog survives killing all nodes",
   {},
   async (test) => {
     const nemesis = await test.nemesis();
@@ -97,7 +97,7 @@ processTest(
 );
 
 processTest(
-  "a paused leader is replaced, and confirms nothing a second time when it goes on",
+  "a paused leader is replaced, and confirms nothing twice when it resumes",
   {},
   async (test) => {
     const nemesis = await test.nemesis();
@@ -118,7 +118,7 @@ processTest(
   },
 );
 
-processTest("a paused follower holds nobody up, and catches up afterwards", {}, async (test) => {
+processTest("a paused follower blocks nothing, and catches up afterward", {}, async (test) => {
   const nemesis = await test.nemesis();
   await using work = await Workload.start((name) => test.connect(name), pace);
   await work.progressed(500);
@@ -128,7 +128,7 @@ processTest("a paused follower holds nobody up, and catches up afterwards", {}, 
 });
 
 processTest(
-  "a leader without its followers confirms nothing, so nothing confirmed dies with it",
+  "a leader without followers confirms nothing, so killing it loses no confirmed message",
   {},
   async (test) => {
     const nemesis = await test.nemesis();
@@ -136,7 +136,7 @@ processTest(
     for (let round = 0; round < 2; round++) {
       await work.progressed(500);
       const dead = await nemesis.isolateAndKillLeader(async () => {
-        // What the followers had answered before they were paused is still counted.
+        // Responses that the followers sent before the pause still count.
         await sleep(300);
         const { confirmed } = work.history.totals;
         await sleep(500);
@@ -146,7 +146,7 @@ processTest(
           "there was no majority to confirm it",
         );
       });
-      // Without the dead node: whatever only it had must not be missed.
+      // Continue without the killed node: nothing may depend on entries that only it had.
       await work.progressed(500);
       await nemesis.restart(dead);
       await nemesis.untilLevel(dead);

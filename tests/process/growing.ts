@@ -1,7 +1,7 @@
 /**
- * Measures a queue that gets more partitions while it is busy, with a backlog or without: how long
- * nothing is confirmed or delivered, how long messages wait, and how long the new partitions hold
- * messages back. Each key must keep its order.
+ * Measures a busy queue that gains partitions, with or without a backlog: pauses in confirmations
+ * and deliveries, message latency, and how long the new partitions hold messages back. Also checks
+ * key order.
  *
  * `deno run -A tests/process/growing.ts --from 4 --to 16 --nodes 3 --backlog 100000`
  *
@@ -26,14 +26,14 @@ const CALM_MS = 3_000;
 const WAIT_S = 600;
 const NAME = "growing";
 
-/** What one phase was like. */
+/** The measurements of one phase. */
 class Phase {
   readonly waits = new Histogram();
   readonly confirms = new GapMeter();
   readonly deliveries = new GapMeter();
 }
 
-/** Publishers and consumers of one queue, and what they see. */
+/** The publishers and consumers of one queue, and their observations. */
 class Traffic {
   phase = new Phase();
   isOver = false;

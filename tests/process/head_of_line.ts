@@ -1,6 +1,6 @@
 /**
- * Measures one message that nobody acks, with gigabytes published and acked behind it: how much disk that
- * takes, and how long a publish takes while the log is rewritten.
+ * Measures one unacked message with gigabytes of acked messages behind it: disk usage, and publish
+ * latency while the log is rewritten.
  *
  * `deno run -A tests/process/head_of_line.ts --gigabytes 10`
  *
@@ -17,17 +17,17 @@ import { sleep } from "../../cli/terminal/waiting.ts";
 
 const BODY = new Uint8Array(4_096).fill(120);
 
-/** Messages that are not confirmed, and those that are not acked yet. */
+/** Limits on unconfirmed and on unacked messages. */
 const IN_FLIGHT = 400;
 const BEHIND_MAX = 50_000;
 
-/** How often it is looked how much there is on disk. */
+/** The interval between disk usage samples. */
 const LOOK_MS = 3_000;
 
-/** Rewriting goes on for a moment. */
+/** Rewriting continues for a moment after the load ends. */
 const QUIET_MS = 8_000;
 
-/** How many bytes there are in all files of a directory. */
+/** The total size of the files in a directory. */
 function bytesIn(directory: string): number {
   let bytes = 0;
   for (const { name, isDirectory } of Deno.readDirSync(directory)) {
@@ -35,7 +35,7 @@ function bytesIn(directory: string): number {
     try {
       bytes += isDirectory ? bytesIn(path) : Deno.statSync(path).size;
     } catch (error) {
-      // It has just been removed.
+      // The file has just been removed.
       if (!(error instanceof Deno.errors.NotFound)) throw error;
     }
   }

@@ -1,54 +1,52 @@
 /**
- * The history of a test with real processes: publishers and consumers write down what they see, and the
- * history checks that it may happen. Each body names its publisher and its number, so every delivery can
- * be looked up.
+ * The history checker for tests with real processes. Publishers and consumers record what they
+ * observe, and the checker verifies that it is allowed. Each body contains its publisher and
+ * sequence number, so every delivery can be traced.
  *
- * Checked are:
+ * Invariants:
  *
- * - a confirmed message is delivered, and not again after its ack was confirmed;
- * - nothing is delivered that was never published, was refused, or has another body;
- * - receipt and deliveries name the same place for a message, and no other message has that place;
- * - the messages of a publisher are stored in its order;
- * - a consumer gets messages in the order of the partition, as long as they come for the first time.
+ * - a confirmed message is delivered, and is not redelivered after its ack was confirmed;
+ * - no delivered message is unpublished, rejected, or has a changed body;
+ * - a message's receipt and deliveries have the same position, and no other message has it;
+ * - a publisher's messages are stored in publish order;
+ * - a consumer gets first deliveries in partition order.
  *
- * Not checked: in which order several consumers get messages, and how evenly.
+ * The order and fairness of deliveries across consumers are not checked.
  *
  * @module
  */
 
-/** Where a message is. */
+/** The position of a message. */
 export interface Place {
   readonly partition: number;
   readonly offset: number;
 }
 
-/** What of a delivery is of interest. */
+/** The fields of a delivery that are checked. */
 export interface SeenDelivery extends Place {
   readonly deliveryCount: number;
   readonly body: string;
 }
 
-/** Counts of a history. */
 export interface Totals {
   readonly published: number;
   readonly confirmed: number;
-  /** Publishes that ended with an error. */
+  /** Publishes that failed. */
   readonly unconfirmed: number;
-  /** Different messages that came to a consumer. */
+  /** Distinct messages that were delivered. */
   readonly delivered: number;
-  /** Deliveries beyond the first of a message, whether or not that one was seen. */
+  /** Deliveries after a message's first, even if the first was not observed. */
   readonly redelivered: number;
   readonly acked: number;
-  /** Acks that ended with an error. */
   readonly ackFailures: number;
 }
 
-/** More of them help nobody. */
+/** Reporting more violations would not help. */
 const violationsMax = 20;
-/** Shorter times without a confirmation are nothing to write down. */
+/** Shorter gaps between confirmations are not recorded. */
 const gapMsMin = 20;
 
-/** Two numbers as one, for maps: partition and offset, publisher and message. */
+/** Packs two numbers into one map key: partition and offset, or publisher and message. */
 const stride = 2 ** 40;
 
 function placeKey({ partition, offset }: Place): number {
@@ -63,10 +61,10 @@ function formatName(key: number): string {
   return `${Math.floor(key / stride)}:${key % stride}`;
 }
 
-/** What became of a publish. */
+/** The outcome of a publish. */
 type Fate = "pending" | "confirmed" | "unknown" | "refused";
 
-/** One message, as far as it is known. */
+/** What is known about one message. */
 interface MessageJson {
   fate: Fate;
   /** From the receipt, or from the first delivery. */
@@ -78,7 +76,7 @@ interface MessageJson {
 /** The history of a run. */
 export class History {
   readonly #messages: MessageJson[][] = [];
-  /** Messages by place. */
+  /** Messages by position. */
   readonly #owners = new Map<number, number>();
   /** Bytes of every body. */
   readonly bodyBytes: number;
@@ -94,10 +92,10 @@ export class History {
   #ackFailures = 0;
   #lastConfirmationMs: number | undefined;
   readonly #gaps: { readonly startMs: number; readonly endMs: number }[] = [];
-  /** The first error of a publish or an ack, for the message of a failure. */
+  /** The first publish or ack error, for failure messages. */
   firstError: unknown;
 
-  /** Every body has `bodyBytes`, which must be enough for the name of a message. */
+  /** `bodyBytes` is the size of every body, and must fit the name of a message. */
   constructor(bodyBytes = 256) {
     this.bodyBytes = bodyBytes;
   }
@@ -112,7 +110,6 @@ export class History {
     return new ConsumerLog(this, ++this.#consumers);
   }
 
-  /** Counts so far. */
   get totals(): Totals {
     return {
       published: this.#published,
@@ -125,7 +122,7 @@ export class History {
     };
   }
 
-  /** Whether every publish has an answer, and every confirmed message is acked. */
+  /** Whether every publish has a response, and every confirmed message is acked. */
   get isComplete(): boolean {
     return this.#published === this.#confirmed + this.#unconfirmed &&
       this.#acked >= this.#confirmed;
@@ -140,7 +137,7 @@ export class History {
     return longest;
   }
 
-  /** @returns What must not have happened, in words; nothing if all is well. */
+  /** @returns A description of each violation. */
   check(): string[] {
     for (const [publisher, messages] of this.#messages.entries()) {
       const last = new Map<number, number>();
@@ -164,7 +161,7 @@ export class History {
     return more > 0 ? [...this.#violations, `and ${more} more`] : [...this.#violations];
   }
 
-  /** One line for a person. */
+  /** A one-line summary. */
   summary(): string {
     const { published, confirmed, delivered, redelivered, acked } = this.totals;
     const gapMs = Math.round(this.longestGapMs());
@@ -173,13 +170,13 @@ export class History {
       (gapMs === 0 ? `below ${gapMsMin} ms` : `${gapMs} ms`);
   }
 
-  /** Something that must not happen has happened. */
+  /** Records a violation. */
   violation(text: string): void {
     this.#violationCount++;
     if (this.#violations.length < violationsMax) this.#violations.push(text);
   }
 
-  /** A publisher hands a message to its client. @returns The message's number. */
+  /** Records that a publisher passed a message to its client. @returns The message's number. */
   publish(publisher: number): number {
     this.#published++;
     const message: MessageJson = {
@@ -191,7 +188,7 @@ export class History {
     return this.#messages[publisher]!.push(message) - 1;
   }
 
-  /** A publisher got a receipt. */
+  /** Records a receipt. */
   confirm(publisher: number, number: number, place: Place): void {
     const now = performance.now();
     const before = this.#lastConfirmationMs;
@@ -208,7 +205,7 @@ export class History {
     this.#locate(message, publisher * stride + number, placeKey(place));
   }
 
-  /** A publisher got an error. */
+  /** Records a publish error. */
   fail(publisher: number, number: number, maybeApplied: boolean, error: unknown): void {
     this.#unconfirmed++;
     this.firstError ??= error;
@@ -219,7 +216,7 @@ export class History {
     }
   }
 
-  /** A consumer got a message. @returns The message, if there is such a one. */
+  /** Records a delivery. @returns The message, if it is known. */
   deliver(
     publisher: number,
     number: number,
@@ -240,14 +237,14 @@ export class History {
     return message;
   }
 
-  /** A consumer's ack was confirmed. */
+  /** Records a confirmed ack. */
   ack(message: MessageJson): void {
     if (message.isAcked) return;
     message.isAcked = true;
     this.#acked++;
   }
 
-  /** A consumer's ack ended with an error. */
+  /** Records a failed ack. */
   ackFailed(error: unknown): void {
     this.#ackFailures++;
     this.firstError ??= error;
@@ -272,50 +269,50 @@ export class History {
   }
 }
 
-/** What one publisher did. */
+/** Records the operations of one publisher. */
 export class PublisherLog {
   readonly #history: History;
   readonly #number: number;
   readonly #padding: string;
 
-  /** Made by {@linkcode History.publisher}. */
+  /** Created by {@linkcode History.publisher}. */
   constructor(history: History, number: number) {
     this.#history = history;
     this.#number = number;
     this.#padding = ".".repeat(history.bodyBytes);
   }
 
-  /** A message is handed to the client. @returns Its number and its body. */
+  /** Records that a message is passed to the client. @returns Its number and body. */
   publish(): { readonly number: number; readonly body: string } {
     const number = this.#history.publish(this.#number);
     return { number, body: bodyOf(this.#number, number, this.#padding) };
   }
 
-  /** The receipt came. */
+  /** Records a receipt. */
   confirm(number: number, place: Place): void {
     this.#history.confirm(this.#number, number, place);
   }
 
-  /** An error came instead. */
+  /** Records a publish error. */
   fail(number: number, error: unknown): void {
     const maybeApplied = (error as { maybeApplied?: boolean }).maybeApplied ?? true;
     this.#history.fail(this.#number, number, maybeApplied, error);
   }
 }
 
-/** What one consumer did. */
+/** Records the operations of one consumer. */
 export class ConsumerLog {
   readonly #history: History;
   readonly #number: number;
   readonly #last = new Map<number, number>();
 
-  /** Made by {@linkcode History.consumer}. */
+  /** Created by {@linkcode History.consumer}. */
   constructor(history: History, number: number) {
     this.#history = history;
     this.#number = number;
   }
 
-  /** A message came. @returns To be given to `ack()`. */
+  /** Records a delivery. @returns The value to pass to `ack()`. */
   deliver(delivery: SeenDelivery): MessageJson | undefined {
     const { partition, offset, deliveryCount, body } = delivery;
     if (deliveryCount === 1) {
@@ -336,18 +333,18 @@ export class ConsumerLog {
     return this.#history.deliver(publisher, number, delivery, deliveryCount);
   }
 
-  /** The ack of a message was confirmed. */
+  /** Records a confirmed ack. */
   ack(message: MessageJson | undefined): void {
     if (message !== undefined) this.#history.ack(message);
   }
 
-  /** The ack of a message ended with an error. */
+  /** Records a failed ack. */
   ackFailed(error: unknown): void {
     this.#history.ackFailed(error);
   }
 }
 
-/** A body that says whose it is, and is as long as all others. */
+/** A fixed-size body that identifies its publisher and message. */
 function bodyOf(publisher: number, number: number, padding: string): string {
   const name = `${publisher}:${number} `;
   return name + padding.slice(name.length);

@@ -1,5 +1,5 @@
 /**
- * The history check itself: that it sees what it is there to see.
+ * Verifies that the history checker detects each kind of violation.
  *
  * @module
  */
@@ -23,7 +23,7 @@ Deno.test("History.check() accepts a message that was confirmed, delivered and a
   assertEquals(history.isComplete, true);
 });
 
-Deno.test("History.check() accepts a delivery that comes again before its ack", () => {
+Deno.test("History.check() accepts a redelivery before the ack", () => {
   const { history, consumer, body } = oneConfirmed();
   consumer.deliver({ partition: 0, offset: 0, deliveryCount: 1, body });
   history.consumer().deliver({ partition: 0, offset: 0, deliveryCount: 2, body });
@@ -31,21 +31,21 @@ Deno.test("History.check() accepts a delivery that comes again before its ack", 
   assertEquals(history.totals.redelivered, 1);
 });
 
-Deno.test("History.check() sees a confirmed message that never came", () => {
+Deno.test("History.check() detects a confirmed message that was never delivered", () => {
   const { history } = oneConfirmed();
   assertEquals(history.check(), [
     "message 0:0 was confirmed at offset 0 of partition 0 and never came",
   ]);
 });
 
-Deno.test("History.check() sees a delivery after the ack was confirmed", () => {
+Deno.test("History.check() detects a delivery after a confirmed ack", () => {
   const { history, consumer, body } = oneConfirmed();
   consumer.ack(consumer.deliver({ partition: 0, offset: 0, deliveryCount: 1, body }));
   history.consumer().deliver({ partition: 0, offset: 0, deliveryCount: 2, body });
   assertEquals(history.check(), ["message 0:0 came after its ack was confirmed"]);
 });
 
-Deno.test("History.check() sees a message that was stored twice", () => {
+Deno.test("History.check() detects a message that was stored twice", () => {
   const { history, consumer, body } = oneConfirmed();
   consumer.deliver({ partition: 0, offset: 0, deliveryCount: 1, body });
   consumer.deliver({ partition: 0, offset: 1, deliveryCount: 1, body });
@@ -54,7 +54,7 @@ Deno.test("History.check() sees a message that was stored twice", () => {
   ]);
 });
 
-Deno.test("History.check() sees two messages at one place", () => {
+Deno.test("History.check() detects two messages at one position", () => {
   const { history, publisher, consumer, body } = oneConfirmed();
   consumer.deliver({ partition: 0, offset: 0, deliveryCount: 1, body });
   const second = publisher.publish();
@@ -62,7 +62,7 @@ Deno.test("History.check() sees two messages at one place", () => {
   assertEquals(history.check()[0], "messages 0:0 and 0:1 are both at offset 0 of partition 0");
 });
 
-Deno.test("History.check() sees a message that nobody published, and a damaged one", () => {
+Deno.test("History.check() detects an unpublished message and a corrupt one", () => {
   const { history, consumer, body } = oneConfirmed();
   consumer.deliver({ partition: 0, offset: 0, deliveryCount: 1, body });
   consumer.deliver({ partition: 0, offset: 1, deliveryCount: 1, body: body.replace("0:0", "0:7") });
@@ -73,7 +73,7 @@ Deno.test("History.check() sees a message that nobody published, and a damaged o
   ]);
 });
 
-Deno.test("History.check() sees a message that was surely refused and came", () => {
+Deno.test("History.check() detects the delivery of a definitely rejected message", () => {
   const { history, publisher, consumer, body } = oneConfirmed();
   consumer.deliver({ partition: 0, offset: 0, deliveryCount: 1, body });
   const second = publisher.publish();
@@ -82,7 +82,7 @@ Deno.test("History.check() sees a message that was surely refused and came", () 
   assertEquals(history.check(), ["message 0:1 was refused and came"]);
 });
 
-Deno.test("History.check() sees that a publisher's messages were stored in another order", () => {
+Deno.test("History.check() detects that a publisher's messages were stored out of order", () => {
   const { history, publisher, consumer } = oneConfirmed();
   const bodies = [publisher.publish(), publisher.publish()];
   publisher.confirm(1, { partition: 0, offset: 2 });
@@ -97,7 +97,7 @@ Deno.test("History.check() sees that a publisher's messages were stored in anoth
   );
 });
 
-Deno.test("History.check() sees a consumer that gets messages out of order", () => {
+Deno.test("History.check() detects out-of-order deliveries to a consumer", () => {
   const { history, publisher, consumer, body } = oneConfirmed();
   const second = publisher.publish();
   publisher.confirm(second.number, { partition: 0, offset: 1 });

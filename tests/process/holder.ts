@@ -1,8 +1,8 @@
 /**
- * A consumer in a process of its own, to be killed: takes messages, prints the offset and the delivery
- * count of each, and never acks.
+ * A consumer process for tests to kill. It prints the offset and delivery count of each message,
+ * and never acks.
  *
- * Arguments: servers, queue, prefetch, session time-out in milliseconds.
+ * Arguments: servers, queue, prefetch, session timeout in milliseconds.
  *
  * @module
  */

@@ -1,7 +1,8 @@
 /**
- * Leaders are killed under programs that know FlowMQ only by HTTP: nothing is lost, stored twice, or given out too early.
+ * Kills leaders under HTTP-only clients: no message is lost, stored twice, or redelivered too
+ * early.
  *
- * `FLOWMQ_HTTP_KILLS=20` kills more of them.
+ * `FLOWMQ_HTTP_KILLS=20` kills more leaders.
  *
  * @module
  */
@@ -14,7 +15,7 @@ import { processTest } from "./process_test_case.ts";
 const kills = Number(Deno.env.get("FLOWMQ_HTTP_KILLS") ?? 2);
 
 processTest(
-  "programs that speak HTTP lose nothing and get nothing twice when leaders are killed",
+  "HTTP clients lose and duplicate nothing when leaders are killed",
   { seconds: 60 + 15 * kills },
   async (test) => {
     const nemesis = await test.nemesis();

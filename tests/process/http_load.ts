@@ -1,40 +1,39 @@
 /**
- * Programs that know FlowMQ only by HTTP: they publish with `Idempotency-Key`, receive with long polling, and ack, each
- * time at any node. Whatever fails is tried again. They notice what must not be.
+ * HTTP-only clients that publish with `Idempotency-Key`, receive with long polling, and ack, each
+ * time at any node. They retry failed requests, and record violations.
  *
  * @module
  */
 
 import { sleep } from "../../cli/terminal/waiting.ts";
 
-/** How long a message stays away that was received. */
+/** The lease duration of a received message. */
 const LEASE_MS = 6_000;
 
-/** A request that takes longer is given up, and sent again. */
+/** The request timeout. A request that exceeds it is retried. */
 const PATIENCE_MS = 10_000;
 
-/** A message as `messages:receive` gives it. */
+/** A message as returned by `messages:receive`. */
 interface Received {
   readonly id: string;
   readonly leaseId: string;
   readonly body: string;
 }
 
-/** See the module comment. */
 export class HttpLoad {
-  /** What must not be, in words. */
+  /** A description of each violation. */
   readonly faults: string[] = [];
   /** Messages whose publish was confirmed. */
   readonly confirmed = new Set<string>();
   /** Messages whose ack was confirmed. */
   readonly acked = new Set<string>();
-  /** How many requests got no answer, or one to try again. */
+  /** The number of requests that got no response or a retryable one. */
   retries = 0;
   readonly #nodes: readonly string[];
   readonly #queue: string;
-  /** By message: where it is stored. */
+  /** The stored position of each message. */
   readonly #places = new Map<string, string>();
-  /** By message: until when nobody else may get it, at least. */
+  /** The earliest time at which each message may be redelivered. */
   readonly #awayUntilMs = new Map<string, number>();
   readonly #ended = new AbortController();
 
@@ -44,7 +43,7 @@ export class HttpLoad {
     this.#queue = queue;
   }
 
-  /** Publishes one message after the other until `end()`. */
+  /** Publishes sequentially until `end()` is called. */
   async publish(name: string): Promise<void> {
     for (let number = 0; !this.#ended.signal.aborted; number++) {
       const text = `${name}-${number}`;
@@ -53,19 +52,19 @@ export class HttpLoad {
     }
   }
 
-  /** No more messages are published. */
+  /** Stops publishing. */
   end(): void {
     this.#ended.abort();
   }
 
-  /** Receives and acks until all messages are acked that were published. */
+  /** Receives and acks until all published messages are acked. */
   async receive(): Promise<void> {
     while (!this.#ended.signal.aborted || this.acked.size < this.confirmed.size) {
       const askedMs = performance.now();
       const path = `messages:receive?max=10&wait=2s&lease=${LEASE_MS}ms`;
       const { messages } = await this.#ask(path) as { messages: Received[] };
       for (const message of messages) this.#check(message, askedMs);
-      // Some receivers die: their messages come again.
+      // Simulate crashed receivers, whose messages are redelivered.
       if (messages.length === 0 || Math.random() < 0.02) continue;
       const settles = messages.map(({ leaseId }) => ({ leaseId, operation: "ack" }));
       const body = JSON.stringify(settles);
@@ -94,7 +93,7 @@ export class HttpLoad {
     this.#awayUntilMs.set(text, askedMs + LEASE_MS);
   }
 
-  /** Posts to any node until one answers. */
+  /** Posts to any node, and retries until one responds. */
   async #ask(path: string, body = "", headers: Record<string, string> = {}): Promise<unknown> {
     for (;;) {
       const node = this.#nodes[Math.floor(Math.random() * this.#nodes.length)];

@@ -1,8 +1,9 @@
 /**
- * Measures HTTP beside what it is made of: publishing against a bare `Deno.serve()` that reads a body and answers, and
- * receiving and acking in tens against the client. Both of a pair run in turns, as a machine is not always as fast.
+ * Measures the overhead of the HTTP API. Publishing is compared with a bare `Deno.serve()` that
+ * reads a body and responds; receiving and acking in batches of ten is compared with the native
+ * client. The runs of a pair alternate, because machine speed varies.
  *
- * `deno run -A tests/process/http_speed.ts --seconds 5 --rounds 3` (takes `wrk`)
+ * `deno run -A tests/process/http_speed.ts --seconds 5 --rounds 3` (needs `wrk`)
  *
  * @module
  */
@@ -23,7 +24,7 @@ const bareServer = `Deno.serve({ hostname: "127.0.0.1", port: 0 }, async (reques
 
 const publishing = `wrk.method = "POST"; wrk.body = "${BODY}"`;
 
-/** Receives ten messages, and acks ten that came before. */
+/** Receives ten messages, and acks ten earlier ones. */
 const consuming = `
 local received = {}
 function request()
@@ -39,7 +40,7 @@ function response(status, headers, body)
   if #acks > 0 then received[#received + 1] = "[" .. table.concat(acks, ",") .. "]" end
 end`;
 
-/** Sends requests for some time. @returns How many were answered in a second. */
+/** Sends requests for `seconds`. @returns Responses per second. */
 async function load(url: string, script: string, seconds: number): Promise<number> {
   const path = await Deno.makeTempFile({ suffix: ".lua" });
   await Deno.writeTextFile(path, script);
@@ -51,7 +52,7 @@ async function load(url: string, script: string, seconds: number): Promise<numbe
   return Number(/Requests\/sec: +([\d.]+)/.exec(text)![1]);
 }
 
-/** How many messages of a queue are acked in a second while something runs. */
+/** A queue's acks per second while `run` runs. */
 async function acksDuring(queue: Queue, run: () => Promise<unknown>): Promise<number> {
   const before = (await queue.info()).acked;
   const startedMs = performance.now();

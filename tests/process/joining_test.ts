@@ -1,5 +1,5 @@
 /**
- * Nodes that join a cluster, and are killed while they do.
+ * Nodes that are killed while they join a cluster.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { until } from "../waiting.ts";
 import { processTest } from "./process_test_case.ts";
 
 processTest(
-  "a node that is killed again and again while it joins gets one number, which it keeps until it is removed",
+  "a node that is killed repeatedly while joining gets one ID, and keeps it until it is removed",
   { nodes: 0 },
   async ({ shell, directory }) => {
     const { hosts, ports } = ownPlaces(3);

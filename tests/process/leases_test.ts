@@ -1,5 +1,5 @@
 /**
- * Messages stay with their consumers when a leader dies, and go to others when the consumer dies.
+ * Leases survive a failover, and messages are redelivered when their consumer crashes.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { until } from "../waiting.ts";
 
 const queueName = "held";
 
-/** Publishes so many messages at once. */
+/** Publishes `count` messages at once. */
 async function fill(client: Client, count: number, leaseMs: number): Promise<void> {
   await client.createQueue(queueName, { leaseMs });
   await client.queue(queueName).publishBatch(
@@ -21,7 +21,7 @@ async function fill(client: Client, count: number, leaseMs: number): Promise<voi
   );
 }
 
-/** A consumer that keeps what it gets. */
+/** A consumer that holds its leases. */
 class Holder implements AsyncDisposable {
   readonly held: Delivery[] = [];
   readonly #stop = new AbortController();
@@ -67,7 +67,7 @@ processTest(
     await nemesis.killAndRestart(await nemesis.leadingNode(), async () => {
       await publisher.queue("elsewhere").publish("the cluster works again");
     });
-    // The next failure finds a leader that has never seen these consumers connect.
+    // The next failure hits a leader that has never seen these consumers connect.
     await nemesis.killAndRestart(await nemesis.leadingNode(), async () => {
       await publisher.queue("elsewhere").publish("and again");
     });
@@ -91,7 +91,7 @@ processTest(
 );
 
 processTest(
-  "the messages of a consumer whose process was killed go to others after its session's time-out",
+  "the messages of a killed consumer are redelivered after its session timeout",
   { nodes: 3 },
   async (test) => {
     const total = 200;
@@ -119,7 +119,7 @@ processTest(
     victim.signal("SIGKILL");
     await until("the messages came to the other consumer", () => survivor.held.length >= total);
     const ms = performance.now() - killedAt;
-    // The last sign of life may be a little older than the kill.
+    // The last heartbeat may be slightly older than the kill.
     assert(ms > sessionTimeoutMs / 2, `they came after ${ms} ms, before the session had ended`);
     assertEquals(
       survivor.held.map(({ offset, deliveryCount }) => ({ offset, deliveryCount })),

@@ -1,5 +1,5 @@
 /**
- * Commands that run until they are told to stop: `serve`, `dev`, `sub`; and the demo.
+ * The long-running commands `serve`, `dev` and `sub`, and the demo.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { until } from "../waiting.ts";
 
 for (const signal of ["SIGTERM", "SIGINT"] as const) {
   processTest(
-    `flowmq serve stops cleanly on ${signal}, and has everything at the next start`,
+    `flowmq serve stops gracefully on ${signal}, and has all data at the next start`,
     { nodes: 0 },
     async ({ shell, directory }) => {
       const line = `exec flowmq serve --data ${directory}/data --listen 127.0.0.1:${freePort()} ` +
@@ -23,7 +23,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
           /^flowmq \S+ ready: node 1, clients (\S+), peers \S+, data \S+\n/,
         );
         await shell.output(`seq 1 1000 | flowmq pub numbers -s ${address}`);
-        // A client that stays connected must not hold it up.
+        // A client that stays connected must not block the shutdown.
         await shell.output(`flowmq queue add other -s ${address}`);
         await using _reader = shell.start(`exec flowmq sub other -s ${address} --timeout 1s`);
         await until("the client has attached", async () => {
@@ -47,7 +47,7 @@ for (const signal of ["SIGTERM", "SIGINT"] as const) {
   );
 }
 
-processTest("flowmq sub ends with exit code 0 on SIGTERM, and gives back nothing it printed", {
+processTest("flowmq sub exits with 0 on SIGTERM, and releases no message that it printed", {
   nodes: 1,
 }, async ({ shell }) => {
   await shell.output("seq 1 100 | flowmq pub numbers");
@@ -59,7 +59,7 @@ processTest("flowmq sub ends with exit code 0 on SIGTERM, and gives back nothing
 });
 
 processTest(
-  "flowmq dev runs a cluster until Ctrl-C, and with --data goes on where it was",
+  "flowmq dev runs a cluster until Ctrl-C, and resumes from its --data directory",
   { nodes: 0 },
   async ({ shell, directory }) => {
     const line = `exec flowmq dev --nodes 3 --base-port ${freePort()} --json`;
@@ -91,7 +91,7 @@ processTest(
       await shell.output(`flowmq sub numbers --no-wait -s ${second.servers}`),
       await shell.output("seq 1 100"),
     );
-    // Its nodes stop with it even if it has no time to stop them.
+    // The nodes stop even if `flowmq dev` is killed before it can stop them.
     secondDev.signal("SIGKILL");
     await until("its nodes are gone", () => areGone(second.nodes.map(({ pid }) => pid)));
 
@@ -130,7 +130,7 @@ processTest(
   },
 );
 
-processTest("flowmq demo tells a person what happens", { nodes: 0, seconds: 90 }, async (test) => {
+processTest("flowmq demo narrates each step", { nodes: 0, seconds: 90 }, async (test) => {
   const text = await test.shell.output("flowmq demo --lines 500 --rate 500", 80);
   assertMatch(text, /kill -9 node \d, the leader/);
   assertMatch(text, /publishing paused for/);

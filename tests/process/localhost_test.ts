@@ -1,6 +1,6 @@
 /**
- * Names in place of addresses. `localhost` has several addresses on most machines, of which one answers: its test has
- * a file `/etc/hosts` of its own.
+ * Hostnames instead of addresses. On most machines `localhost` has several addresses, of which only
+ * one responds, so that test uses its own `/etc/hosts`.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { freePort } from "../../cli/local_cluster/ports.ts";
 import { processTest } from "./process_test_case.ts";
 
 processTest(
-  "nodes that know each other by name log no warning of the runtime",
+  "nodes that use hostnames for their peers log no runtime warning",
   { nodes: 0 },
   async ({ shell }) => {
     await shell.output("flowmq secure init --nodes localhost --out keys");

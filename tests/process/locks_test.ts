@@ -1,6 +1,6 @@
 /**
- * Only one process uses a data directory. The next one can start as soon as the first has ended, however
- * it ended.
+ * Only one process can use a data directory. The next can start as soon as the first has exited,
+ * for any reason.
  *
  * @module
  */
@@ -9,12 +9,12 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
 import { ownHost } from "../loopback.ts";
 
-/** Whether a process can be given process ids of its own here. */
+/** Whether PID namespaces are available. */
 const hasNamespaces = Deno.build.os === "linux" &&
   await new Deno.Command("unshare", { args: ["--pid", "--fork", "true"], stderr: "null" }).output()
     .then(({ success }) => success, () => false);
 
-processTest("a node starts while the one before it is being killed, again and again", {
+processTest("a node repeatedly starts while its predecessor is being killed", {
   nodes: 0,
 }, async ({ shell, directory }) => {
   const host = ownHost();
@@ -26,13 +26,13 @@ processTest("a node starts while the one before it is being killed, again and ag
   }
 });
 
-processTest("a data directory in use is refused, also to a process that cannot see by whom", {
+processTest("a data directory in use is rejected, even if the owning process is not visible", {
   nodes: 1,
 }, async ({ shell, cluster }) => {
   const host = ownHost();
   const { dataDirectory } = cluster.node(1).settings;
   const serve = `flowmq serve --data ${dataDirectory} --listen ${host}:0 --peer ${host}:0`;
-  // Some people remove it, as they think that it was left behind.
+  // Some operators delete the lock file because they think that it is stale.
   await Deno.remove(`${dataDirectory}/lock`);
   for (const line of hasNamespaces ? [serve, `unshare --pid --fork ${serve}`] : [serve]) {
     const { code, stderr } = await shell.run(line);
@@ -42,7 +42,7 @@ processTest("a data directory in use is refused, also to a process that cannot s
   await shell.output("flowmq pub still-there x");
 });
 
-processTest("flowmq log dump may stay open for long without holding up a node", {
+processTest("a long-running flowmq log dump does not block a node", {
   nodes: 1,
   serveArguments: ["--segment-bytes=16KiB", "--snapshot-bytes=16KiB"],
 }, async ({ shell, cluster }) => {
@@ -51,7 +51,7 @@ processTest("flowmq log dump may stay open for long without holding up a node", 
     `flowmq log dump ${cluster.node(1).settings.dataDirectory} | (head -n 1; sleep 100)`,
   );
   await reader.printed(/\n/);
-  // Every segment that is given up meanwhile is still being read.
+  // The dump is still reading every segment that the node discards meanwhile.
   for (let i = 0; i < 3; i++) {
     await shell.output("flowmq sub numbers --no-wait > /dev/null");
     await shell.output("seq 1 20000 | flowmq pub numbers --timeout 10s");

@@ -1,12 +1,10 @@
-/**
- * `flowmq log` beside nodes that write, roll segments, take snapshots and give space back.
- */
+/** Runs `flowmq log` while nodes write, roll segments, take snapshots and reclaim space. */
 
 import { assertEquals, assertGreater } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
 import { Workload } from "./workload.ts";
 
-processTest("flowmq log looks at nodes under load, and sees what was confirmed", {
+processTest("flowmq log inspects nodes under load, and shows confirmed messages", {
   serveArguments: ["--segment-bytes=64KiB", "--snapshot-bytes=256KiB"],
 }, async (test) => {
   const json = async (line: string) => {

@@ -1,6 +1,6 @@
 /**
- * Most nodes of a cluster are killed for good while it is at work, and the last one goes on by what
- * `flowmq cluster recover` says.
+ * A majority of nodes is permanently lost under load, and the survivor recovers with `flowmq
+ * cluster recover`.
  *
  * @module
  */
@@ -10,9 +10,9 @@ import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { processTest } from "./process_test_case.ts";
 import { Workload } from "./workload.ts";
 
-// The leader has everything that was confirmed. With one shard there is one leader.
+// The leader has every confirmed message. With one shard there is only one leader.
 processTest(
-  "a leader that loses both followers for good goes on with every message",
+  "a leader that permanently loses both followers recovers with every message",
   { serveArguments: ["--shards=1"] },
   async (test) => {
     const { cluster, shell } = test;
@@ -40,7 +40,7 @@ processTest(
     await work.progressed(1_000);
 
     for (const node of lost) {
-      // It may be ready before it learns that it is lost.
+      // The node may become ready before it learns that it was declared lost.
       await node.start().catch(() => {});
       await node.ended();
     }

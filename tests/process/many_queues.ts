@@ -1,6 +1,6 @@
 /**
- * Measures a cluster with very many queues: memory, processor time at rest, how long `flowmq queue ls`
- * takes, a start of all nodes, and how long nothing is confirmed when the leader is killed.
+ * Measures a cluster with very many queues: memory, idle CPU time, the duration of `flowmq queue
+ * ls` and of a full restart, and the pause in confirmations when the leader is killed.
  *
  * `deno run -A tests/process/many_queues.ts --queues 100000 --nodes 3`
  *
@@ -33,7 +33,7 @@ async function makeQueues(client: Client, count: number): Promise<void> {
   }));
 }
 
-/** Tells what each node has in memory, and what it takes while nobody asks for anything. */
+/** Prints each node's memory and idle CPU usage. */
 async function tellRest(what: string, { nodes }: LocalCluster): Promise<void> {
   const look = () => nodes.map(({ pid }) => processUsage([pid!])!);
   const before = look();
@@ -52,7 +52,7 @@ async function listQueues(server: string): Promise<void> {
   if (!success || lines < queues) throw new Error(`flowmq queue ls has listed ${lines} queues`);
 }
 
-/** Kills each node in turn, one of which leads, while messages are published one by one. */
+/** Kills each node in turn, including the leader, while messages are published sequentially. */
 async function tellFailover(client: Client, { nodes }: LocalCluster): Promise<void> {
   const confirms = new GapMeter();
   let isOver = false;

@@ -1,5 +1,5 @@
 /**
- * Nodes join and leave a cluster of real processes while it is at work, by the commands that operators use.
+ * Membership changes by operator commands, on real processes under load.
  *
  * @module
  */
@@ -10,11 +10,11 @@ import { until } from "../waiting.ts";
 import { processTest } from "./process_test_case.ts";
 import { Workload } from "./workload.ts";
 
-/** How long one change may take, in seconds. */
+/** The time limit for one change. */
 const STEP_SECONDS = 90;
 
 processTest(
-  "three nodes become five and three again, each is replaced once, one after its loss, and no client notices",
+  "clients are unaffected while a cluster grows to five nodes, shrinks to three, and replaces each, one after its loss",
   { serveArguments: ["--shards=4"], seconds: 600 },
   async (test) => {
     const { shell, cluster } = test;
@@ -22,9 +22,9 @@ processTest(
     await using work = await Workload.start((name) => test.connect(name));
     await work.progressed(200);
 
-    /** Where clients reach nodes, also those that come later. */
+    /** The client addresses of all nodes, including those that join later. */
     const servers = [...cluster.servers];
-    /** A machine that is not in the cluster yet: its address for other nodes, and how its node is started. */
+    /** A machine that has not joined yet: its peer address, and how to start its node. */
     const newMachine = () => {
       const { hosts: [host], ports: [ports] } = ownPlaces(1);
       const [server, peer] = [`${host}:${ports!.client}`, `${host}:${ports!.peer}`];
@@ -38,7 +38,7 @@ processTest(
     };
 
     const pauses: string[] = [];
-    /** Changes the nodes while clients are at work, and measures the longest time without a confirmation. */
+    /** Changes the membership under load, and measures the longest gap between confirmations. */
     const step = async (command: string, node?: ReturnType<typeof newMachine>) => {
       const sinceMs = performance.now();
       const line = `flowmq cluster ${command} -s ${servers.join(",")}`;
@@ -60,7 +60,7 @@ processTest(
     await step("remove 5");
     for (const node of cluster.nodes) {
       const { id } = node;
-      // The last one is lost.
+      // The last node is lost before it is replaced.
       if (id === 3) await node.kill();
       const machine = newMachine();
       await step(`replace ${id} ${machine.peer}`, machine);
@@ -84,7 +84,7 @@ processTest(
 );
 
 processTest(
-  "a secured cluster lets in one node by a join token, and no second one",
+  "a secured cluster admits only one node per join token",
   { nodes: 0 },
   async ({ shell }) => {
     const { hosts, ports } = ownPlaces(3);
@@ -124,6 +124,6 @@ interface Machine {
   readonly host: string;
   readonly server: string;
   readonly peer: string;
-  /** What `flowmq serve` is told there. */
+  /** The arguments of `flowmq serve` on that machine. */
   readonly line: string;
 }

@@ -1,6 +1,6 @@
 /**
- * Does harm to a cluster of real processes. Afterwards all nodes run and have caught up, unless the name
- * of a method says otherwise.
+ * Injects faults into a cluster of real processes. Afterward all nodes are running and caught up,
+ * unless a method's name says otherwise.
  *
  * @module
  */
@@ -11,10 +11,9 @@ import type { LocalNode } from "../../cli/local_cluster/local_node.ts";
 import type { Client } from "../../mod.ts";
 import { until, within } from "../waiting.ts";
 
-/** Waits until work has gone on during a fault. */
+/** Waits until the workload has made progress during a fault. */
 export type Progress = () => Promise<void>;
 
-/** The adversary. */
 export class Nemesis {
   readonly #cluster: LocalCluster;
   readonly #watcher: Client;
@@ -24,7 +23,10 @@ export class Nemesis {
     this.#watcher = watcher;
   }
 
-  /** Waits until one of the nodes leads the shard. A paused node must not be asked: it never answers. */
+  /**
+   * Waits until one of the nodes leads the shard. Do not pass a paused node, because it never
+   * responds.
+   */
   async leader(
     among: readonly LocalNode[] = this.#cluster.nodes.filter((node) => node.running),
     shard = 0,
@@ -53,7 +55,7 @@ export class Nemesis {
     await within(`node ${node.id} is ready again`, node.start());
   }
 
-  /** Waits until a node has applied what is committed by now. */
+  /** Waits until a node has applied all currently committed entries. */
   async untilLevel(node: LocalNode): Promise<void> {
     const { shard } = await this.leader();
     await until(`node ${node.id} has applied entry ${shard.commitIndex}`, async () => {
@@ -62,7 +64,7 @@ export class Nemesis {
     });
   }
 
-  /** SIGKILL to a node; once work goes on without it, it is started again and catches up. */
+  /** Kills a node with SIGKILL, waits for progress, restarts it, and waits until it catches up. */
   async killAndRestart(node: LocalNode, progress: Progress): Promise<void> {
     await node.kill();
     await progress();
@@ -70,7 +72,7 @@ export class Nemesis {
     await this.untilLevel(node);
   }
 
-  /** SIGKILL to one node after the other, round and round. */
+  /** Kills the nodes round-robin with SIGKILL. */
   async killInTurn(kills: number, progress: Progress): Promise<void> {
     for (let kill = 0; kill < kills; kill++) {
       await this.killAndRestart(
@@ -80,14 +82,14 @@ export class Nemesis {
     }
   }
 
-  /** SIGKILL to all nodes at once; then all are started again. */
+  /** Kills all nodes at once with SIGKILL, then restarts them. */
   async killAllAndRestart(): Promise<void> {
     await Promise.all(this.#cluster.nodes.map((node) => node.kill()));
     await Promise.all(this.#cluster.nodes.map((node) => this.restart(node)));
     await this.leader();
   }
 
-  /** SIGSTOP to a follower; once work has gone on without it, SIGCONT. */
+  /** Pauses a follower with SIGSTOP, waits for progress, and resumes it. */
   async pauseFollower(progress: Progress): Promise<void> {
     const [node] = this.othersThan(await this.leadingNode());
     node!.pause();
@@ -100,8 +102,8 @@ export class Nemesis {
   }
 
   /**
-   * SIGSTOP to all followers; after some work without them, SIGKILL to the leader, which the caller
-   * starts again.
+   * Pauses all followers with SIGSTOP, runs `meanwhile`, and kills the leader. The caller restarts
+   * it.
    */
   async isolateAndKillLeader(meanwhile: Progress): Promise<LocalNode> {
     const leader = await this.leadingNode();
@@ -117,7 +119,10 @@ export class Nemesis {
     return leader;
   }
 
-  /** SIGSTOP to the leader; once another node leads and work goes on, SIGCONT. Returns both leaders. */
+  /**
+   * Pauses the leader with SIGSTOP, waits for a failover and for progress, and resumes it. Returns
+   * both leaders.
+   */
   async pauseLeader(
     progress: Progress,
   ): Promise<{ readonly before: LeaderView; readonly after: LeaderView }> {

@@ -1,8 +1,8 @@
 /**
- * Gives each node a network interface of its own, on one bridge, so that its cable can be pulled. Packets
- * are lost then, and no process is told, as between machines whose switch has failed.
+ * Gives each node its own network interface on one bridge, so that it can be partitioned. Packets
+ * are then dropped silently, as when a switch fails.
  *
- * Takes Linux, root, and the `ip` program.
+ * Needs Linux, root, and the `ip` program.
  *
  * @module
  */
@@ -10,7 +10,7 @@
 import type { LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
 import type { NodePorts } from "../../cli/local_cluster/ports.ts";
 
-/** Networks on one bridge, until they are disposed of. */
+/** Networks on one bridge, which exist until disposal. */
 export class OwnNetworks implements AsyncDisposable {
   /** Where each node listens. */
   readonly hosts: readonly string[];
@@ -23,7 +23,7 @@ export class OwnNetworks implements AsyncDisposable {
     this.ports = this.hosts.map(() => ({ client: 17400, peer: 17402 }));
   }
 
-  /** Makes the networks, if this machine can. */
+  /** Creates the networks, if this machine supports them. */
   static async make(count: number): Promise<OwnNetworks> {
     const tag = Math.floor(Math.random() * 0x10000);
     const subnet = `10.${100 + (tag >> 8) % 100}.${tag & 0xff}`;
@@ -37,7 +37,7 @@ export class OwnNetworks implements AsyncDisposable {
     return networks;
   }
 
-  /** Why this machine can have no such networks; `undefined` if it can. */
+  /** Why this machine does not support the networks, or `undefined` if it does. */
   static async reasonWhyNot(): Promise<string | undefined> {
     try {
       await using _networks = await OwnNetworks.make(1);
@@ -64,24 +64,24 @@ export class OwnNetworks implements AsyncDisposable {
     }
   }
 
-  /** Lets a node run in its network; for `LocalCluster.start()`. */
+  /** Runs a node in its network. Pass this to `LocalCluster.start()`. */
   readonly adapt = (settings: LocalNodeSettings): LocalNodeSettings => {
     const { path, args } = settings.program;
     const [first, ...others] = this.inside(settings.id);
     return { ...settings, program: { path: first!, args: [...others, path, ...args] } };
   };
 
-  /** The words before a command that let it run in the network of a node. */
+  /** The prefix that runs a command in a node's network. */
   inside(node: number): string[] {
     return ["ip", "netns", "exec", this.#space(node)];
   }
 
-  /** Pulls the cable of a node. */
+  /** Disconnects a node. */
   cut(node: number): Promise<void> {
     return ip(`link set ${this.#cable(node)} nomaster`);
   }
 
-  /** Plugs it in again. */
+  /** Reconnects a node. */
   mend(node: number): Promise<void> {
     return ip(`link set ${this.#cable(node)} master ${this.#name}`);
   }
@@ -100,7 +100,6 @@ export class OwnNetworks implements AsyncDisposable {
   }
 }
 
-/** Runs `ip`. */
 async function ip(command: string): Promise<void> {
   const { success, stderr } = await new Deno.Command("ip", { args: command.split(" ") }).output();
   if (!success) throw new Error(`ip ${command}: ${new TextDecoder().decode(stderr).trim()}`);

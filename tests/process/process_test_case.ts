@@ -1,6 +1,6 @@
 /**
- * Tests with real processes. All that a test starts is ended after it. A failure keeps the logs, and says
- * where they are.
+ * The harness for tests with real processes. It stops everything that a test has started. After a
+ * failure it keeps the logs and prints their location.
  *
  * @module
  */
@@ -13,29 +13,27 @@ import { program } from "./program.ts";
 import { Shell } from "./shell.ts";
 import { within } from "../waiting.ts";
 
-/** What a test gets. */
 export interface ProcessTestOptions {
-  /** How many nodes are started for it; 0 for a test that starts its own. @default {3} */
+  /** The number of nodes to start; 0 for a test that starts its own. @default {3} */
   readonly nodes?: number;
   /** More arguments for `flowmq serve`. */
   readonly serveArguments?: readonly string[];
   /** Changes how a node is started. */
   readonly adapt?: LocalClusterOptions["adapt"];
-  /** A test that takes longer has failed. @default {120} */
+  /** The test's timeout. @default {120} */
   readonly seconds?: number;
 }
 
-/** The world of a test. */
+/** The environment of a test. */
 export class ProcessTest {
-  /** The nodes. */
   readonly cluster: LocalCluster;
-  /** A directory of its own; kept if the test fails. */
+  /** The test's own directory, which is kept if the test fails. */
   readonly directory: string;
-  /** With `flowmq`, which finds the nodes by itself. */
+  /** A shell in which `flowmq` connects to the nodes by default. */
   readonly shell: Shell;
   readonly #clients: Client[] = [];
 
-  /** Made by {@linkcode processTest}. */
+  /** Created by {@linkcode processTest}. */
   constructor(cluster: LocalCluster, directory: string, shell: Shell) {
     this.cluster = cluster;
     this.directory = directory;
@@ -49,18 +47,17 @@ export class ProcessTest {
     return client;
   }
 
-  /** An adversary for the nodes. */
+  /** Creates a fault injector for the nodes. */
   async nemesis(): Promise<Nemesis> {
     return new Nemesis(this.cluster, await this.connect("nemesis"));
   }
 
-  /** Closes the clients. */
   async closeClients(timeoutMs: number): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close({ timeoutMs })));
   }
 }
 
-/** Where to look after a failure. */
+/** Describes where the logs of a failed test are. */
 function whereToLook(directory: string): string {
   const logs: string[] = [];
   for (const entry of Deno.readDirSync(directory)) {

@@ -1,9 +1,9 @@
 /**
- * Which program the process tests run: the stand-alone executable where there is one or it can be
- * built, `deno run main.ts` otherwise. Chosen once a test run, and told in one line.
+ * Selects the program that the process tests run: the standalone executable if it exists or can be
+ * built, otherwise `deno run main.ts`. The choice is made and printed once per test run.
  *
- * The variable `FLOWMQ_PROGRAM` names an executable and ends the search; `FLOWMQ_PROGRAM=main.ts` stands
- * for `deno run main.ts`.
+ * `FLOWMQ_PROGRAM` names an executable and overrides the search; `FLOWMQ_PROGRAM=main.ts` selects
+ * `deno run main.ts`.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import { exists } from "../../cli/terminal/paths.ts";
 import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_command.ts";
 import { repositoryRoot } from "../paths.ts";
 
-/** Longer than a build on a slow machine takes that has to fetch its tools first. */
+/** Long enough for a slow machine that must download its tools first. */
 const buildSecondsMax = 180;
-/** The release server answers within this time, or counts as out of reach. */
+/** The release server counts as unreachable after this timeout. */
 const releaseServerMs = 3_000;
 
 const executable = `${repositoryRoot}dist/flowmq`;
@@ -35,13 +35,13 @@ const folders = [
 ];
 const files = ["main.ts", "mod.ts", "deno.json", "deno.lock"];
 
-/** A choice, and why it fell. */
+/** The selected program, and the reason. */
 interface Choice {
   readonly program: SelfCommand;
   readonly reason: string;
 }
 
-/** When the newest file was changed that goes into the executable. */
+/** The latest modification time of the executable's sources. */
 function sourcesChangedAt(): number {
   let newest = 0;
   function look(path: string): void {
@@ -78,7 +78,7 @@ async function canBuild(): Promise<boolean> {
   }
 }
 
-/** Builds the executable. @returns Why it did not work, or `undefined` if it did. */
+/** Builds the executable. @returns The cause of a failure, or `undefined` on success. */
 async function build(): Promise<string | undefined> {
   const child = new Deno.Command(Deno.execPath(), {
     args: ["task", "--quiet", "compile"],
@@ -89,7 +89,7 @@ async function build(): Promise<string | undefined> {
     stderr: "piped",
     detached: true,
   }).spawn();
-  // The task starts programs of its own: all of them end, or the pipe stays open.
+  // The task has child processes. All must be killed, or the pipe stays open.
   const timer = setTimeout(() => Deno.kill(-child.pid, "SIGKILL"), buildSecondsMax * 1_000);
   const { success, signal, stderr } = await child.output();
   clearTimeout(timer);
@@ -116,7 +116,7 @@ async function choose(): Promise<Choice> {
     : { program: selfCommand(false), reason: failure };
 }
 
-/** Test files share only the environment of the process: it remembers the choice. */
+/** Test files share only the process environment, so the choice is cached there. */
 const memory = "FLOWMQ_PROCESS_TESTS_PROGRAM";
 
 async function chooseOnce(): Promise<SelfCommand> {

@@ -1,8 +1,8 @@
 /**
- * A node that is killed in the middle of writing, again and again.
+ * Repeatedly kills a node in the middle of a write.
  *
- * SIGKILL loses what the process has not yet given to the system. What the system has not yet written to
- * the disk is lost only in the simulator, and in `tests/faults/`.
+ * SIGKILL loses only data that the process has not passed to the kernel. Loss of unsynced data is
+ * covered by the simulator and `tests/faults/`.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { sleep } from "../../cli/terminal/waiting.ts";
 import { Workload } from "./workload.ts";
 
 processTest(
-  "twenty kills of a node under full load leave everything that was confirmed",
+  "twenty kills of a node under full load lose no confirmed message",
   { nodes: 1 },
   async (test) => {
     const connect = (name: string) => test.connect(name);
@@ -25,7 +25,7 @@ processTest(
     });
     for (let kill = 0; kill < 20; kill++) {
       await published.progressed(1_000);
-      // Not always the same moment of a write.
+      // Vary the point in a write at which the node is killed.
       await sleep(kill * 3 % 20);
       await node.kill();
       await node.start();

@@ -1,6 +1,6 @@
 /**
- * Measures requests of one client to one worker beside publishes of the same client: how many a second, and how long a
- * single one takes. Both are measured in turns, as a machine is not always as fast.
+ * Measures the throughput and latency of requests from one client to one worker, compared with
+ * publishes from the same client. The runs alternate, because machine speed varies.
  *
  * `deno run -A tests/process/request_speed.ts --seconds 5 --rounds 3 --nodes 3`
  *
@@ -15,7 +15,10 @@ import { program } from "./program.ts";
 
 const BODY = "x".repeat(256);
 
-/** Does one thing again and again, `concurrency` at a time. @returns How many a second, and how long half of them took. */
+/**
+ * Repeats an operation, `concurrency` at a time. @returns Operations per second, and the median
+ * latency.
+ */
 async function measure(
   seconds: number,
   concurrency: number,

@@ -1,6 +1,6 @@
 /**
- * The way of docs/SECURITY.md, command by command: three machines in networks of their own, and a fourth one that is
- * the admin's. Skipped, with the reason, where this machine cannot have such networks.
+ * Follows docs/SECURITY.md command by command, with three nodes in separate networks and a fourth
+ * machine for the admin. Skipped, with the reason, if this machine does not support such networks.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { OwnNetworks } from "./own_networks.ts";
 import { program } from "./program.ts";
 import { Shell } from "./shell.ts";
 
-Deno.test("flowmq dev --secure prints command lines for a first message that work", async () => {
+Deno.test("flowmq dev --secure prints working commands for a first message", async () => {
   const directory = await Deno.makeTempDir({ prefix: "flowmq-secure-test-" });
   try {
     const shell = await Shell.open(directory, program, []);
@@ -104,7 +104,7 @@ Deno.test({
     await shell.output("flowmq secure renew");
     for (const [i, host] of hosts.entries()) {
       await shell.output(`cp flowmq-secure/${host}/node.* data-${i + 1}/secure`);
-      // Nodes look by themselves, but only twice a minute.
+      // Nodes reload by themselves, but only twice a minute.
       nodes[i]!.signal("SIGHUP");
     }
     await until("nodes took their new certificates", () => {
@@ -117,7 +117,7 @@ Deno.test({
     await shell.output("umask 077; flowmq secure admin --data data-2 > flowmq-secure/admin.token");
     assertMatch(await shell.output(`flowmq token ls admin ${admin}`), /secure admin on node 2/);
 
-    // Keys are stolen: all nodes get new ones, and users keep their tokens.
+    // After a key compromise, all nodes get new keys and users keep their tokens.
     await shell.output("mkdir -m 700 new-secure && cp flowmq-secure/admin.token new-secure/");
     await shell.output(`flowmq secure init --nodes ${hosts.join(",")} --out new-secure`);
     for (const [i, host] of hosts.entries()) {

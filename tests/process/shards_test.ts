@@ -1,5 +1,5 @@
 /**
- * A cluster of real processes gets more shards and moves queues while it is at work, and nodes are killed.
+ * A cluster of real processes adds shards and moves queues under load while nodes are killed.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { processTest } from "./process_test_case.ts";
 import { Workload } from "./workload.ts";
 
 processTest(
-  "a cluster gets more shards under load while one node after the other is killed",
+  "a cluster adds shards under load while nodes are killed in turn",
   { serveArguments: ["--shards=1"] },
   async (test) => {
     const connect = (name: string) => test.connect(name);
@@ -29,7 +29,7 @@ processTest(
     await work.finish();
     console.log(work.history.summary());
     assertEquals(work.history.check(), []);
-    // Each node has its vote in each shard, and the same state.
+    // Every node is a voter in every shard, and has the same state.
     await until("all nodes are whole", async () => {
       return (await test.shell.run("flowmq cluster status")).code === 0;
     });
@@ -38,7 +38,7 @@ processTest(
 );
 
 processTest(
-  "a busy queue moves from shard to shard while one node after the other is killed",
+  "a busy queue moves between shards while nodes are killed in turn",
   { serveArguments: ["--shards=3"] },
   async (test) => {
     const nemesis = await test.nemesis();

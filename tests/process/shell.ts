@@ -1,6 +1,6 @@
 /**
- * Command lines as a person would type them: `seq 100 | flowmq pub numbers`, run by bash with the
- * program under test as `flowmq`. `shell.log` in its directory has every command line and what it printed.
+ * Runs command lines such as `seq 100 | flowmq pub numbers` in bash, with the program under test as
+ * `flowmq`. `shell.log` in the shell's directory records every command line and its output.
  *
  * @module
  */
@@ -8,20 +8,20 @@
 import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { until, waitSeconds } from "../waiting.ts";
 
-/** How much of an output goes into messages and the log. */
+/** Output is truncated to this length in messages and the log. */
 const shownMax = 2_000;
 
-/** How a command line ended. */
+/** The result of a command line. */
 export interface ShellResult {
-  /** Of the command line, as bash has it. */
+  /** The exit code that bash reports. */
   readonly code: number;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** A command line that runs. */
+/** A running command line. */
 export class ShellCommand implements AsyncDisposable {
-  /** What it has printed so far. */
+  /** The output so far. */
   stdout = "";
   stderr = "";
   readonly #line: string;
@@ -29,7 +29,7 @@ export class ShellCommand implements AsyncDisposable {
   readonly #result: Promise<ShellResult>;
   #ended = false;
 
-  /** Made by {@linkcode Shell.start}. */
+  /** Created by {@linkcode Shell.start}. */
   constructor(line: string, child: Deno.ChildProcess, logPath: string) {
     this.#line = line;
     this.#child = child;
@@ -50,12 +50,12 @@ export class ShellCommand implements AsyncDisposable {
     });
   }
 
-  /** The process: bash, or with `exec flowmq …` the program itself. */
+  /** The PID of bash, or of the program itself after `exec flowmq …`. */
   get pid(): number {
     return this.#child.pid;
   }
 
-  /** Waits until something was printed on stdout. */
+  /** Waits until stdout matches a pattern. */
   async printed(pattern: RegExp, seconds: number = waitSeconds): Promise<RegExpExecArray> {
     let match: RegExpExecArray | null = null;
     await until(`\`${this.#line}\` prints ${pattern}`, () => {
@@ -68,12 +68,12 @@ export class ShellCommand implements AsyncDisposable {
     return match!;
   }
 
-  /** Sends a signal to the process, and to nobody it has started. */
+  /** Signals the process but not its children. */
   signal(signal: Deno.Signal): void {
     this.#child.kill(signal);
   }
 
-  /** Waits for its end; after the deadline it is killed, and that is a failure. */
+  /** Waits for the process to exit. After the timeout, kills it and fails. */
   async result(seconds: number = waitSeconds): Promise<ShellResult> {
     const timer = setTimeout(() => this.#killAll(), seconds * 1_000);
     const started = performance.now();
@@ -90,12 +90,12 @@ export class ShellCommand implements AsyncDisposable {
     await this.#result;
   }
 
-  /** Ends it with everything it has started. */
+  /** Kills the process and all its descendants. */
   #killAll(): void {
     try {
       Deno.kill(-this.#child.pid, "SIGKILL");
     } catch {
-      // All of them have ended.
+      // All have already exited.
     }
   }
 
@@ -105,7 +105,7 @@ export class ShellCommand implements AsyncDisposable {
   }
 }
 
-/** A place to type command lines. */
+/** Runs command lines in one directory and environment. */
 export class Shell {
   readonly #directory: string;
   readonly #environment: Record<string, string>;
@@ -120,7 +120,7 @@ export class Shell {
   /**
    * Opens a shell.
    *
-   * @param directory Where command lines run; gets the program's wrapper.
+   * @param directory The working directory. The program's wrapper is written there.
    */
   static async open(
     directory: string,
@@ -157,12 +157,12 @@ export class Shell {
     return new ShellCommand(line, child, `${this.#directory}/shell.log`);
   }
 
-  /** Runs a command line to its end. */
+  /** Runs a command line to completion. */
   async run(line: string, seconds: number = waitSeconds): Promise<ShellResult> {
     return await this.start(line).result(seconds);
   }
 
-  /** Runs a command line that has to succeed. @returns What it printed. */
+  /** Runs a command line that must succeed. @returns Its output. */
   async output(line: string, seconds: number = waitSeconds): Promise<string> {
     const { code, stdout, stderr } = await this.run(line, seconds);
     if (code !== 0) {

@@ -1,8 +1,9 @@
 /**
- * Pulls the cable of the leader, again and again, while messages are published, and measures how long none is
- * confirmed.
+ * Repeatedly partitions the leader from the network under publish load, and measures the pause in
+ * confirmations.
  *
- * `deno run -A tests/process/silent_cuts.ts --cuts 20` does it often; `silent_cuts_test.ts` a few times.
+ * `deno run -A tests/process/silent_cuts.ts --cuts 20` runs many partitions; `silent_cuts_test.ts`
+ * runs a few.
  *
  * @module
  */
@@ -17,23 +18,23 @@ import { program } from "./program.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { until } from "../waiting.ts";
 
-/** What is published by each of the publishers before it waits. */
+/** The limit on unconfirmed messages per publisher. */
 const IN_FLIGHT = 200;
 
-/** How long a leader stays cut off, and how long the cluster is whole before the next cut. */
+/** How long a leader stays partitioned, and how long the cluster is healthy between partitions. */
 const CUT_MS = 3_000;
 const WHOLE_MS = 1_500;
 
-/** What came of it. */
+/** The result of a run. */
 export interface SilentCuts {
-  /** The longest time without a confirmation around each cut, in milliseconds. */
+  /** The longest gap between confirmations around each partition. */
   readonly gapsMs: readonly number[];
   readonly confirmed: number;
   /** Messages that were not confirmed, and why. */
   readonly failures: readonly string[];
 }
 
-/** Cuts leaders of a cluster of three nodes off. */
+/** Repeatedly partitions the leader of a three-node cluster. */
 export async function cutLeadersOff(cuts: number): Promise<SilentCuts> {
   await using networks = await OwnNetworks.make(3);
   const { hosts, ports, adapt } = networks;
@@ -69,7 +70,7 @@ export async function cutLeadersOff(cuts: number): Promise<SilentCuts> {
   return { gapsMs, confirmed, failures };
 }
 
-/** Whether every node answers and knows who leads. */
+/** Whether every node responds and knows the leader. */
 async function isHealthy(watcher: Client, servers: readonly string[]): Promise<boolean> {
   const statuses = await Promise.all(servers.map((server) => statusOf(watcher, server)));
   return statuses.every((status) => status?.shards.every(({ leader }) => leader !== 0) ?? false);

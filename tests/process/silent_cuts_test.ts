@@ -1,4 +1,4 @@
-/** Skipped, with the reason, where the machine does not have what it takes. */
+/** Skipped, with the reason, if the machine lacks the prerequisites. */
 
 import { assertEquals, assertLess } from "@std/assert";
 import { OwnNetworks } from "./own_networks.ts";
@@ -14,7 +14,7 @@ Deno.test({
   async fn() {
     const { gapsMs, failures } = await cutLeadersOff(2);
     assertEquals(failures, []);
-    // The client's own time-outs are far longer than what anybody should wait.
+    // The client's own timeouts are far longer than an acceptable pause.
     for (const gapMs of gapsMs) assertLess(gapMs, 5_000);
   },
 });

@@ -9,7 +9,7 @@ import { reportSeed } from "../simulation/mod.ts";
 import { processTest } from "./process_test_case.ts";
 
 processTest(
-  "flowmq simulate tells the same story of a seed as the sources do, on any Deno",
+  "flowmq simulate produces the same run for a seed as the sources, on any Deno version",
   { nodes: 0 },
   async ({ shell }) => {
     const { hash } = await reportSeed(7);

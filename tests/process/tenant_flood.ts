@@ -1,6 +1,6 @@
 /**
- * Measures how long the few messages of one tenant wait while another tenant floods the queue: before,
- * during and after the flood, without fair keys and with them.
+ * Measures the latency of one tenant's few messages before, during and after another tenant floods
+ * the queue, with and without fair keys.
  *
  * `deno run -A tests/process/tenant_flood.ts --messages 100000 --nodes 3`
  *
@@ -17,9 +17,9 @@ import { sleep } from "../../cli/terminal/waiting.ts";
 
 const EVERY_MS = 10;
 const CONSUMERS = 4;
-/** What a consumer has in hand waits for it alone. */
+/** Prefetched messages wait for that one consumer. */
 const PREFETCH = 50;
-/** Before and behind the flood. */
+/** The measurement period before and after the flood. */
 const CALM_MS = 2_000;
 
 interface Waits {
@@ -41,7 +41,7 @@ async function flood(client: Client, fairKeys: boolean, messages: number): Promi
     for await (const delivery of consumer) {
       if (delivery.key === "flood") {
         flooded++;
-        // Consumers must be the bottleneck: each handles about ten messages in a millisecond.
+        // Consumers must be the bottleneck: each handles about ten messages per millisecond.
         if (flooded % 10 === 0) await sleep(1);
       } else {
         const { phase: of, sentMs } = JSON.parse(delivery.text());

@@ -1,5 +1,5 @@
 /**
- * `flowmq top` in a terminal, which `script` makes.
+ * Runs `flowmq top` in a pseudo-terminal created by `script`.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { processTest } from "./process_test_case.ts";
 
-processTest("flowmq top gives the terminal back as it was", { nodes: 1 }, async ({ shell }) => {
+processTest("flowmq top restores the terminal on exit", { nodes: 1 }, async ({ shell }) => {
   await shell.output("flowmq pub mails hello");
   await shell.output("mkfifo keys");
   const lines = "stty rows 24 columns 80; stty -g; flowmq top; stty -g";
@@ -18,6 +18,6 @@ processTest("flowmq top gives the terminal back as it was", { nodes: 1 }, async 
   await shell.output("printf q > keys");
   const { code, stdout } = await terminal.result();
   const [before] = stdout.split("\r\n");
-  // The other screen of the terminal is left, and the cursor is there again.
+  // The program leaves the alternate screen and shows the cursor again.
   assertEquals([code, stdout.split("\x1b[?25h\x1b[?1049l")[1]], [0, `${before}\r\n`]);
 });

@@ -1,8 +1,9 @@
 /**
- * Measures `work()` beside a bare consumer, in messages a second, on Deno, Node and Bun. Both ack as many messages with
- * the same number of them at a time, in turns, as a machine is not always as fast.
+ * Compares the throughput of `work()` with a bare consumer on Deno, Node and Bun. Both ack the same
+ * number of messages at the same concurrency. The runs alternate, because machine speed varies.
  *
- * `deno run -A tests/process/work_speed.ts --count 100000 --concurrency 1000 --rounds 3` (takes Node, and Bun from npm)
+ * `deno run -A tests/process/work_speed.ts --count 100000 --concurrency 1000 --rounds 3` (needs
+ * Node, and Bun from npm)
  *
  * @module
  */
@@ -15,7 +16,7 @@ import { repositoryRoot } from "../paths.ts";
 import { program } from "./program.ts";
 import { Shell } from "./shell.ts";
 
-/** Runs on each of them, beside the client as one file. */
+/** The script for each runtime. It runs next to the bundled client. */
 const measuring = `
 import { connect } from "./client.js";
 const [server, queue, how, count, concurrency] = process.argv.slice(2);
@@ -50,7 +51,7 @@ try {
     JSON.stringify({
       private: true,
       type: "module",
-      // Only the one for this machine is installed.
+      // Only the package for this platform is installed.
       optionalDependencies: {
         "bun-arm64": "npm:@oven/bun-linux-aarch64@1.5.0",
         "bun-x64": "npm:@oven/bun-linux-x64@1.5.0",

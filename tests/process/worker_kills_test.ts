@@ -1,5 +1,6 @@
 /**
- * Leaders are killed under a worker, all nodes are, and for a time there is no quorum: no job is lost or done twice.
+ * Runs a worker through leader kills, a kill of all nodes, and a period without a quorum. No job
+ * may be lost or run twice.
  *
  * `FLOWMQ_WORKER_KILLS=20 FLOWMQ_WORKER_OUTAGE=600` kills more leaders, and leaves the cluster without a quorum for ten
  * minutes.
@@ -18,13 +19,13 @@ const kills = Number(Deno.env.get("FLOWMQ_WORKER_KILLS") ?? 2);
 const outageSeconds = Number(Deno.env.get("FLOWMQ_WORKER_OUTAGE") ?? 5);
 const concurrency = 50;
 
-/** The lines of an output that begin with a word, without it. */
+/** The output lines that start with `word`, with that prefix removed. */
 function linesWith(word: string, output: string): string[] {
   return output.split("\n").filter((line) => line.startsWith(`${word} `))
     .map((line) => line.slice(word.length + 1));
 }
 
-/** Publishes one job after the other until `end` is aborted. @returns Those that are stored. */
+/** Publishes jobs sequentially until `end` is aborted. @returns The stored jobs. */
 async function publish(queue: Queue, name: string, end: AbortSignal): Promise<string[]> {
   const stored: string[] = [];
   while (!end.aborted) {
@@ -36,12 +37,12 @@ async function publish(queue: Queue, name: string, end: AbortSignal): Promise<st
 }
 
 processTest(
-  "a worker does each job once, whatever happens to the nodes",
+  "a worker runs each job once despite node failures",
   { seconds: 120 + 20 * kills + 2 * outageSeconds },
   async (test) => {
     const nemesis = await test.nemesis();
     const client = await test.connect("maker");
-    // A full queue holds the publishers up.
+    // A full queue applies backpressure to the publishers.
     await client.createQueue("jobs", { partitions: 3, maxMessages: 600 });
     const queue = client.queue("jobs");
     const end = new AbortController();

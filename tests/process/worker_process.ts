@@ -1,8 +1,9 @@
 /**
- * A worker in a process of its own. It prints the text of each job that it has done, now and then how much memory is in
- * use, what was rejected and nobody has handled, and its report when SIGTERM has ended it.
+ * A worker process. It prints the body of each completed job, its memory usage periodically, any
+ * unhandled rejections, and its report after SIGTERM.
  *
- * Arguments: servers, queue, concurrency, the longest that a job takes in milliseconds. Takes `--expose-gc` of V8.
+ * Arguments: servers, queue, concurrency, maximum job duration in milliseconds. Needs V8's
+ * `--expose-gc`.
  *
  * @module
  */

@@ -3,7 +3,7 @@ import { until } from "../waiting.ts";
 import { processTest } from "./process_test_case.ts";
 
 processTest(
-  "flowmq sub --exec lets its command finish at the first Ctrl-C, and ends it at the second",
+  "flowmq sub --exec lets its command finish on the first Ctrl-C, and stops it on the second",
   { nodes: 1 },
   async ({ shell }) => {
     await shell.output("seq 2 | flowmq pub jobs");

@@ -1,5 +1,5 @@
 /**
- * Publishers and consumers at work, each with a client of its own. They write what they see into a history.
+ * Publishers and consumers, each with its own client, that record their observations in a history.
  *
  * @module
  */
@@ -9,25 +9,24 @@ import { type ConsumerLog, History } from "./history.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { until, waitSeconds } from "../waiting.ts";
 
-/** What runs. */
 export interface WorkloadOptions {
   readonly queue?: string;
   /** @default {2} */
   readonly publishers?: number;
   /** @default {2} */
   readonly consumers?: number;
-  /** Messages of one publisher that are not confirmed yet. @default {200} */
+  /** The limit on unconfirmed messages per publisher. @default {200} */
   readonly inFlight?: number;
-  /** Messages a second of one publisher; as fast as it goes where left out. */
+  /** Messages per second per publisher; unlimited if omitted. */
   readonly ratePerSecond?: number;
   /** @default {100} */
   readonly prefetch?: number;
 }
 
-/** How often publishers with a rate look at the clock. */
+/** The timer interval of rate-limited publishers. */
 const paceMs = 5;
 
-/** Publishes at a pace until it is stopped. */
+/** Publishes at the configured rate until stopped. */
 class Publisher {
   readonly #publish: () => Promise<void>;
   readonly #inFlightMax: number;
@@ -68,7 +67,6 @@ class Publisher {
   }
 }
 
-/** The workload of a run. */
 export class Workload implements AsyncDisposable {
   readonly history: History;
   readonly #publishers: Publisher[] = [];
@@ -107,7 +105,7 @@ export class Workload implements AsyncDisposable {
     }
   }
 
-  /** Waits until publishing has gone on from here, by so many messages. */
+  /** Waits until `messages` more have been published. */
   async progressed(messages = 100): Promise<void> {
     const goal = this.history.totals.confirmed + messages;
     await until(
@@ -116,7 +114,7 @@ export class Workload implements AsyncDisposable {
     );
   }
 
-  /** Publishes nothing more, and waits until each publish has been answered. */
+  /** Stops publishing, and waits for all outstanding responses. */
   async stopPublishing(): Promise<void> {
     for (const publisher of this.#publishers) publisher.stop();
     await until("every publish was confirmed or had failed", () => {
@@ -125,7 +123,7 @@ export class Workload implements AsyncDisposable {
     });
   }
 
-  /** Publishes nothing more, and waits until everything confirmed has come and is acked. */
+  /** Stops publishing, and waits until every confirmed message is delivered and acked. */
   async finish(): Promise<void> {
     await this.stopPublishing();
     let acked = -1;
@@ -183,7 +181,7 @@ export class Workload implements AsyncDisposable {
   }
 }
 
-/** Writes a delivery down, acks it, and writes that down too. */
+/** Records a delivery, acks it, and records the ack. */
 function acknowledge(delivery: Delivery, log: ConsumerLog): void {
   const { partition, offset, deliveryCount } = delivery;
   const message = log.deliver({ partition, offset, deliveryCount, body: delivery.text() });

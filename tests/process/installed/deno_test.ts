@@ -1,4 +1,4 @@
-/** The program as people with Deno get it: from a checkout, and from any file server. */
+/** Installing and running the program with Deno, from a checkout and from a file server. */
 
 import { assertStringIncludes } from "@std/assert";
 import { serveCheckout } from "../../cluster/checkout_server.ts";

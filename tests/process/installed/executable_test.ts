@@ -1,10 +1,10 @@
-/** The executable, tried as before a release. */
+/** Runs the release checks on the executable. */
 
 import { processTest } from "../process_test_case.ts";
 import { tryProgram } from "./new_user.ts";
 
 processTest(
-  "the executable does all that is tried before a release",
+  "the executable passes the release checks",
   { nodes: 0, seconds: 600 },
   ({ shell }) => tryProgram(shell, "flowmq"),
 );

@@ -1,5 +1,6 @@
 /**
- * Somebody on whose machine FlowMQ and Deno have left nothing yet, and what everybody wants of the program.
+ * Test fixture: a user with no FlowMQ or Deno files yet, and the checks that every installation
+ * must pass.
  *
  * @module
  */
@@ -9,10 +10,10 @@ import { exists } from "../../../cli/terminal/paths.ts";
 import { repositoryRoot } from "../../paths.ts";
 import { Shell } from "../shell.ts";
 
-/** Deno itself comes first: npm's script for it passes no signals on. */
+/** The real Deno comes first, because npm's wrapper script does not forward signals. */
 const path = `${Deno.execPath().replace(/\/[^/]*$/, "")}:${Deno.env.get("PATH")}`;
 
-/** Registers a test with a shell in an empty home, on a machine with Deno or without it. */
+/** Registers a test with a shell in an empty home directory, with or without Deno. */
 export function newUserTest(
   name: string,
   body: (shell: Shell, home: string) => Promise<void>,
@@ -25,16 +26,16 @@ export function newUserTest(
       HOME: home,
       DENO_DIR: `${home}/deno`,
       PATH: `${home}/.deno/bin:${places}`,
-      // npm would download Deno each time: 100 MB.
+      // Otherwise npm would download Deno (100 MB) each time.
       npm_config_cache: Deno.env.get("npm_config_cache") ?? `${Deno.env.get("HOME")}/.npm`,
     });
     await body(shell, home);
-    // After a failure it stays, with `shell.log`.
+    // After a failure, the directory is kept with `shell.log`.
     await Deno.remove(home, { recursive: true });
   });
 }
 
-/** The PATH of somebody who has no Deno. What lies beside Deno gets links in `directory`. */
+/** A PATH without Deno. The other programs in Deno's directory are linked into `directory`. */
 async function pathWithoutDeno(directory: string): Promise<string> {
   const places: string[] = [];
   for (const place of new Set(path.split(":"))) {
@@ -52,7 +53,7 @@ async function pathWithoutDeno(directory: string): Promise<string> {
   return places.join(":");
 }
 
-/** Does with a program what a release does before it is published. */
+/** Runs the release checks on a program. */
 export async function tryProgram(shell: Shell, program: string): Promise<void> {
   const { code, stderr } = await shell.run(`${repositoryRoot}packaging/try.sh ${program}`, 600);
   assertEquals([code, stderr.match(/.*warning.*/i)], [0, null], stderr);
@@ -70,8 +71,9 @@ export async function sendMessage(shell: Shell, program: string): Promise<void> 
   node.signal("SIGTERM");
   const { code, stderr } = await node.result();
   assertEquals(code, 0);
-  // In front of sources from a URL Deno tells once that it does not build cbor-extract, which cbor-x can do without:
-  // there is no deno.json to say so. A bundle, as in the npm package, has no such library.
+  // Before it runs sources from a URL, Deno warns once that it does not build cbor-extract, an
+  // optional dependency of cbor-x. There is no deno.json to suppress that. A bundle, as in the npm
+  // package, does not have the dependency.
   const others = stderr.replace(/╭[^╰]*cbor-extract[^╰]*╰─.*/, "");
   assertEquals(others.match(/\bwarning\b/i), null);
 }

@@ -1,4 +1,4 @@
-/** The npm package, however it is made and installed: the client on Node, and the program. */
+/** Every way to build and install the npm package, with the client on Node and the program. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { formatAddress } from "../../../runtime/address.ts";
@@ -17,7 +17,7 @@ for await (const delivery of queue.consume()) {
   await delivery.ack();
   break;
 }
-// Nobody closes the client: Node ends all the same.
+// The client is never closed, and Node still exits.
 `;
 
 /** Publishes and consumes on Node. */
@@ -28,7 +28,7 @@ async function useClient(shell: Shell, home: string): Promise<void> {
   assertEquals(output, "hello\n");
 }
 
-/** The program hears of a signal that only npx gets. */
+/** Checks that a signal sent only to npx stops the program. */
 async function stopByNpx(shell: Shell): Promise<void> {
   await using npx = shell.start(
     "exec npx flowmq serve --data=data --listen=127.0.0.1:0 --peer=127.0.0.1:0",
@@ -57,7 +57,7 @@ async function installFromRelease(shell: Shell, home: string): Promise<void> {
 }
 
 newUserTest(
-  "npm pack: the client, and the program for those who have no Deno",
+  "npm pack: the client, and the program on a machine without Deno",
   async (shell, home) => {
     const build = `${repositoryRoot}packaging/npm/build.ts`;
     await shell.output(`${Deno.execPath()} run -A --no-lock ${build}`, 300);
@@ -80,7 +80,7 @@ newUserTest(
     await sendMessage(shell, "node_modules/.bin/flowmq");
     await stopByNpx(shell);
     await installFromRelease(shell, home);
-    // A release has the program also as a file for Deno.
+    // A release also ships the program as a single file for Deno.
     await shell.output(`cp ${repositoryRoot}dist/npm/flowmq.js .`);
     await tryProgram(shell, `${Deno.execPath()} run -A --no-config flowmq.js`);
   },
