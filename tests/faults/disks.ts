@@ -1,22 +1,22 @@
 /**
- * Disks for nodes under test: one whose power can be cut, one that can be full, and a plain directory.
+ * Disks for nodes under test: one that can lose power, one that can fill up, and a plain directory.
  *
  * @module
  */
 
 import { buildShim } from "./harm.ts";
 
-/** A place for data. */
+/** Storage for a node's data. */
 export interface TestDisk extends AsyncDisposable {
-  /** An empty directory when it is made. */
+  /** Initially empty. */
   readonly directory: string;
-  /** Where a file system is mounted for it alone. */
+  /** The mount point, if the disk has its own file system. */
   readonly mount?: string;
-  /** Makes the disk usable again, with what survived. No process may use it now. */
+  /** Makes the disk usable again with the data that survived. No process may be using it. */
   recover(): Promise<void>;
 }
 
-/** A file system in memory, if the machine has one. */
+/** An in-memory file system, if the machine has one. */
 export function memoryRoot(): string | undefined {
   try {
     return Deno.statSync("/dev/shm").isDirectory ? "/dev/shm" : undefined;
@@ -32,7 +32,7 @@ async function newDirectory(root = memoryRoot()): Promise<string> {
   });
 }
 
-/** A directory: everything that was written stays. */
+/** A plain directory, which never loses a write. */
 export class PlainDisk implements TestDisk {
   readonly directory: string;
 
@@ -40,7 +40,7 @@ export class PlainDisk implements TestDisk {
     this.directory = directory;
   }
 
-  /** Makes one, in memory where that can be had. */
+  /** Creates the directory, in memory if possible. */
   static async make(): Promise<PlainDisk> {
     return new PlainDisk(await newDirectory());
   }
@@ -54,7 +54,7 @@ export class PlainDisk implements TestDisk {
   }
 }
 
-/** Runs a system tool. @throws {Error} with its last words, if its exit code is not one of `good`. */
+/** Runs a system tool. @throws {Error} with its last output, if its exit code is not in `good`. */
 async function tool(name: string, args: readonly string[], good: readonly number[] = [0]) {
   const command = new Deno.Command(name, {
     args: [...args],
@@ -68,10 +68,10 @@ async function tool(name: string, args: readonly string[], good: readonly number
   throw new Error(`${name} ${args.join(" ")}: exit code ${code}: ${words.trim()}`);
 }
 
-/** What `e2fsck` says when it had nothing to do, or has mended something. */
+/** The exit codes of `e2fsck` for a clean and for a repaired file system. */
 const fsckDone = [0, 1];
 
-/** A file system of its own, in an image: its power can be cut. */
+/** A file system in an image file, which can simulate a power loss. */
 export class LoopDisk implements TestDisk {
   readonly directory: string;
   readonly mount: string;
@@ -86,8 +86,8 @@ export class LoopDisk implements TestDisk {
   }
 
   /**
-   * Makes and mounts one, if this machine can. Its image is in `root`, or in memory, where syncs are
-   * quick.
+   * Creates and mounts the disk, if this machine supports that. The image is in `root`, or in
+   * memory, where syncs are fast.
    */
   static async make(mebibytes = 64, root?: string): Promise<LoopDisk> {
     const base = await newDirectory(root);
@@ -103,7 +103,7 @@ export class LoopDisk implements TestDisk {
     return disk;
   }
 
-  /** Loses all that is not on the disk yet. Every later call fails. */
+  /** Drops all unsynced data. Every later call fails. */
   cutPower(): void {
     if (!this.#cut(this.mount)) throw new Error(`The power of ${this.mount} cannot be cut`);
   }
@@ -137,7 +137,7 @@ function powerCutter(shim: string): (mount: string) => boolean {
   };
 }
 
-/** Memory of a fixed size: it can be full, and grow. */
+/** A fixed-size in-memory file system that can fill up and be resized. */
 export class SmallDisk implements TestDisk {
   readonly directory: string;
   readonly mount: string;
@@ -147,7 +147,7 @@ export class SmallDisk implements TestDisk {
     this.directory = `${mount}/trial`;
   }
 
-  /** Mounts one. @throws {Error} If that cannot be done here. */
+  /** Mounts the disk. @throws {Error} If this machine does not support that. */
   static async make(kibibytes: number): Promise<SmallDisk> {
     const mount = await newDirectory();
     await tool("mount", ["-t", "tmpfs", "-o", `size=${kibibytes}k`, "flowmq-faults", mount]);
@@ -156,12 +156,11 @@ export class SmallDisk implements TestDisk {
     return disk;
   }
 
-  /** Gives it another size. */
   async resize(kibibytes: number): Promise<void> {
     await tool("mount", ["-o", `remount,size=${kibibytes}k`, this.mount]);
   }
 
-  /** Lets it take so many files, directories included. */
+  /** Limits the number of files, including directories. */
   async limitFiles(count: number): Promise<void> {
     await tool("mount", ["-o", `remount,nr_inodes=${count}`, this.mount]);
   }

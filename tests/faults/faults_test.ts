@@ -1,7 +1,7 @@
 /**
- * A little of everything that `deno task test:faults` tries, as much as fits into a minute.
+ * A one-minute sample of everything that `deno task test:faults` covers.
  *
- * Skipped, with the reason, where the machine does not have what it takes.
+ * Skipped, with the reason, if the machine lacks the prerequisites.
  */
 
 import { assert, assertEquals, assertGreater } from "@std/assert";
@@ -13,13 +13,13 @@ import { noMounts, noShim } from "./requirements.ts";
 import { runSweep, sweeps } from "./sweep.ts";
 import { runTrial } from "./trial.ts";
 
-/** Registers a test that needs something of the machine; `missing` says why it cannot be run. */
+/** Registers a test with prerequisites. `missing` is the reason to skip it. */
 function faultTest(name: string, missing: string | undefined, body: () => Promise<void>): void {
   if (missing !== undefined) console.log(`skipped: "${name}": ${missing}`);
   Deno.test({ name, ignore: missing !== undefined, fn: body });
 }
 
-/** Some of the calls of a sweep, with at least so many that came to the harm. */
+/** Runs part of a sweep, and requires a minimum number of injected faults. */
 async function sweepSome(
   name: string,
   first: number,
@@ -35,39 +35,39 @@ async function sweepSome(
 }
 
 faultTest(
-  "a node that is killed at a storage call, and again, keeps what it confirmed",
+  "a node that is killed at a storage call, and again after restarting, keeps confirmed messages",
   noShim,
   () => {
     return sweepSome("kill", 31, 73, 3);
   },
 );
 
-faultTest("a node that is killed in the middle of a write keeps what it confirmed", noShim, () => {
+faultTest("a node that is killed during a write keeps confirmed messages", noShim, () => {
   return sweepSome("tear", 77, 103, 2);
 });
 
-faultTest("a node whose disk fails ends at once and says why", noShim, () => {
+faultTest("a node whose disk fails exits at once and reports why", noShim, () => {
   return sweepSome("error", 44, 103, 2);
 });
 
-faultTest("a node over its quota waits, and goes on by itself", noShim, () => {
+faultTest("a node over its disk quota waits, and resumes automatically", noShim, () => {
   return sweepSome("over-quota", 60, 103, 2);
 });
 
-faultTest("a node that loses what a failed sync was for had not confirmed it", noMounts, () => {
+faultTest("data that is lost after a failed sync was never confirmed", noMounts, () => {
   return sweepSome("sync-error", 27, 37, 2);
 });
 
-faultTest("a node whose power is cut at a storage call keeps what it confirmed", noMounts, () => {
+faultTest("a node that loses power at a storage call keeps confirmed messages", noMounts, () => {
   return sweepSome("power", 61, 103, 2);
 });
 
-faultTest("a node whose shards share syncs keeps what it confirmed", noMounts, () => {
+faultTest("a node whose shards share syncs keeps confirmed messages", noMounts, () => {
   return sweepSome("power", 210, 197, 2, 4);
 });
 
 faultTest(
-  "a node with a full disk refuses, delivers, and goes on by itself",
+  "a node with a full disk rejects publishes, keeps delivering, and resumes automatically",
   noMounts,
   async () => {
     const report = await fillDisks({ program, nodes: 1, all: true });
@@ -76,24 +76,24 @@ faultTest(
   },
 );
 
-faultTest("a node whose disk takes no more files does the same", noMounts, async () => {
+faultTest("a node that runs out of inodes behaves as with a full disk", noMounts, async () => {
   const report = await fillDisks({ program, nodes: 1, all: true, shortOf: "files" });
   assertEquals(report.violations, []);
   assertGreater(report.confirmed, report.confirmedBefore);
 });
 
-faultTest("a cluster publishes on while the disk of one node is full", noMounts, async () => {
+faultTest("a cluster accepts publishes while one node's disk is full", noMounts, async () => {
   const report = await fillDisks({ program, nodes: 3, all: false });
   assertEquals(report.violations, []);
   assertGreater(report.confirmed, report.confirmedBefore);
 });
 
-faultTest("three nodes whose power is cut at once keep what they confirmed", noMounts, async () => {
+faultTest("three nodes that lose power at once keep confirmed messages", noMounts, async () => {
   const { cuts, violations } = await cutPower({ program, nodes: 3, all: true, cuts: 2 });
   assertEquals([cuts, violations], [2, []]);
 });
 
-faultTest("a power cut loses something where syncs are switched off", noMounts, async () => {
+faultTest("a power cut loses data if syncs are disabled", noMounts, async () => {
   await using disk = await LoopDisk.make();
   const harms = [{ kind: "power", at: 150 }] as const;
   const { violations } = await runTrial({ program, disk, harms, noSyncs: true, stuckMs: 2_000 });

@@ -1,9 +1,10 @@
 /**
- * Disks that get full, and have room again later.
+ * Fills disks, and later frees space.
  *
- * When a majority of the nodes has no room, publishes are refused with the reason. Consumers can still
- * ack, as nodes keep some room in reserve for that. Then another program takes even the reserve, and
- * everything stops. When there is room again all goes on by itself. No confirmed message may be lost.
+ * When a majority of nodes is out of space, publishes are rejected with that reason. Consumers can
+ * still ack, because nodes reserve space for acks. Then another program uses up the reserve, and
+ * all progress stops. Once space is freed, the cluster resumes automatically. No confirmed message
+ * may be lost.
  *
  * @module
  */
@@ -18,33 +19,29 @@ import { SmallDisk } from "./disks.ts";
 import { Load } from "./load.ts";
 import { ownPlaces } from "../loopback.ts";
 
-/** What is tried. */
 export interface FullDiskOptions {
   readonly program: SelfCommand;
-  /** How many nodes there are. */
   readonly nodes: number;
-  /** Whether the disks of all of them get full, or that of the leader only. */
+  /** Whether to fill every node's disk, or only the leader's. */
   readonly all: boolean;
-  /** What there is no more room for. @default {"bytes"} */
+  /** The resource that runs out. @default {"bytes"} */
   readonly shortOf?: keyof typeof shortages;
   /** How many shards the messages are spread over. @default {1} */
   readonly shards?: number;
 }
 
-/** What came of it. */
 export interface FullDiskReport {
-  /** Messages confirmed before the disks were full, and in all. */
+  /** Messages confirmed before the disks were full, and in total. */
   readonly confirmedBefore: number;
   readonly confirmed: number;
-  /** Messages acked while nothing could be published. */
+  /** Messages acked while publishes were rejected. */
   readonly ackedMeanwhile: number;
-  /** What must not have happened. */
   readonly violations: readonly string[];
 }
 
 const enoughKibibytes = 128 * 1024;
 
-/** Room that is left when a disk is made smaller. */
+/** The free space left when a disk is shrunk. */
 const spareKibibytes = 3_000;
 
 const serveArguments = [
@@ -52,25 +49,25 @@ const serveArguments = [
   "--disk-reserve-bytes=2MiB",
 ];
 
-/** Messages that have to be acked while nothing can be published, and confirmed once there is room again. */
+/** Messages that must be acked while publishes are rejected, and confirmed after space is freed. */
 const messagesAcked = 300;
 const messagesAfter = 1_000;
 
-/** How long nothing at all can be written. */
+/** How long all writes fail. */
 const standstillMs = 2_000;
 
-/** How a disk gets full, in steps. */
+/** The steps that fill a disk. */
 interface Shortage {
-  /** How long a node's files are. */
+  /** The node's segment size. */
   readonly segmentBytes: string;
-  /** Leaves less than what nodes keep in reserve. */
+  /** Leaves less free than the node's reserve. */
   begin(disk: SmallDisk): Promise<void>;
-  /** Something else takes even that, in a directory of its own. */
+  /** Uses up the reserve as another program would, in a separate directory. */
   takeRest(directory: string): void;
   end(disk: SmallDisk): Promise<void>;
 }
 
-/** More than anybody makes here, and fewer than a node wants to have left. */
+/** More files than the test creates, and fewer than a node requires to be free. */
 const filesMany = 10_000;
 const filesLeft = 12;
 
@@ -82,7 +79,7 @@ const shortages = {
     end: (disk) => disk.resize(enoughKibibytes),
   },
   files: {
-    // With small files, a node could use up all that are left before it looks how many there are.
+    // With small segments, a node could use up the remaining inodes before its next check.
     segmentBytes: "1MiB",
     begin: (disk) => disk.limitFiles(filesIn(disk.mount) + filesLeft),
     takeRest: makeFiles,
@@ -98,7 +95,7 @@ function filesIn(directory: string): number {
   return files;
 }
 
-/** Makes files until the disk takes no more. */
+/** Creates files until the disk has no more inodes. */
 function makeFiles(directory: string): void {
   try {
     for (let i = 0;; i++) Deno.writeTextFileSync(`${directory}/${i}`, "");
@@ -116,7 +113,7 @@ function kibibytesIn(directory: string): number {
   return kibibytes;
 }
 
-/** Fills disks, and looks at what becomes of the cluster. */
+/** Fills disks, and checks how the cluster behaves. */
 export async function fillDisks(
   { program, nodes, all, shortOf = "bytes", shards = 1 }: FullDiskOptions,
 ): Promise<FullDiskReport> {
@@ -142,7 +139,8 @@ export async function fillDisks(
       },
     }),
   );
-  // It asks for longer than anything stands still here: an ack that fails would come again much later.
+  // The client's timeout exceeds any stall in this test, because a failed ack would be redelivered
+  // much later.
   const client = stack.use(await connect(cluster.servers, { name: "full disk" }));
   if (shards > 1) await client.ensureQueue("full", { partitions: shards });
   const load = new Load(client, { queue: "full", consume: false, stuckMs: 10_000 });
@@ -156,7 +154,7 @@ export async function fillDisks(
   });
   const filled = all ? disks : [disks[leader - 1]!];
   const ballast = filled.map((disk) => `${disk.mount}/ballast`);
-  // Later there may be no room for a directory.
+  // There may be no space for a directory later.
   for (const path of ballast) Deno.mkdirSync(path);
   for (const disk of filled) await shortage.begin(disk);
 
@@ -184,7 +182,7 @@ export async function fillDisks(
   }
   const confirmedBefore = history.totals.confirmed;
 
-  // Something else takes what was kept.
+  // Use up the reserve.
   for (const path of ballast) shortage.takeRest(path);
   await sleep(standstillMs);
   for (const path of ballast) await Deno.remove(path, { recursive: true });
@@ -200,7 +198,7 @@ export async function fillDisks(
   return { confirmedBefore, confirmed, ackedMeanwhile, violations: history.check() };
 }
 
-/** Writes a file until there is no room for more. */
+/** Writes a file until the disk is full. */
 function fillUp(path: string): void {
   using file = Deno.openSync(path, { write: true, create: true });
   for (let bytes = new Uint8Array(64 << 10); bytes.length > 0;) {

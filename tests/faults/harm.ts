@@ -1,58 +1,57 @@
 /**
- * Does harm to a process at one of its storage calls, by a library that is loaded into it (`shim.c`).
+ * Injects a fault into a process at one of its storage calls, with a preloaded library (`shim.c`).
  *
- * The library counts all calls that change something in one directory, in all threads. So "the 57th call"
- * means one moment in the life of the process.
+ * The library counts every call that modifies one directory, across all threads, so a call number
+ * identifies one moment in a run of the process.
  *
  * @module
  */
 
 import { repositoryRoot } from "../paths.ts";
 
-/** What is done at a call. */
+/** The fault to inject at a call. */
 export type HarmKind =
-  /** SIGKILL, in place of the call. */
+  /** SIGKILL instead of the call. */
   | "kill"
-  /** A write is done by half, then SIGKILL; like `kill` for other calls. */
+  /** Half of a write, then SIGKILL. Same as `kill` for other calls. */
   | "tear"
-  /** The call fails, once. */
+  /** The call fails once. */
   | "error"
-  /** The disk loses all that is not on it yet, and SIGKILL. Needs a {@linkcode LoopDisk}. */
+  /** The disk drops all unsynced data, then SIGKILL. Needs a {@linkcode LoopDisk}. */
   | "power"
-  /** The same, but the process lives on, and this call and all after it fail. */
+  /** Like `power`, but the process survives, and this call and all later ones fail. */
   | "power-error";
 
-/** Harm to one life of a process. */
+/** A fault for one run of a process. */
 export interface Harm {
   readonly kind: HarmKind;
-  /** Which call, from 1. */
+  /** The number of the call, from 1. */
   readonly at: number;
-  /** What is counted. @default {"all"} */
+  /** Which calls are counted. @default {"all"} */
   readonly calls?: "all" | "syncs";
-  /** With `error`. @default {"EIO"} */
+  /** The errno for the `error` kind. @default {"EIO"} */
   readonly error?: "EIO" | "ENOSPC" | "EDQUOT";
 }
 
-/** What the library is told. */
 export interface ShimSettings {
-  /** The calls that count are about something in here. */
+  /** Only calls on this directory's contents are counted. */
   readonly directory: string;
-  /** Gets a line for each of the calls, if anything does. */
+  /** A file that gets one line per counted call. */
   readonly logPath?: string;
   readonly harm?: Harm | undefined;
-  /** Where the file system is mounted whose power is cut. */
+  /** The mount point of the file system that loses power. */
   readonly mount?: string | undefined;
-  /** Half of the writes take only a part of what they were given. */
+  /** Makes half of all writes short. */
   readonly shortWrites?: boolean;
-  /** Syncs do nothing, and say that all is well. */
+  /** Makes syncs succeed without doing anything. */
   readonly noSyncs?: boolean;
-  /** Syncs take so much longer while a file is there. */
+  /** Delays each sync by `ms` while `whilePath` exists. */
   readonly slowSyncs?: { readonly ms: number; readonly whilePath: string };
 }
 
 let built: Promise<string> | undefined;
 
-/** Compiles the library, once, and says where it is. */
+/** Compiles the library once, and returns its path. */
 export function buildShim(): Promise<string> {
   return built ??= compile();
 }
@@ -100,15 +99,15 @@ export function shimEnvironment(shim: string, settings: ShimSettings): Record<st
 export interface CountedCall {
   readonly number: number;
   readonly name: string;
-  /** In the directory. */
+  /** Relative to the directory. */
   readonly path: string;
-  /** Of a write or a truncation. */
+  /** The size of a write or truncation. */
   readonly bytes: number;
-  /** Whether it was the one that harm was done at. */
+  /** Whether the fault was injected at this call. */
   readonly hit: boolean;
 }
 
-/** Reads the log of the library: the calls, in order. */
+/** Reads the calls from the library's log, in order. */
 export function countedCalls(logPath: string): CountedCall[] {
   let text = "";
   try {

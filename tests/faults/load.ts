@@ -1,9 +1,9 @@
 /**
- * A client that publishes and consumes while nodes end and start again, and writes what it sees into a
- * history.
+ * A client that publishes and consumes while nodes crash and restart, and records its observations
+ * in a history.
  *
- * Unlike the workload of the process tests it gives up soon when nothing goes on: that is how a test sees
- * that a disk has lost something.
+ * Unlike the workload of the process tests, it gives up soon when progress stops. That is how a
+ * test detects lost data.
  *
  * @module
  */
@@ -12,25 +12,24 @@ import type { Client } from "../../mod.ts";
 import { History } from "../process/history.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 
-/** How much is done. */
 export interface LoadOptions {
   readonly queue: string;
-  /** How many messages are published. @default {Infinity} */
+  /** The number of messages to publish. @default {Infinity} */
   readonly messages?: number;
-  /** Unconfirmed messages, and unacked ones. @default {40} */
+  /** The limit on unconfirmed and on unacked messages. @default {40} */
   readonly inFlight?: number;
   /** Whether messages are consumed and acked. @default {true} */
   readonly consume?: boolean;
-  /** Nothing has happened for so long: it never will. @default {30_000} */
+  /** The load counts as stuck after this long without progress. @default {30_000} */
   readonly stuckMs?: number;
 }
 
 const bodyBytes = 200;
 
-/** A cluster that refuses everything is not asked again at once. */
+/** The delay before a retry, so that a cluster that rejects everything is not flooded. */
 const failurePauseMs = 20;
 
-/** What runs. */
+/** A running load. */
 export class Load {
   readonly history = new History(bodyBytes);
   readonly #client: Client;
@@ -40,7 +39,6 @@ export class Load {
   #consuming: Promise<void> | undefined;
   #left: number;
 
-  /** Starts. */
   constructor(client: Client, options: LoadOptions) {
     this.#client = client;
     this.#options = {
@@ -57,30 +55,28 @@ export class Load {
     if (this.#options.consume) this.startConsuming();
   }
 
-  /** Whether everything that is to be published was, and all of it was acked. */
+  /** Whether every message has been published and acked. */
   get isComplete(): boolean {
     return this.#left <= 0 && this.history.isComplete;
   }
 
-  /** Publishes nothing more. */
   stopPublishing(): void {
     this.#left = 0;
   }
 
-  /** Consumes from now on. */
   startConsuming(): void {
     this.#consuming ??= this.#consume().catch((error) => {
       if (!this.#stop.signal.aborted) this.history.violation(`the consumer ended: ${error}`);
     });
   }
 
-  /** Waits until so many more messages were confirmed. @returns Whether they were. */
+  /** Waits for `messages` more confirmations. @returns Whether they arrived. */
   async progressed(messages: number): Promise<boolean> {
     const goal = this.history.totals.confirmed + messages;
     return await this.#until(() => this.history.totals.confirmed >= goal);
   }
 
-  /** Waits until all is done, or nothing goes on any more, and ends. */
+  /** Waits until the load is complete or stuck, then stops it. */
   async finish(): Promise<void> {
     if (!await this.#until(() => this.isComplete)) {
       this.history.violation(`nothing happened any more: ${this.history.summary()}`);
@@ -88,11 +84,11 @@ export class Load {
     this.#left = 0;
     this.#stop.abort();
     await this.#consuming;
-    // Where something is stuck, what is under way never comes to its end.
+    // If the load is stuck, in-flight operations never finish.
     if (this.history.isComplete) await this.#publishing;
   }
 
-  /** @returns Whether it came true, before nothing happened for too long. */
+  /** @returns Whether the condition became true before the load got stuck. */
   async #until(isTrue: () => boolean): Promise<boolean> {
     let last = "";
     let movedAt = performance.now();
@@ -129,7 +125,7 @@ export class Load {
     const { signal } = this.#stop;
     const { queue, inFlight: prefetch } = this.#options;
     const log = this.history.consumer();
-    // The queue has to be there; it comes with the first message.
+    // The queue must exist, and the first publish creates it.
     while (this.history.totals.confirmed === 0 && !signal.aborted) await sleep(2);
     for await (const delivery of this.#client.queue(queue).consume({ prefetch, signal })) {
       const { partition, offset, deliveryCount } = delivery;

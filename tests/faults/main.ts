@@ -1,5 +1,5 @@
 /**
- * What the disk may do to nodes, tried on real processes.
+ * Disk fault injection on real processes.
  *
  * ```sh
  * deno task test:faults                        # everything: about half an hour
@@ -8,7 +8,7 @@
  * deno task test:faults power --shards 4       # shards of a node share syncs
  * ```
  *
- * Needs Linux, gcc and, for whatever mounts something, root.
+ * Needs Linux and gcc, and root for the studies that mount a file system.
  *
  * @module
  */
@@ -22,24 +22,23 @@ import { runSweep, sweeps } from "./sweep.ts";
 import { compareWithStrace } from "./traced.ts";
 import { runTrial } from "./trial.ts";
 
-/** How the studies are run. */
 interface Settings {
   readonly stride: number;
   readonly first: number;
   readonly cuts: number;
-  /** How many shards nodes have. */
+  /** The number of shards per node. */
   readonly shards: number;
-  /** Where the images of disks are that lose their power at random. */
+  /** The directory for the disk images of the random power cuts. */
   readonly root: string;
 }
 
-/** What a study says in the end. */
+/** The result of a study. */
 interface Outcome {
   readonly summary: string;
   readonly violations: readonly string[];
 }
 
-/** Something to find out. */
+/** One fault injection experiment. */
 interface Study {
   readonly name: string;
   readonly title: string;
@@ -92,7 +91,7 @@ function cutStudy(
   };
 }
 
-/** A control loses something, or the studies before it prove nothing. */
+/** A control run must lose data, or the studies before it prove nothing. */
 function controlOutcome(what: string, violations: readonly string[]): Outcome {
   return {
     summary: violations.length === 0 ? "nothing was lost" : `lost, as it must: ${violations[0]}`,

@@ -1,6 +1,6 @@
 /**
- * Power cuts at random moments. Each node has its data on a file system of its own. One node, or all of
- * them, lose everything that is not on their disks, again and again.
+ * Power cuts at random moments. Each node has its own file system. One node or all nodes repeatedly
+ * lose their unsynced data.
  *
  * @module
  */
@@ -16,30 +16,26 @@ import { buildShim, shimEnvironment } from "./harm.ts";
 import { Load } from "./load.ts";
 import { ownPlaces } from "../loopback.ts";
 
-/** What is tried. */
 export interface PowerCutOptions {
   readonly program: SelfCommand;
-  /** How many nodes. */
   readonly nodes: number;
-  /** Whether all of them lose their power at the same time, or one after the other. */
+  /** Whether all nodes lose power at once, or one at a time. */
   readonly all: boolean;
-  /** How often. */
+  /** The number of power cuts. */
   readonly cuts: number;
   /** How many shards the messages are spread over. @default {1} */
   readonly shards?: number;
-  /** Syncs do nothing: then something must be lost. @default {false} */
+  /** Disables syncs, so that data must be lost. @default {false} */
   readonly noSyncs?: boolean;
-  /** Where the images of the disks are; in memory where left out. */
+  /** The directory for the disk images; in memory if omitted. */
   readonly root?: string | undefined;
 }
 
-/** What came of it. */
 export interface PowerCutReport {
-  /** Cuts that were made. */
+  /** The number of power cuts performed. */
   readonly cuts: number;
   readonly confirmed: number;
   readonly redelivered: number;
-  /** What must not have happened. */
   readonly violations: readonly string[];
 }
 
@@ -49,13 +45,13 @@ const sizeArguments = [
   "--disk-reserve-bytes=1MiB",
 ];
 
-/** A cut comes at some moment within this time after work has gone on. */
+/** A cut happens at a random moment within this time after progress resumes. */
 const cutMsMax = 400;
 
-/** Messages between two cuts, at least. */
+/** The minimum number of messages between two cuts. */
 const messagesBetween = 500;
 
-/** Nodes that lie on disks whose power can be cut. */
+/** A cluster on disks that can lose power. */
 class PoweredCluster implements AsyncDisposable {
   readonly cluster: LocalCluster;
   readonly #disks: readonly LoopDisk[];
@@ -88,11 +84,13 @@ class PoweredCluster implements AsyncDisposable {
     return new PoweredCluster(cluster, disks);
   }
 
-  /** Cuts the power of nodes, and brings it back. @returns The last words of nodes that do not start. */
+  /**
+   * Cuts and restores the power of nodes. @returns The last output of nodes that fail to restart.
+   */
   async cut(nodes: readonly LocalNode[]): Promise<string[]> {
     const disks = nodes.map(({ id }) => this.#disks[id - 1]!);
     // Stop the processes first, as a real power cut does. If ext4 is shut down during a sync, Linux
-    // (6.18) now and then says that the sync was done, and it was not: a process that still ran could
+    // (6.18) occasionally reports success for an incomplete sync, so a running process could
     // confirm a lost message.
     await Promise.all(nodes.map(stopInItsTracks));
     for (const disk of disks) disk.cutPower();
@@ -109,21 +107,21 @@ class PoweredCluster implements AsyncDisposable {
   }
 }
 
-/** Stops a process, and waits until all of its threads stand still, or are busy in the kernel. */
+/** Stops a process, and waits until each of its threads is stopped or blocked in the kernel. */
 async function stopInItsTracks(node: LocalNode): Promise<void> {
   node.pause();
   const tasks = `/proc/${node.pid}/task`;
   await until("all threads stand still", () => {
     for (const { name } of Deno.readDirSync(tasks)) {
       const stat = Deno.readTextFileSync(`${tasks}/${name}/stat`);
-      // The name in brackets may hold anything; the state comes behind it.
+      // The state follows the parenthesized name, which may contain any character.
       if (!["T", "D"].includes(stat.slice(stat.lastIndexOf(")") + 2)[0]!)) return false;
     }
     return true;
   });
 }
 
-/** Cuts the power as often as it is told, and looks at what became of what was confirmed. */
+/** Performs the power cuts, and checks that confirmed messages survive. */
 export async function cutPower(options: PowerCutOptions): Promise<PowerCutReport> {
   await using powered = await PoweredCluster.start(options);
   const { cluster } = powered;

@@ -1,5 +1,5 @@
 /**
- * What these tests need of the machine, and whether it is there.
+ * Detects whether the machine has the prerequisites of these tests.
  *
  * @module
  */
@@ -16,12 +16,12 @@ async function reasonWhyNot(attempt: () => Promise<unknown>): Promise<string | u
   }
 }
 
-/** Why no harm can be done to storage calls here, or `undefined` where it can. */
+/** Why faults cannot be injected into storage calls here, or `undefined` if they can. */
 export const noShim: string | undefined = Deno.build.os === "linux"
   ? await reasonWhyNot(buildShim)
   : "it takes Linux";
 
-/** Why no file system can be mounted here, or `undefined` where one can. */
+/** Why file systems cannot be mounted here, or `undefined` if they can. */
 export const noMounts: string | undefined = noShim ?? await reasonWhyNot(async () => {
   await using _loop = await LoopDisk.make(16);
   await using _small = await SmallDisk.make(64);

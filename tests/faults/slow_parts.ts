@@ -1,9 +1,9 @@
 /**
- * Measures how much a slow part of a cluster slows the others down: a follower with a slow disk, a paused
- * follower, a slow consumer, and a publisher that is faster than the cluster.
+ * Measures how one slow component affects the rest of a cluster: a follower with a slow disk, a
+ * paused follower, a slow consumer, and a publisher that outpaces the cluster.
  *
- * `deno run -A tests/faults/slow_parts.ts` measures all of it. Rates are compared within one run: stretches
- * with the slow part alternate with stretches without.
+ * `deno run -A tests/faults/slow_parts.ts` measures all four. Rates are compared within one run, in
+ * alternating periods with and without the slow component.
  *
  * @module
  */
@@ -24,14 +24,14 @@ const BODY = new Uint8Array(256).fill(120);
 const QUEUE = "work";
 const SLOW_SYNC_MS = 200;
 
-/** Messages of one publisher that are not confirmed. */
+/** The limit on unconfirmed messages per publisher. */
 const IN_FLIGHT = 1_000;
 
 /** A cluster under load. */
 class Scene implements AsyncDisposable {
   readonly cluster: LocalCluster;
   readonly client: Client;
-  /** While this file is there, the disk of the node is slow. */
+  /** A node's disk is slow while its file exists. */
   readonly #slowPaths: readonly string[];
   readonly #directory: string;
   confirmed = 0;
@@ -70,7 +70,7 @@ class Scene implements AsyncDisposable {
     return new Scene(cluster, client, slowPaths, directory);
   }
 
-  /** Publishes as fast as it goes. */
+  /** Publishes at full speed. */
   publish(publishers = 2): void {
     for (let i = 0; i < publishers * IN_FLIGHT; i++) this.#work.push(this.#publishOn());
   }
@@ -93,7 +93,6 @@ class Scene implements AsyncDisposable {
     })());
   }
 
-  /** A node that does not lead. */
   async follower(): Promise<LocalNode> {
     let leader = 0;
     await until("a node leads", async () => {
@@ -111,7 +110,7 @@ class Scene implements AsyncDisposable {
     Deno.removeSync(this.#slowPaths[id - 1]!);
   }
 
-  /** What the nodes take of memory, all together. */
+  /** The total memory usage of the nodes. */
   get memoryBytes(): number {
     const pids = this.cluster.nodes.map(({ pid }) => pid!);
     return processUsage(pids)?.memoryBytes ?? NaN;
@@ -126,14 +125,14 @@ class Scene implements AsyncDisposable {
   }
 }
 
-/** Confirmations, or acks, a second over a stretch of time. */
+/** Confirmations or acks per second over a period. */
 async function rateOf(count: () => number, ms: number): Promise<number> {
   const [before, startedMs] = [count(), performance.now()];
   await sleep(ms);
   return (count() - before) / (performance.now() - startedMs) * 1_000;
 }
 
-/** Compares stretches with a slow part and without; the median of the ratios. */
+/** Returns the median ratio between periods with and without the slow component. */
 async function compare(
   stretches: number,
   ms: number,
@@ -147,7 +146,7 @@ async function compare(
     await slow();
     const during = await rateOf(count, ms);
     await normal();
-    // Whoever was slow catches up first.
+    // Let the slow component catch up first.
     await sleep(ms / 2);
     ratios.push(during / without);
   }
@@ -156,7 +155,7 @@ async function compare(
   return `${(100 * sorted[sorted.length >> 1]!).toFixed(0)} % of the rate without it (${all})`;
 }
 
-/** Compares with a follower to which something is done. */
+/** Runs the comparison with a fault on one follower. */
 async function withFollower(
   stretches: number,
   ms: number,
@@ -219,7 +218,7 @@ async function fastPublisher(seconds: number): Promise<string> {
   scene.publish(4);
   const nodes: number[] = [];
   const own: number[] = [];
-  // The first fifth is for caches to fill.
+  // The first fifth of the run warms the caches.
   await sleep(seconds * 200);
   const confirmedBefore = scene.confirmed;
   for (let i = 0; i < 16; i++) {

@@ -1,6 +1,6 @@
 /**
- * Runs the same trial again and again, each time with the harm at a later storage call, until the node
- * makes fewer calls than that.
+ * Repeats a trial with the fault at a later storage call each time, until the node no longer
+ * reaches that call.
  *
  * @module
  */
@@ -10,20 +10,20 @@ import { LoopDisk, PlainDisk, type TestDisk } from "./disks.ts";
 import type { Harm, HarmKind } from "./harm.ts";
 import { type LifeEnd, runTrial, type TrialReport } from "./trial.ts";
 
-/** What is swept. */
+/** The definition of a sweep. */
 export interface Sweep {
-  /** One word for the command line. */
+  /** A single word, for the command line. */
   readonly name: string;
-  /** For people. */
+  /** A human-readable description. */
   readonly title: string;
   readonly kind: HarmKind;
   /** @default {"all"} */
   readonly calls?: Harm["calls"];
-  /** The life after the one that was harmed is harmed as well, at another call. @default {false} */
+  /** Also injects a fault into the next run of the node, at another call. @default {false} */
   readonly again?: boolean;
   /** @default {false} */
   readonly shortWrites?: boolean;
-  /** Of a call that fails. @default {"EIO"} */
+  /** The errno of a failing call. @default {"EIO"} */
   readonly error?: Harm["error"];
 }
 
@@ -49,39 +49,39 @@ export const sweeps: readonly Sweep[] = [
   { name: "power", title: "power cut at a call, and again", kind: "power", again: true },
 ];
 
-/** How a sweep is run. */
 export interface SweepOptions {
   readonly program: SelfCommand;
-  /** Every so many calls. */
+  /** The distance between tested calls. */
   readonly stride: number;
   /** The first call. */
   readonly first: number;
-  /** How many shards the node has. @default {1} */
+  /** The node's number of shards. @default {1} */
   readonly shards?: number;
-  /** Hears of each trial. */
+  /** Called after each trial. */
   readonly onTrial: (at: number, report: TrialReport) => void;
 }
 
-/** What came of a sweep. */
 export interface SweepResult {
-  /** Trials in which it came to the harm, and all. */
+  /** Trials that reached their fault, and all trials. */
   readonly hits: number;
   readonly trials: number;
-  /** Harm done to lives after the first. */
+  /** Faults injected into runs after the first. */
   readonly laterHits: number;
-  /** Messages that had been confirmed before the harm, in all trials. */
+  /** Messages confirmed before the fault, summed over all trials. */
   readonly confirmedBefore: number;
-  /** What must not have happened, with the call. */
+  /** Each violation, with its call. */
   readonly violations: readonly string[];
 }
 
-/** The number of calls differs a little from run to run: a sweep ends after so many in vain. */
+/**
+ * The number of calls varies slightly between runs, so a sweep ends only after this many misses.
+ */
 const missesMax = 2;
 
-/** How soon a process has to end whose disk failed. */
+/** How soon a process must exit after a disk failure. */
 const endMsMax = 2_000;
 
-/** Where the second life is harmed: all over its start, and into its work. */
+/** The call for the second fault, spread over the node's startup and its first work. */
 function againAt(at: number): number {
   return 1 + at * 7 % 45;
 }
@@ -90,12 +90,11 @@ function needsPower({ kind }: Sweep): boolean {
   return kind === "power" || kind === "power-error";
 }
 
-/** Makes the disk that a sweep wants. @throws {Error} If that cannot be done here. */
+/** Creates the disk that a sweep needs. @throws {Error} If this machine does not support it. */
 export function diskFor(sweep: Sweep): Promise<TestDisk> {
   return needsPower(sweep) ? LoopDisk.make() : PlainDisk.make();
 }
 
-/** Runs a sweep. */
 export async function runSweep(sweep: Sweep, options: SweepOptions): Promise<SweepResult> {
   const { kind, calls = "all", again = false, shortWrites = false, error = "EIO" } = sweep;
   const { program, stride, first, shards = 1, onTrial } = options;
@@ -120,21 +119,21 @@ export async function runSweep(sweep: Sweep, options: SweepOptions): Promise<Swe
   return { hits, trials, laterHits, confirmedBefore, violations };
 }
 
-/** What a process has to say whose disk failed. */
+/** The output expected from a process whose disk failed. */
 const words = {
   EIO: /^flowmq: .*cannot .*input\/output error/i,
   ENOSPC: /no space left/i,
   EDQUOT: /quota exceeded/i,
 };
 
-/** How a process must not end that was harmed. */
+/** Checks how a process exited after a fault, and describes a wrong exit. */
 function wrongEnd({ kind, error = "EIO" }: Sweep, { how, lastWords, ms }: LifeEnd): string[] {
   if (kind !== "error" && kind !== "power-error") {
-    // A thread with a call under way may see that the power is gone before it is killed.
+    // A thread with a call in progress may notice the power loss before it is killed.
     const hasNoticed = kind === "power" && words.EIO.test(lastWords);
     return how === "SIGKILL" || hasNoticed ? [] : [`the process ended with ${how}`];
   }
-  // One that has no room may live on, and end in good order when all is done.
+  // A process that is out of space may survive, and stop gracefully at the end.
   if (error !== "EIO" && how === "exit code 0") return [];
   const wrong: string[] = [];
   if (!/^exit code [1-9]/.test(how)) wrong.push(`the process ended with ${how}`);

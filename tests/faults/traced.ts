@@ -1,6 +1,6 @@
 /**
- * Checks that the library sees every storage call. strace, which sees what the kernel sees, watches the
- * same run, and both must count the same.
+ * Checks that the library intercepts every storage call. strace observes the same run at the kernel
+ * boundary, and both counts must match.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { PlainDisk } from "./disks.ts";
 import { runTrial } from "./trial.ts";
 
-/** How strace calls what the library counts. */
+/** The strace names of the calls that the library counts. */
 const names: Readonly<Record<string, string>> = {
   pwrite64: "pwrite",
   openat: "open",
@@ -20,7 +20,7 @@ const names: Readonly<Record<string, string>> = {
   mkdirat: "mkdir",
 };
 
-/** All calls by which a program can change files; the library knows some of them only. */
+/** Every system call that can modify files. The library intercepts only some. */
 const traced = [
   ...[
     "write",
@@ -38,19 +38,19 @@ const traced = [
   ...["io_uring_enter", "mmap"],
 ];
 
-/** Counts by the name of the call. */
+/** Counts by call name. */
 type Counts = Record<string, number>;
 
-/** Runs a trial without harm under strace. @returns Where the two disagree, in words. */
+/** Runs a fault-free trial under strace. @returns A description of each mismatch. */
 export async function compareWithStrace(
   program: SelfCommand,
 ): Promise<{ readonly calls: number; readonly differences: readonly string[] }> {
   await using disk = await PlainDisk.make();
   const log = await Deno.makeTempFile({ prefix: "flowmq-strace-" });
   try {
-    // With -D the program is the child, and gets the signals.
+    // With -D the program stays our direct child, and receives the signals.
     const options = ["-D", "-A", "-f", "-y", "-qq", "-e", `trace=${traced.join(",")}`, "-o", log];
-    // Both lives of a trial without harm, one after the other.
+    // A fault-free trial runs the node twice.
     const { calls, violations } = await runTrial({
       program: { path: "strace", args: [...options, program.path, ...program.args] },
       disk,

@@ -1,10 +1,10 @@
 /**
- * One trial: a node is harmed while a thousand messages go through it, and started again. It must keep
- * what it had confirmed.
+ * One trial: injects faults into a node while a thousand messages pass through it, and restarts it.
+ * The node must keep every confirmed message.
  *
- * A client publishes and consumes all the time. The first lives of the node are harmed, the later ones
- * are not, until all messages are acked. Then the node is started once more: no acked message may be
- * there. In the end every byte of its directory is checked.
+ * A client publishes and consumes throughout. Only the first runs of the node get faults; later
+ * runs continue until all messages are acked. After one more restart, no acked message may remain.
+ * Finally, every byte of the data directory is verified.
  *
  * @module
  */
@@ -24,11 +24,10 @@ import type { TestDisk } from "./disks.ts";
 import { buildShim, type CountedCall, countedCalls, type Harm, shimEnvironment } from "./harm.ts";
 import { Load } from "./load.ts";
 
-/** What is tried. */
 export interface TrialOptions {
   readonly program: SelfCommand;
   readonly disk: TestDisk;
-  /** Harm to the first lives of the node, one each. */
+  /** One fault for each of the node's first runs. */
   readonly harms: readonly Harm[];
   /** @default {1000} */
   readonly messages?: number;
@@ -38,31 +37,29 @@ export interface TrialOptions {
   readonly shortWrites?: boolean;
   /** @default {false} */
   readonly noSyncs?: boolean;
-  /** Nothing has happened for so long: it never will. @default {10_000} */
+  /** The trial counts as stuck after this long without progress. @default {10_000} */
   readonly stuckMs?: number;
 }
 
-/** How one life of the node ended. */
+/** How one run of the node ended. */
 export interface LifeEnd {
   /** `SIGKILL`, or `exit code 1`. */
   readonly how: string;
-  /** What it said last. */
+  /** The node's last output. */
   readonly lastWords: string;
-  /** From the harm to the end of the process. */
+  /** The time from the fault to the exit. */
   readonly ms: number;
 }
 
-/** What came of it. */
 export interface TrialReport {
-  /** The storage calls of each life. */
+  /** The storage calls of each run. */
   readonly calls: readonly (readonly CountedCall[])[];
-  /** The call that the harm of each life was done at, where it came to that. */
+  /** For each run, the call at which its fault was injected, if it was reached. */
   readonly hits: readonly (CountedCall | undefined)[];
-  /** The ends of the lives that had harm and came to it. */
+  /** How the runs that reached their fault ended. */
   readonly ends: readonly LifeEnd[];
-  /** Messages confirmed when the first life ended. */
+  /** Messages confirmed when the first run ended. */
   readonly confirmedBefore: number;
-  /** What must not have happened. */
   readonly violations: readonly string[];
 }
 
@@ -70,15 +67,14 @@ const queueName = "trial";
 const clusterArguments = [
   "--segment-bytes=16KiB",
   "--snapshot-bytes=64KiB",
-  // The disks of trials are smaller than what is kept in reserve otherwise.
+  // The disks of trials are smaller than the default reserve.
   "--disk-reserve-bytes=1MiB",
   "--stop-with-stdin",
 ];
 
-/** No trial takes longer: each of its waits has an end. */
+/** An upper bound for a trial, since each of its waits has a timeout. */
 const secondsMax = 180;
 
-/** Runs one trial. */
 export async function runTrial(options: TrialOptions): Promise<TrialReport> {
   const trial = new Trial(options, await buildShim());
   return await within("the trial was over", trial.run(), secondsMax);
@@ -121,7 +117,7 @@ class Trial {
     const { history } = this.#load!;
     await this.#checkWhatIsLeft(history);
     const violations = history.check();
-    // Whoever switches syncs off wants to see a loss, and no more.
+    // With syncs disabled, data loss is the expected result and needs no evidence.
     const isExpected = violations.length === 0 || this.#options.noSyncs === true;
     if (isExpected) await Deno.remove(this.#logs, { recursive: true });
     else violations.push(await this.#keepEvidence());
@@ -134,7 +130,7 @@ class Trial {
     };
   }
 
-  /** Puts what the node has on its disk beside the logs. @returns Where to look. */
+  /** Copies the node's data next to the logs. @returns The location. */
   async #keepEvidence(): Promise<string> {
     const args = ["-a", this.#data, this.#logs];
     const { success } = await new Deno.Command("cp", { args, stderr: "null" }).output();
@@ -145,12 +141,12 @@ class Trial {
     return connect(this.#clientAddress, {
       name: "trial",
       connectTimeoutMs: 30_000,
-      // A life that ends in the middle of something is followed by the next one within this time.
+      // After a crash, the next run starts within this time.
       requestTimeoutMs: 30_000,
     });
   }
 
-  /** Starts the node again and again, until the trial is over. */
+  /** Restarts the node until the trial is over. */
   async #live(): Promise<void> {
     while (!this.#isOver) {
       const life = this.#life++;
@@ -216,13 +212,13 @@ class Trial {
     const hit = calls.find((call) => call.hit);
     this.#hits.push(hit);
     if (hit === undefined) return;
-    // Calls after the one that failed are written down, too, where there are any.
+    // The log may also contain calls after the one that failed.
     const hitAt = Deno.statSync(callLog).mtime!.getTime();
     const words = Deno.readTextFileSync(`${this.#logs}/node-${life}.log`).trim().split("\n");
     this.#ends.push({ how, lastWords: words.at(-1)!, ms: endedAt - hitAt });
   }
 
-  /** Starts the node once more: all messages are acked, and none of them may be there. */
+  /** Restarts the node once more, and checks that no message remains, since all were acked. */
   async #checkWhatIsLeft(history: History): Promise<void> {
     const life = this.#options.harms.length + this.#life;
     const node = this.#newNode(life);
@@ -258,7 +254,7 @@ class Trial {
       (shard, state) => liveSetOf(decodeMachine(shard, state)),
     );
     for (const { path, offset, reason } of findings) {
-      // A node that stops leaves what is in the trash to its next start.
+      // A stopping node leaves its trash for the next start.
       if (path.endsWith(".trash")) continue;
       history.violation(`${path}, byte ${offset ?? "-"}: ${reason}`);
     }

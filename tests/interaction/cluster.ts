@@ -1,6 +1,6 @@
 /**
- * The harness behind the commands: nodes, and one list of what is in flight between them. Nothing
- * happens between commands.
+ * The harness that executes scenario commands: the nodes, and one list of in-flight messages.
+ * Nothing happens between commands.
  *
  * @module
  */
@@ -19,25 +19,25 @@ import { type Delivery, deliveryOf, ScenarioNode } from "./node.ts";
 import { configurationText, entryText, type NodeRecord, recordNode } from "./record.ts";
 
 const encoder = new TextEncoder();
-/** Ticks of one election time-out, as set in node.ts. */
+/** The election timeout in ticks, as set in node.ts. */
 const ELECTION_TICKS = 3;
-/** The longest time-out: followers are patient unless a command makes them campaign. */
+/** The maximum timeout, so that followers campaign only when a command makes them. */
 const ELECTION_TIMEOUT = 2 * ELECTION_TICKS - 1;
 
 /** The nodes of a scenario. */
 export class ScenarioCluster {
   readonly #nodes: ScenarioNode[] = [];
   #inFlight: Delivery[] = [];
-  /** Membership changes that wait for their leader's first own commit. */
+  /** Membership changes that wait for their leader's first commit in its term. */
   readonly #postponed = new Map<NodeId, ConfigChange>();
   #trace: string[] = [];
 
-  /** How much is in flight. */
+  /** The number of in-flight messages. */
   get inFlight(): number {
     return this.#inFlight.length;
   }
 
-  /** What every node looks like. */
+  /** The state of every node. */
   records(): NodeRecord[] {
     return this.#nodes.map(recordNode);
   }
@@ -45,7 +45,7 @@ export class ScenarioCluster {
   /**
    * Runs one command.
    *
-   * @throws {SyntaxError} when there is no such command, or no such node.
+   * @throws {SyntaxError} if the command or the node does not exist.
    */
   run(command: Command): string[] {
     this.#trace = [];
@@ -168,11 +168,11 @@ export class ScenarioCluster {
     this.#tell(result.kind === "refused" ? `refused: ${result.reason}` : result.kind);
     if (result.kind !== "refused") return;
     if (result.reason === "termNotCommitted") {
-      // The recorded core takes a change before its leader has committed an entry of its own term;
-      // ours does not, and the proposer asks again.
+      // The recorded core accepts a change before its leader has committed an entry of its own
+      // term. Ours does not, so the proposer retries.
       this.#postponed.set(node.id, change);
     } else if (result.reason !== "notLeader" && result.reason !== "transferring") {
-      // The recorded core puts an empty entry in the place of a change that does not fit.
+      // The recorded core replaces an invalid change with an empty entry.
       node.raft.propose([new Uint8Array(0)]);
     }
   }
@@ -219,7 +219,7 @@ export class ScenarioCluster {
     for (const { text } of dropped) this.#tell(`lost: ${text}`);
   }
 
-  /** Delivers what is in flight to one node; says whether there was anything. */
+  /** Delivers a node's in-flight messages, and returns whether there were any. */
   #deliver(id: NodeId, kind?: string): boolean {
     const deliveries = this.#take((delivery) =>
       delivery.to === id && (kind === undefined || delivery.kind === kind)
@@ -294,7 +294,7 @@ function changeStep(node: ScenarioNode, word: string): ConfigChangeStep {
     case "r":
       return { kind: "remove", node: id };
     case "u":
-      // An update of what is there changes nothing.
+      // An update of an existing member changes nothing.
       return { kind: isVoter(node.raft.configuration, id) ? "addVoter" : "addLearner", node: id };
     default:
       throw new SyntaxError(`Cannot read a change as it is v, l, r or u: current value is ${word}`);

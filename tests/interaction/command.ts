@@ -1,5 +1,5 @@
 /**
- * The command language of the scenarios: one command a line, a name and its arguments.
+ * The command language of the scenarios: one command per line, with a name and arguments.
  *
  * ```text
  * add-nodes 3 voters=(1,2,3) index=2 prevote=true
@@ -9,20 +9,18 @@
  * …what happened…
  * ```
  *
- * A story is a text file of such paragraphs: a command, the lines of its input, four dashes, and what
- * is expected to happen; an empty line ends the paragraph, and `#` begins a comment. A recording is a
- * file with one JSON object a line: a command and, if it was recorded, what every node looked like
- * after it.
+ * A story is a text file of such paragraphs: a command, its input lines, four dashes, and the
+ * expected output. An empty line ends a paragraph, and `#` starts a comment. A recording has one
+ * JSON object per line: a command and, if recorded, the state of every node after it.
  *
  * @module
  */
 
 import type { NodeRecord } from "./record.ts";
 
-/** One command. */
 export interface Command {
   readonly name: string;
-  /** Arguments without a name, such as node ids. */
+  /** Positional arguments, such as node IDs. */
   readonly words: readonly string[];
   /** Arguments of the form `name=value`, or `name=(value, value)`. */
   readonly options: ReadonlyMap<string, readonly string[]>;
@@ -34,9 +32,9 @@ export interface Command {
 export interface Step {
   readonly number: number;
   readonly command: Command;
-  /** As the file has it. */
+  /** The arguments as written in the file. */
   readonly args: readonly string[];
-  /** What every node looked like afterwards, if that was recorded. */
+  /** The state of every node after the step, if recorded. */
   readonly nodes: readonly NodeRecord[] | undefined;
 }
 
@@ -50,7 +48,7 @@ export interface Paragraph {
   readonly expected: string;
 }
 
-/** Makes a command of its parts. */
+/** Builds a command from its parts. */
 export function makeCommand(name: string, args: readonly string[], input: string): Command {
   const words: string[] = [];
   const options = new Map<string, readonly string[]>();

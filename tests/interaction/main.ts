@@ -5,9 +5,9 @@
  * deno run -A tests/interaction/main.ts [--all-fields] [--rewrite] FILE…
  * ```
  *
- * A recording (`.ndjson`) is compared with its records; without records, our own are printed. A
- * story (`.txt`) is compared with what it expects, or rewritten to what happened. A quorum table is a
- * `.txt` of `committed` and `vote` lines. Exits with 1 if anything differs.
+ * A recording (`.ndjson`) is compared with its records; if it has none, ours are printed. A story
+ * (`.txt`) is compared with its expected output, or rewritten with the actual output. A quorum
+ * table is a `.txt` of `committed` and `vote` lines. Exits with 1 on any difference.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import { compareRecording, record, runStory } from "./scenario.ts";
 
 const USAGE = "usage: main.ts [--all-fields] [--rewrite] FILE…";
 
-/** Runs one file and prints how it went; says whether all is well. */
+/** Runs one file, prints the result, and returns whether it passed. */
 function runFile(path: string, options: { allFields: boolean; rewrite: boolean }): boolean {
   const text = Deno.readTextFileSync(path);
   if (path.endsWith(".ndjson")) {
@@ -45,7 +45,7 @@ function runFile(path: string, options: { allFields: boolean; rewrite: boolean }
   return difference === undefined;
 }
 
-/** As `runFile`; a file that cannot be read is no reason to leave the others out. */
+/** Like `runFile`, but an unreadable file does not stop the others from running. */
 function tryFile(path: string, options: { allFields: boolean; rewrite: boolean }): boolean {
   try {
     return runFile(path, options);

@@ -1,15 +1,18 @@
 /**
- * Messages in words, for traces.
+ * Formats messages for traces.
  *
  * @module
  */
 
 import type { Entry, Message } from "../../raft/mod.ts";
 
-/** The kinds of messages, and one that only the recorded core knows: its followers pass proposals on. */
+/**
+ * The message kinds, plus one that only the recorded core has, because its followers forward
+ * proposals.
+ */
 export type ScenarioKind = Message["kind"] | "forwardProposal";
 
-/** The names that the recordings have for kinds of messages. */
+/** The names of the message kinds in the recordings. */
 export const RECORDED_KINDS: Readonly<Record<string, ScenarioKind>> = {
   MsgApp: "appendRequest",
   MsgAppResp: "appendResponse",
@@ -24,7 +27,6 @@ export const RECORDED_KINDS: Readonly<Record<string, ScenarioKind>> = {
   MsgProp: "forwardProposal",
 };
 
-/** Puts a message into words. */
 export function messageText(message: Message): string {
   const { kind, from, to, term } = message;
   const details = detailsText(message);
@@ -63,7 +65,7 @@ function detailsText(message: Message): string {
   }
 }
 
-/** Consecutive entries in words. */
+/** Formats consecutive entries. */
 export function spanText(entries: readonly Entry[]): string {
   const first = entries[0]!;
   const last = entries.at(-1)!;

@@ -1,5 +1,6 @@
 /**
- * One node of a scenario: a core, a disk, and the work that waits for the disk and the state machine.
+ * One node of a scenario: a Raft core, a disk, and the pending work of the disk and the state
+ * machine.
  *
  * @module
  */
@@ -20,12 +21,12 @@ import { messageText, type ScenarioKind, spanText } from "./message_text.ts";
 /** How the nodes of a scenario are set up. */
 export interface NodeOptions {
   readonly configuration: Configuration;
-  /** The nodes start from a snapshot at this index, of term 1; 0 for nothing at all. */
+  /** The nodes start from a snapshot of term 1 at this index; 0 starts them empty. */
   readonly index: number;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   readonly inflightMessagesMax: number;
-  /** Disk and state machine finish their work when a command says so. */
+  /** Writes and applies complete only on a command. */
   readonly asyncWrites: boolean;
 }
 
@@ -33,7 +34,7 @@ const NO_DATA = new Uint8Array(0);
 
 /** A log whose newest snapshot is always that of the applied index. */
 export class ScenarioDisk extends MemoryStorage {
-  /** What the state machine would be restored from. */
+  /** The snapshot that would restore the state machine. */
   latest: Snapshot | undefined;
 
   override snapshot(): Snapshot | undefined {
@@ -48,16 +49,18 @@ export class ScenarioDisk extends MemoryStorage {
   }
 }
 
-/** Something on its way to a node: a message, or a report of its own disk or state machine. */
+/**
+ * An in-flight input for a node: a message, or a completion report from its disk or state machine.
+ */
 export interface Delivery {
   readonly kind: ScenarioKind | "report";
   readonly to: NodeId;
-  /** For traces, which do not mention reports. */
+  /** The text for traces, which omit reports. */
   readonly text: string;
   readonly take: (node: ScenarioNode) => void;
 }
 
-/** A message on its way. */
+/** Wraps a message for delivery. */
 export function deliveryOf(message: Message): Delivery {
   const { kind, to } = message;
   return { kind, to, text: messageText(message), take: ({ raft }) => raft.step(message) };
@@ -73,11 +76,11 @@ export class ScenarioNode {
   appendQueue: Ready[] = [];
   /** Committed entries whose application is queued; with `asyncWrites` only. */
   applyQueue: (readonly Entry[])[] = [];
-  /** Proposals for the leader, which go out with the next ready. */
+  /** Proposals to forward to the leader with the next ready. */
   #forwarded: Delivery[] = [];
-  /** Committed entries that are not yet to be applied. */
+  /** Committed entries that may not be applied yet. */
   #committed: Entry[] = [];
-  /** Told about everything that the node does. */
+  /** Called for every action of the node. */
   readonly #trace: (line: string) => void;
   readonly #random: () => number;
 
@@ -116,7 +119,7 @@ export class ScenarioNode {
     return new Raft(config);
   }
 
-  /** Loses everything that is not on disk, and starts again from there. */
+  /** Drops all volatile state, and restarts from disk. */
   restart(): void {
     this.appendQueue = [];
     this.applyQueue = [];
@@ -125,7 +128,7 @@ export class ScenarioNode {
     this.raft = this.#start();
   }
 
-  /** Proposes a command. As in the recorded core, a follower passes it on to its leader. */
+  /** Proposes a command. As in the recorded core, a follower forwards it to its leader. */
   propose(data: Uint8Array, sender: NodeId = 0): string {
     const { id, raft } = this;
     const result = raft.propose([data]);
@@ -138,7 +141,7 @@ export class ScenarioNode {
     return "forwarded";
   }
 
-  /** Whether there is something to do. */
+  /** Whether the node has pending work. */
   get hasReady(): boolean {
     return this.raft.hasReady() || this.#forwarded.length > 0 || this.#applicable > 0;
   }
@@ -150,7 +153,7 @@ export class ScenarioNode {
     return this.#committed.filter(({ index }) => index <= durableIndex).length;
   }
 
-  /** Does what the core wants done. Returns the messages that may be sent now. */
+  /** Processes the core's ready. Returns the messages that may be sent now. */
   processReady(): Delivery[] {
     const ready = this.raft.ready();
     this.#committed.push(...ready.committedEntries);
@@ -168,7 +171,10 @@ export class ScenarioNode {
     return [...forwarded, ...[...ready.messages, ...ready.messagesAfterPersist].map(deliveryOf)];
   }
 
-  /** Finishes one queued write. Returns what may be sent now, the report to the core first. */
+  /**
+   * Completes one queued write. Returns the report to the core, followed by the messages that may
+   * be sent now.
+   */
   processAppend(): Delivery[] {
     const ready = this.appendQueue.shift();
     if (ready === undefined) return [];
@@ -180,7 +186,7 @@ export class ScenarioNode {
     ];
   }
 
-  /** Finishes one queued application. Returns the report to the core. */
+  /** Completes one queued apply. Returns the report to the core. */
   processApply(): Delivery[] {
     const entries = this.applyQueue.shift();
     if (entries === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * Tables of two pure functions, in their text form: what a configuration has committed, and how a
- * vote stands.
+ * Table-driven tests of two pure functions: the commit index of a configuration, and the outcome of
+ * a vote.
  *
  * ```text
  * committed cfg=(1,2,3) cfgj=(2) idx=(100,101,_)
@@ -9,8 +9,8 @@
  * 100
  * ```
  *
- * `cfg` lists the voters and `cfgj` the other half of a joint configuration; `idx` and `votes` list
- * what each member, in the order of their first mention, has reached or answered, `_` for nothing.
+ * `cfg` lists the voters, and `cfgj` the other half of a joint configuration. `idx` and `votes`
+ * list each member's index or vote in order of first mention, with `_` for none.
  *
  * @module
  */

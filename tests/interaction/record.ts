@@ -1,5 +1,5 @@
 /**
- * What a node looks like to a scenario, in the form of the recordings, and what must agree.
+ * A node's state in the format of the recordings, and the fields that must match.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export interface NodeRecord {
   readonly commit: number;
   readonly applied: number;
   readonly config: string;
-  /** What is on its disk. */
+  /** The persisted state. */
   readonly stable: {
     readonly term: number;
     readonly vote: NodeId;
@@ -67,7 +67,7 @@ export function recordNode(node: ScenarioNode): NodeRecord {
   };
 }
 
-/** A configuration in words. */
+/** Formats a configuration. */
 export function configurationText(configuration: Configuration): string {
   const { voters, votersOutgoing, learners, learnersNext } = configuration;
   let text = `voters=(${voters.join(" ")})`;
@@ -88,7 +88,7 @@ function recordEntry(entry: Entry): EntryRecord {
 const RECORDED_TRANSITIONS = ["auto", "implicit", "explicit"] as const;
 const RECORDED_STEPS = ["addVoter", "remove", "update", "addLearner"] as const;
 
-/** A membership change in the bytes of the recordings, which are protocol buffers. */
+/** Encodes a membership change as the recordings do, in protocol buffers. */
 function recordedChange(data: Uint8Array): string {
   const { steps, transition } = decodeConfigChange(data);
   if (steps.length === 0) return "";
@@ -99,7 +99,7 @@ function recordedChange(data: Uint8Array): string {
   return String.fromCharCode(...bytes);
 }
 
-/** The same change, whichever of its several forms in the recordings: sorted steps in words. */
+/** Normalizes the several recorded forms of a change to a sorted list of steps. */
 function normalChange(type: string, data: string): string {
   const bytes = [...data].map((char) => char.charCodeAt(0));
   if (type === "EntryConfChange") {
@@ -114,17 +114,17 @@ function normalChange(type: string, data: string): string {
   return steps.length === 0 ? "leave" : `${transition} ${steps.join(" ")}`;
 }
 
-/** An entry in words that two records of the same entry agree in. */
+/** Formats an entry so that two records of the same entry are equal. */
 export function entryText([index, term, type, data]: EntryRecord): string {
   const text = type === "EntryNormal" ? JSON.stringify(data) : normalChange(type, data);
   return `${index}/${term} ${text}`;
 }
 
-/** What must agree after every step, for the nodes that the command named. */
+/** Fields that must match after every step, for the nodes that the command names. */
 export const STEP_FIELDS = ["role", "term", "vote"] as const;
-/** What must agree when nothing is left to do, for every node. */
+/** Fields that must match for every node once no work is pending. */
 export const FINAL_FIELDS = ["lead", "term", "commit", "log"] as const;
-/** Everything that is recorded; agreement in all of it is not required. */
+/** All recorded fields. They need not all match. */
 export const ALL_FIELDS = [
   "role",
   "lead",
@@ -136,7 +136,6 @@ export const ALL_FIELDS = [
   "log",
 ] as const;
 
-/** Something that a record tells. */
 export type Field = (typeof ALL_FIELDS)[number];
 
 function fieldText(record: NodeRecord, field: Field): string {

@@ -1,5 +1,5 @@
 /**
- * Runs scenarios: compares with what was recorded, or with what a story expects.
+ * Runs scenarios, and compares them with a recording or with a story's expected output.
  *
  * @module
  */
@@ -8,12 +8,12 @@ import { ScenarioCluster } from "./cluster.ts";
 import { type Paragraph, parseRecording, parseStory, type Step } from "./command.ts";
 import { ALL_FIELDS, difference, FINAL_FIELDS, type NodeRecord, STEP_FIELDS } from "./record.ts";
 
-/** How a recording compares. */
+/** The result of a comparison with a recording. */
 export interface Comparison {
   readonly steps: number;
-  /** The first thing that must agree and does not. */
+  /** The first mismatch in a required field. */
   readonly difference: string | undefined;
-  /** Steps after which something differs that need not agree, such as what is applied. */
+  /** Steps with a mismatch in an optional field, such as the applied index. */
   readonly otherDifferences: readonly string[];
 }
 
@@ -54,7 +54,7 @@ function stepDifference(step: Step, actual: readonly NodeRecord[]): string | und
   return undefined;
 }
 
-/** The nodes that a command names; all nodes for one that acts on all. */
+/** The nodes that a command names, or all nodes for a global command. */
 function namedNodes({ command, nodes = [] }: Step): Set<number> {
   switch (command.name) {
     case "add-nodes":
@@ -93,7 +93,7 @@ export function record(text: string): string {
 /**
  * Runs a story.
  *
- * @returns The first difference, and the story as it would read if what happened was expected.
+ * @returns The first difference, and the story rewritten with the actual output.
  */
 export function runStory(text: string): { difference: string | undefined; rewritten: string } {
   const cluster = new ScenarioCluster();

@@ -8,8 +8,8 @@ const SHARED = new URL("../../../shared/raft-scenarios/", import.meta.url);
 const STORIES = new URL("./testdata/", import.meta.url);
 
 /**
- * Where ours differs on the way, and why. What must agree agrees here too; in scenarios without a
- * reason everything that is recorded agrees after every step.
+ * The reasons why our core differs at intermediate steps. Required fields still match. In scenarios
+ * not listed here, every recorded field matches after every step.
  */
 const EXPLAINED: Readonly<Record<string, string>> = {
   "confchange_v2_add_double_auto.ndjson":
@@ -63,7 +63,7 @@ Deno.test({
   },
 });
 
-Deno.test("Our own stories happen as they are told", async (t) => {
+Deno.test("Our own scenarios produce their expected output", async (t) => {
   for (const name of filesIn(STORIES, ".txt")) {
     await t.step(name, () => {
       const { difference } = runStory(Deno.readTextFileSync(new URL(name, STORIES)));
@@ -96,7 +96,7 @@ Deno.test("compareRecording() shows the first difference", () => {
   );
 });
 
-Deno.test("runStory() shows what happened instead", () => {
+Deno.test("runStory() shows the actual output", () => {
   const { difference, rewritten } = runStory("raft-state\n----\nsomething else\n");
   assertEquals(difference, "raft-state\n--- expected\nsomething else\n--- got\nok\n");
   assertEquals(rewritten, "raft-state\n----\nok\n");

@@ -1,5 +1,5 @@
 /**
- * Mistakes about users.
+ * Mutants of users and permissions.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Mistakes in the shell around core and machine, and in the client.
+ * Mutants of the broker code around the Raft core and the state machine, and of the client.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Mistakes of queues that feed others.
+ * Mutants of fan-out.
  *
  * @module
  */

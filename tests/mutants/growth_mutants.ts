@@ -1,5 +1,5 @@
 /**
- * Mistakes of queues that get more partitions.
+ * Mutants of partition growth.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Runs a simulator on seeds 1, 2, 3 … until one of them breaks something. This is what runs inside the
- * copy of the sources: the imports below are those of the mutant.
+ * Runs a simulator on seeds 1, 2, 3 … until one fails. This script runs inside the copy of the
+ * sources, so it imports the mutated code.
  *
  * ```text
  * deno run -A tests/mutants/hunt.ts cluster|core SEEDS
@@ -14,18 +14,18 @@
 import { type Counters, simulateRaftCore } from "../simulation/raft_core/raft_core.ts";
 import { runSeed } from "../simulation/simulation.ts";
 
-/** How a seed ended. */
+/** The result of one seed. */
 export interface HuntLine {
   readonly seed: number;
   readonly found?: {
     /** The class of the error. */
     readonly error: string;
-    /** What was broken. */
+    /** The violation. */
     readonly message: string;
   };
 }
 
-/** The faults of a run last for so many virtual milliseconds: more short runs see more than few long. */
+/** The fault phase of a run, in virtual time. Many short runs find more than a few long ones. */
 const FAULTS_MS = 8_000;
 
 const CORE_STEPS = 4_000;
@@ -60,6 +60,6 @@ async function main(): Promise<void> {
 
 if (import.meta.main) {
   await main();
-  // A cluster that broke in the middle of things leaves some of them behind.
+  // A cluster that failed mid-run leaves work pending.
   Deno.exit(0);
 }

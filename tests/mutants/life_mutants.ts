@@ -1,5 +1,6 @@
 /**
- * Mistakes in the life of messages: delays, times to live, priorities, deaths, unique texts, names.
+ * Mutants of the message lifecycle: delays, TTLs, priorities, dead-lettering, deduplication keys
+ * and names.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Tests the tests: plants known mistakes into a copy of the sources, one after the other, and lets a
- * simulator look for each.
+ * Mutation testing: applies known bugs to a copy of the sources, one at a time, and checks that a
+ * simulator detects each.
  *
  * ```text
  * deno run -A tests/mutants/main.ts                        all of them
@@ -10,8 +10,8 @@
  * deno run -A tests/mutants/main.ts --json                 a line of JSON each
  * ```
  *
- * In the end the same seeds are run on an unchanged copy, which must be clean. Exit code 0 means that
- * every mutant was found, and nothing else.
+ * Finally, the same seeds run on an unmodified copy, which must pass. Exit code 0 means that every
+ * mutant was detected, with no false alarm.
  *
  * @module
  */
@@ -31,7 +31,7 @@ interface Flags {
   readonly json: boolean;
 }
 
-/** What came of one hunt. */
+/** The result for one mutant. */
 interface Row {
   readonly name: string;
   readonly breaks: string;
@@ -87,7 +87,7 @@ async function hunt(workspace: Workspace, mutant: Mutant, flags: Flags): Promise
   return { name, breaks, by, verdict, seconds };
 }
 
-/** Runs the seeds that mutants were found on, and those that found none, on the code as it is. */
+/** The control run: repeats the seeds that the mutants used, on the unmodified code. */
 async function control(workspace: Workspace, rows: readonly Row[]): Promise<Row[]> {
   workspace.restore();
   const seeds = new Map<SimulatorName, number>();
@@ -137,7 +137,7 @@ function report({ name, by, verdict, seconds }: Row): string {
   return line(name, by, seeds, seconds.toFixed(1), message);
 }
 
-/** The invariant, and how it was broken in a few words. */
+/** Shortens a failure message to the invariant and a brief description. */
 function shorten(message: string): string {
   const text = message.replaceAll(/\s+/g, " ");
   return text.length > 120 ? `${text.slice(0, 119)}…` : text;

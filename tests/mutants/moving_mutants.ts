@@ -1,5 +1,5 @@
 /**
- * Mistakes of queues that move to other shards.
+ * Mutants of queue moves between shards.
  *
  * @module
  */

@@ -1,37 +1,37 @@
 /**
- * A mutant is a mistake that is planted into a copy of the sources, and that a simulator must find.
+ * A mutant is a deliberate bug in a copy of the sources, which a simulator must detect.
  *
- * It is a list of edits. Each replaces a text that stands exactly once in a file. So the product needs no
- * switches for mutants. But when somebody changes that text in the sources, the mutant is stale, and must
- * be changed too: a test says so.
+ * It consists of edits, each replacing a string that occurs exactly once in a file, so the product
+ * needs no switches for mutants. If that string changes in the sources, the mutant is stale and a
+ * test fails until it is updated.
  *
  * @module
  */
 
 /** One change of a file. */
 export interface Edit {
-  /** The file, from the root of the repository. */
+  /** The path, relative to the repository root. */
   readonly file: string;
-  /** What stands there, exactly once. */
+  /** The original text, which must occur exactly once. */
   readonly find: string;
-  /** What stands there in the mutant. */
   readonly replace: string;
 }
 
 /**
- * Who looks for a mutant.
+ * The simulator that must detect a mutant.
  *
  * - `cluster`: the simulator of whole clusters (`tests/simulation/simulation.ts`);
  * - `core`: the simulation of bare Raft cores (`tests/simulation/raft_core/raft_core.ts`);
  * - `disk`: random histories of a shard's store with crashes (`storage/shard/shard_store_crash_test.ts`);
  * - `journal`: random histories of several logs that share syncs (`storage/log/journal_test.ts`);
- * - `rewriting`: every moment at which a rewriting may end (`storage/log/rewriting_test.ts`);
- * - `reuse`: segments that are written again, with what clients and crashes may put into them
+ * - `rewriting`: every point at which a rewrite can be interrupted
+ *   (`storage/log/rewriting_test.ts`);
+ * - `reuse`: reused segments, with any contents that clients and crashes can leave in them
  *   (`storage/log/reused_segment_test.ts`);
  * - `damage`: every bit of a log flipped (`storage/log/segmented_log_test.ts`);
  * - `model`: the queue machine against its naive model (`queue/machine/model_test.ts`);
- * - `catalog`: stories of the catalog (`queue/catalog/catalog_test.ts`);
- * - `client`: the client's publisher and a server of its own (`client/publish/publisher_test.ts`);
+ * - `catalog`: catalog scenarios (`queue/catalog/catalog_test.ts`);
+ * - `client`: the client's publisher against a test server (`client/publish/publisher_test.ts`);
  * - `peers`: a node's connections to its peers, scripted (`broker/peers/peer_network_test.ts`);
  * - `stories`: named scenarios on the simulated cluster (`tests/simulation/stories/`).
  */
@@ -49,26 +49,26 @@ export type SimulatorName =
   | "peers"
   | "stories";
 
-/** A planted mistake. */
+/** A deliberate bug. */
 export interface Mutant {
-  /** What it does wrong, in kebab case. */
+  /** The bug, in kebab case. */
   readonly name: string;
-  /** The promise that it breaks, in a sentence. */
+  /** The guarantee that it violates, as a sentence. */
   readonly breaks: string;
   readonly edits: readonly Edit[];
-  /** Who finds it: `cluster`, unless there is a reason. */
+  /** The simulator that detects it: `cluster`, unless `why` gives a reason. */
   readonly foundBy: SimulatorName;
-  /** Why it is not the simulator of whole clusters. */
+  /** Why the cluster simulator is not used. */
   readonly why?: string;
 }
 
-/** The text that an edit looks for is not there exactly once. */
+/** The text of an edit does not occur exactly once. */
 export class StaleMutantError extends Error {
   override readonly name = "StaleMutantError";
-  /** The mutant. */
+  /** The mutant's name. */
   readonly mutant: string;
   readonly file: string;
-  /** How often the text is there. */
+  /** The number of occurrences. */
   readonly count: number;
 
   /**
@@ -86,7 +86,7 @@ export class StaleMutantError extends Error {
 }
 
 /**
- * Plants a mistake.
+ * Applies a mutant's edits.
  *
  * @throws {StaleMutantError} when an edit does not apply exactly once.
  */

@@ -1,5 +1,5 @@
 /**
- * All mutants, in the order in which they are hunted.
+ * All mutants, in the order in which they run.
  *
  * @module
  */
@@ -17,7 +17,6 @@ import { SHARDS_MUTANTS } from "./shards_mutants.ts";
 import { SCHEDULE_MUTANTS } from "./schedule_mutants.ts";
 import { STORAGE_MUTANTS } from "./storage_mutants.ts";
 
-/** See the module comment. */
 export const MUTANTS: readonly Mutant[] = [
   ...RAFT_MUTANTS,
   ...STORAGE_MUTANTS,

@@ -1,6 +1,4 @@
-/**
- * That the mutants can still be planted: a change of the code must not disarm them unnoticed.
- */
+/** Checks that every mutant still applies, so that a code change cannot silently disable one. */
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
@@ -21,7 +19,7 @@ Deno.test("each mutant's text is in the sources exactly once", async (t) => {
   }
 });
 
-Deno.test("mutants have names of their own, and are in code that is shipped", () => {
+Deno.test("mutants have unique names, and modify shipped code", () => {
   assertEquals(new Set(MUTANTS.map(({ name }) => name)).size, MUTANTS.length);
   for (const { name, edits, foundBy, why } of MUTANTS) {
     assert(/^[a-z]+(-[a-z]+)*$/.test(name), name);
@@ -33,7 +31,7 @@ Deno.test("mutants have names of their own, and are in code that is shipped", ()
   }
 });
 
-Deno.test("mutate() makes one edit after the other", () => {
+Deno.test("mutate() applies edits in order", () => {
   const edits = [edit("a", "one", "two"), edit("a", "two;", "three;"), edit("b", "x", "y")];
   const files: Record<string, string> = { a: "let one;", b: "x" };
   assertEquals(
@@ -42,12 +40,12 @@ Deno.test("mutate() makes one edit after the other", () => {
   );
 });
 
-Deno.test("mutate() puts text in as it is, dollars included", () => {
+Deno.test("mutate() inserts text literally, including dollar signs", () => {
   const changed = mutate(mutantOf([edit("a", "1", "$& $1 $$")]), () => "a1b");
   assertEquals(changed.get("a"), "a$& $1 $$b");
 });
 
-Deno.test("mutate() refuses a text that is not there, or there twice", () => {
+Deno.test("mutate() rejects text that is missing or occurs twice", () => {
   for (const [text, count] of [["", 0], ["x x", 2]] as const) {
     const error = assertThrows(
       () => mutate(mutantOf([edit("a", "x", "y")]), () => text),

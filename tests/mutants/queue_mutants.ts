@@ -1,5 +1,5 @@
 /**
- * Mistakes in the queue machine.
+ * Mutants of the queue state machine.
  *
  * @module
  */

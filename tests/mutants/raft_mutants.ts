@@ -1,5 +1,5 @@
 /**
- * Mistakes in the consensus core.
+ * Mutants of the Raft core.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Mistakes of schedules that programs declare again, and of queues that end when they are unused.
+ * Mutants of redeclared schedules, and of the expiry of unused queues.
  *
  * @module
  */

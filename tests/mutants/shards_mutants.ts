@@ -1,5 +1,5 @@
 /**
- * Mistakes with the shards of a cluster: when there are more of them, and on several threads.
+ * Mutants of adding shards, and of running shards on several threads.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Preloaded before a test with properties: its hunt is the same every time, and looks for no shorter example.
+ * Preloaded before a property test to make it deterministic and to disable shrinking.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * How each simulator is run in a copy of the sources, and what its verdict is.
+ * Runs each simulator in a copy of the sources, and interprets its result.
  *
  * @module
  */
@@ -7,38 +7,35 @@
 import type { HuntLine } from "./hunt.ts";
 import type { SimulatorName } from "./mutant.ts";
 
-/** What a simulator says of a copy of the sources. */
+/** A simulator's result for a copy of the sources. */
 export type Verdict =
-  /** Something broke. */
+  /** The simulator found a violation. */
   | {
     readonly kind: "found";
-    /** Which seed it was, and so how many it took. */
+    /** The failing seed, which is also the number of seeds tried. */
     readonly seeds: number;
-    /** What was broken. */
+    /** The violation. */
     readonly message: string;
   }
-  /** Nothing did. */
+  /** The simulator found no violation. */
   | { readonly kind: "clean"; readonly seeds: number }
-  /** It did not even run, or never ended: that is no way to find a mistake. */
+  /** The simulator did not start or did not finish, which does not count as detection. */
   | { readonly kind: "broken"; readonly message: string };
 
-/** A simulator. */
 export interface Simulator {
-  /** How many seeds it tries, unless told otherwise. */
+  /** The default number of seeds. */
   readonly seeds: number;
-  /** What one of them is called. */
+  /** The name of one seed or run in reports. */
   readonly unit: string;
-  /** Runs it. */
   run(root: string, seeds: number): Promise<Verdict>;
 }
 
-/** How long one seed may take; the slowest take a few seconds. */
+/** The timeout for one seed. The slowest take a few seconds. */
 const SEED_MS_MAX = 120_000;
 
-/** How long a test file may take. */
+/** The timeout for a test file. */
 const TEST_MS_MAX = 300_000;
 
-/** All simulators. */
 export const SIMULATORS: Readonly<Record<SimulatorName, Simulator>> = {
   cluster: { seeds: 1_000, unit: "seeds", run: (root, seeds) => hunt(root, "cluster", seeds) },
   core: { seeds: 10_000, unit: "seeds", run: (root, seeds) => hunt(root, "core", seeds) },
@@ -132,7 +129,7 @@ async function hunt(root: string, simulator: string, seeds: number): Promise<Ver
   if (!success || last === undefined) return broken(await stderr);
   if (last.found === undefined) return { kind: "clean", seeds: last.seed };
   const { error, message } = last.found;
-  // Code that cannot run is no mutant.
+  // Code that cannot run is not a valid mutant.
   if (error === "ReferenceError" || error === "SyntaxError") return broken(message);
   return { kind: "found", seeds: last.seed, message };
 }
@@ -140,11 +137,11 @@ async function hunt(root: string, simulator: string, seeds: number): Promise<Ver
 interface TestOptions {
   /** Only tests whose names contain this. */
   readonly filter?: string;
-  /** How many seeds or runs the file has, of which `failed` names one. @default {1} */
+  /** The number of seeds or runs in the file; `failed` identifies one of them. @default {1} */
   readonly runs?: number;
-  /** Finds, in what a failing test prints, the number of the seed or run … */
+  /** Extracts the number of the seed or run from a failing test's output. */
   readonly failed?: RegExp;
-  /** … which is counted from here. @default {1} */
+  /** The number of the first seed or run. @default {1} */
   readonly firstSeed?: number;
 }
 
@@ -180,7 +177,7 @@ async function test(root: string, file: string, options: TestOptions): Promise<V
   return { kind: "found", seeds, message: failureIn(text) };
 }
 
-/** What a failing test says: the cause, where there is one. */
+/** Extracts the failure from a test's output, preferring its cause. */
 function failureIn(text: string): string {
   const messages = [...text.matchAll(/^(?:error|Caused by|Got error): +(.*)$/gm)]
     .map(([, message]) => message!);

@@ -1,12 +1,12 @@
 /**
- * Mistakes in what is kept on disk.
+ * Mutants of the storage layer.
  *
  * @module
  */
 
 import type { Mutant } from "./mutant.ts";
 
-/** Why whole clusters do not look for mistakes in the journal. */
+/** Why the cluster simulator is not used for journal mutants. */
 const FEW_JOURNALS =
   "in a whole cluster few shards write at the same moment, and few journals get full";
 

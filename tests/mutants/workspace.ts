@@ -1,5 +1,5 @@
 /**
- * The copy of the sources that mutants are planted in.
+ * The copy of the sources that mutants are applied to.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { repositoryRoot } from "../paths.ts";
 import { type Mutant, mutate } from "./mutant.ts";
 
-/** What the simulators need of the repository. */
+/** The parts of the repository that the simulators need. */
 const PARTS = [
   "deno.json",
   "deno.lock",
@@ -28,9 +28,9 @@ const PARTS = [
   "tests/paths.ts",
 ];
 
-/** A copy of the sources in a directory of its own, which goes when the copy is disposed of. */
+/** A copy of the sources in a temporary directory, which is deleted on disposal. */
 export class Workspace implements Disposable {
-  /** Where it is, with a slash at its end. */
+  /** The directory, with a trailing slash. */
   readonly root: string;
   readonly #originals = new Map<string, string>();
 
@@ -40,7 +40,7 @@ export class Workspace implements Disposable {
   }
 
   /**
-   * Plants a mutant, in place of the one before it.
+   * Applies a mutant in place of the previous one.
    *
    * @throws {StaleMutantError} when an edit does not apply exactly once.
    */
@@ -55,7 +55,7 @@ export class Workspace implements Disposable {
     return [...changed.keys()];
   }
 
-  /** Takes the mutant out. */
+  /** Reverts the mutant. */
   restore(): void {
     for (const [file, text] of this.#originals) Deno.writeTextFileSync(this.root + file, text);
     this.#originals.clear();
