@@ -1,4 +1,4 @@
-/** What is here for Prometheus and Grafana, tried with a real Prometheus where there is one. */
+/** Tests the Prometheus and Grafana files, with a real Prometheus if one is installed. */
 
 import { assert, assertEquals } from "@std/assert";
 import { silentLogger } from "../broker/mod.ts";
@@ -24,7 +24,7 @@ const board: Board = JSON.parse(
   await Deno.readTextFile(`${repositoryRoot}deploy/grafana/flowmq.json`),
 );
 
-/** By the title of its panel, what each query of the board asks a Prometheus that reads a cluster every second. */
+/** Each dashboard query by panel title, adapted to a scrape interval of one second. */
 const queries = board.panels.flatMap(({ title, targets }) =>
   targets.map(({ expr }) => {
     const query = expr.replaceAll("$job", "flowmq").replaceAll("$__rate_interval", "10s");
@@ -32,7 +32,7 @@ const queries = board.panels.flatMap(({ title, targets }) =>
   })
 );
 
-Deno.test("alerts and dashboard ask for metrics that docs/MONITORING.md has", async () => {
+Deno.test("alerts and dashboard use only metrics that docs/MONITORING.md lists", async () => {
   const page = await Deno.readTextFile(`${repositoryRoot}docs/MONITORING.md`);
   const known = new Set(
     [...page.matchAll(/^\| `(\w+)` +\| (•?)/gm)].flatMap(([, name, mark]) =>
@@ -46,7 +46,7 @@ Deno.test("alerts and dashboard ask for metrics that docs/MONITORING.md has", as
 });
 
 Deno.test({
-  name: "each alert fires when it should, and none on a cluster that is well",
+  name: "each alert fires when it should, and none fires on a healthy cluster",
   ignore: !await has("promtool"),
   async fn() {
     await runProgram("promtool", ["check", "config", `${folder}/prometheus.yml`]);
@@ -54,7 +54,10 @@ Deno.test({
   },
 });
 
-/** Prometheus, with the settings of deploy/ for other nodes, and in a hurry. */
+/**
+ * Starts Prometheus with the configuration in deploy/, but with other targets and shorter
+ * intervals.
+ */
 async function startPrometheus(targets: readonly string[]) {
   const directory = await Deno.makeTempDir({ prefix: "flowmq-prometheus-" });
   const settings = (await Deno.readTextFile(`${folder}/prometheus.yml`))
@@ -86,7 +89,7 @@ async function startPrometheus(targets: readonly string[]) {
 }
 
 Deno.test({
-  name: "a Prometheus that reads a cluster of three has an answer for each query of the dashboard",
+  name: "a Prometheus that scrapes a three-node cluster returns data for every dashboard query",
   ignore: Deno.build.os !== "linux" || !await has("prometheus"),
   async fn() {
     await using cluster = await TestCluster.start(3, { shards: 2 });

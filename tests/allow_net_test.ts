@@ -1,6 +1,6 @@
 /**
- * A program in a terminal that may reach one node of three. Deno would ask the user about the others, and the program
- * would stand still meanwhile.
+ * A program in a terminal that has permission to reach one of three nodes. A Deno permission prompt
+ * for the others would block it.
  *
  * @module
  */
@@ -25,8 +25,8 @@ console.log("all acked");
 `;
 
 Deno.test({
-  name: "a program with --allow-net for one node works through that, and nobody is asked",
-  // Elsewhere, script takes other flags.
+  name: "a program with --allow-net for one node works through that node, without a prompt",
+  // `script` has different flags on other systems.
   ignore: Deno.build.os !== "linux",
   async fn() {
     await using cluster = await TestCluster.start(3, { shards: 6 });

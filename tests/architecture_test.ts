@@ -1,6 +1,6 @@
 /**
- * The walls of the building, as tests: which folder may import which, and what the pure ones may not
- * touch.
+ * Enforces the architecture: the allowed imports between folders, and the APIs that pure folders
+ * may not use.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { assert, assertEquals } from "@std/assert";
 import { exists } from "../cli/terminal/paths.ts";
 import { fromFileUrl, repositoryRoot as root } from "./paths.ts";
 
-/** What each folder may import besides itself; `types` marks folders of which only types are used. */
+/** The folders that each folder may import. `types` lists those allowed only for type imports. */
 const allowed: Record<string, { readonly any: string[]; readonly types: string[] }> = {
   runtime: { any: [], types: [] },
   text: { any: [], types: [] },
@@ -21,9 +21,9 @@ const allowed: Record<string, { readonly any: string[]; readonly types: string[]
   client: { any: ["runtime", "text", "wire", "health"], types: ["queue"] },
   broker: { any: ["runtime", "text", "raft", "queue", "storage", "wire"], types: [] },
   http: { any: ["runtime", "text", "wire", "health", "client"], types: ["queue", "broker"] },
-  // The pages run in a browser, and ask a node as everybody can.
+  // The dashboard runs in a browser, and uses only a node's public API.
   dashboard: { any: ["text", "health"], types: ["queue", "client", "http"] },
-  // `flowmq simulate` loads the simulator of tests/ when it is asked to, and nothing else does.
+  // Only `flowmq simulate` loads the simulator from tests/, on demand.
   cli: {
     any: [
       "runtime",
@@ -102,10 +102,10 @@ function importsOf(text: string): Import[] {
   });
 }
 
-/** Folders in which types count as well: there a file does not need itself even to be understood. */
+/** Folders in which type-only imports also count toward cycles. */
 const strict = ["runtime", "text", "health", "client"];
 
-/** The sources that a source imports, by their paths. */
+/** The paths of the source files that a file imports. */
 function importedBy(path: string): string[] {
   return importsOf(Deno.readTextFileSync(root + path)).flatMap(({ specifier, names, isType }) => {
     const isNeeded = !isType && names.length > 0 || strict.includes(path.split("/")[0]!);
@@ -114,7 +114,7 @@ function importedBy(path: string): string[] {
   });
 }
 
-Deno.test("no file imports itself through others", () => {
+Deno.test("there are no import cycles", () => {
   const circles: string[] = [];
   const finished = new Set<string>();
   const follow = (path: string, way: readonly string[]): void => {
@@ -133,7 +133,7 @@ Deno.test("imports point one way", () => {
     for (const path of sources(folder)) {
       for (const { specifier, names, isType } of importsOf(Deno.readTextFileSync(root + path))) {
         if (!specifier.startsWith(".")) {
-          // What is imported by URL has no import map, and clients need two small libraries.
+          // Code imported by URL has no import map, and the client needs two small libraries.
           const isProgram = ["broker", "http", "cli"].includes(folder);
           const isForTests = path.includes("/_");
           const known = isProgram
@@ -159,7 +159,7 @@ Deno.test("imports point one way", () => {
   assertEquals(offences, []);
 });
 
-/** The rooms of ARCHITECTURE.md, from top to ground, with the file to begin with. */
+/** The modules listed in ARCHITECTURE.md, from top to bottom, each with its entry file. */
 const rooms = new Map(
   [
     ...Deno.readTextFileSync(`${root}ARCHITECTURE.md`)
@@ -168,13 +168,13 @@ const rooms = new Map(
     .map(([, room, begin]) => [room!, begin!]),
 );
 
-Deno.test("rooms import those below them, and can be taken in at a glance", () => {
+Deno.test("modules import only lower modules, and stay small", () => {
   const order = [...rooms.keys()];
   const roomOf = (path: string) => path.slice(0, path.lastIndexOf("/"));
   const folderOf = (path: string) => path.split("/")[0]!;
   const offences: string[] = [];
   for (const folder of new Set(order.map(folderOf))) {
-    // `mod.ts` of a folder shows what is in all of its rooms. The model of the queue machine is for tests.
+    // A folder's `mod.ts` re-exports from all its modules. The queue machine's model is test code.
     const paths = sources(folder).filter((path) =>
       path !== `${folder}/mod.ts` && !path.includes("/_")
     );
@@ -197,7 +197,7 @@ Deno.test("rooms import those below them, and can be taken in at a glance", () =
   assertEquals([...rooms].filter(([room, begin]) => !exists(`${root}${room}/${begin}`)), []);
 });
 
-Deno.test("the program starts without the parts of a node", () => {
+Deno.test("the program starts without loading the broker", () => {
   const loaded = new Set(["main.ts"]);
   for (const path of loaded) for (const next of importedBy(path)) loaded.add(next);
   const parts = [
@@ -221,7 +221,7 @@ Deno.test("raft/, queue/ and health/ have no I/O, clock, randomness or async", (
   assertEquals(offences, []);
 });
 
-Deno.test("only the runtimes and the command line touch Deno, clocks and chance", () => {
+Deno.test("only the runtimes and the command line use Deno, clocks and randomness", () => {
   const forbidden =
     /\bDeno\.(?!errors)|\bDate\.now\b|\bMath\.random\b|\bsetTimeout\(|\bperformance\b/;
   const runtimes = /^runtime\/platforms\/deno_\w+\.ts$|_build\.ts$/;
@@ -239,7 +239,7 @@ Deno.test("only the runtimes and the command line touch Deno, clocks and chance"
   assertEquals(offences, []);
 });
 
-Deno.test("the test of imports sees what it should", () => {
+Deno.test("the import check finds the expected imports", () => {
   const [first, second] = importsOf(
     'import { a, type B } from "./x.ts";\nexport type { C } from "../y.ts";',
   );

@@ -1,5 +1,6 @@
 /**
- * Preloaded before tests with properties: they try the same examples every time. `FLOWMQ_TEST_SEED` chooses others.
+ * Preloaded before property tests so that they generate the same examples every time.
+ * `FLOWMQ_TEST_SEED` selects others.
  *
  * @module
  */

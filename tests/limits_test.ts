@@ -1,5 +1,6 @@
 /**
- * The limits of all folders agree: what one part of the product lets in, the next one can hold.
+ * Checks that limits are consistent across folders: whatever one component accepts, the next can
+ * hold.
  *
  * @module
  */
@@ -42,7 +43,7 @@ function requestBytes(request: ClientRequest): number {
   return encodeRequest(request, 0, 1).length;
 }
 
-Deno.test("a frame holds the longest message, with all that can be said of it", () => {
+Deno.test("a frame holds the largest message with all its metadata", () => {
   const options = {
     delayMs: messageTimeMsMax,
     ttlMs: messageTimeMsMax,
@@ -78,7 +79,7 @@ Deno.test("a frame holds the longest settle command", () => {
   assert(frame.length <= frameBytesMax);
 });
 
-Deno.test("a command that fits into a frame is an entry of the log, and a frame between nodes holds that", () => {
+Deno.test("a command that fits in a frame also fits in a log entry and in a peer frame", () => {
   assert(frameBytesMax <= recordDataBytesMax);
   const append = { kind: "appendRequest", from: 1, to: 2, term: 3 } as const;
   const place = { previousIndex: 4, previousTerm: 3, commit: 4, entries: [] };
@@ -86,7 +87,7 @@ Deno.test("a command that fits into a frame is an entry of the log, and a frame 
   assert(head.length + recordBytes(frameBytesMax) <= peerFrameBytesMax);
 });
 
-Deno.test("structured requests have room for the longest name, schedule and list of partitions", () => {
+Deno.test("structured requests fit the longest name, schedule and partition list", () => {
   const { clientNameLengthMax, scheduledBytesMax, scheduleTimingLengthMax } = COMMAND_BOUNDS;
   const clientName = "\uffff".repeat(clientNameLengthMax);
   assert(requestBytes({ kind: "hello", protocol: 1, clientName }) <= helloBytesMax);
@@ -114,7 +115,7 @@ Deno.test("a frame holds all users, as they are listed and copied", () => {
   assert(frame.length + 1_024 <= frameBytesMax);
 });
 
-Deno.test("a client asks for nothing that the queue machine refuses", () => {
+Deno.test("the client's limits are within those of the queue machine", () => {
   const { producerNameLengthMax, messageTimeMsMax, commandTimeMsMax } = COMMAND_BOUNDS;
   assert(`${u32Max}/`.length + clientLimits.producerNameLengthMax <= producerNameLengthMax);
   assert(clientLimits.batchesInFlightMax < MACHINE_LIMITS.windowBatches);
@@ -122,13 +123,13 @@ Deno.test("a client asks for nothing that the queue machine refuses", () => {
   assertEquals(QUEUE_SETTINGS.ttlMs.max, commandTimeMsMax);
 });
 
-Deno.test("a slow client gets its answers still, and a slow node Raft's messages", () => {
+Deno.test("a slow client still gets its responses, and a slow node its Raft messages", () => {
   assert(WAITING_BYTES_MAX.deliveries < WAITING_BYTES_MAX.client);
   assert(DEFAULT_LIMITS.inflightBytesMax + WAITING_BYTES_MAX.relayed < WAITING_BYTES_MAX.peer);
   assert(DEFAULT_LIMITS.appendBytesMax <= DEFAULT_LIMITS.inflightBytesMax);
 });
 
-Deno.test("the ids of sessions that come from any shard are safe integers", () => {
+Deno.test("session IDs from any shard are safe integers", () => {
   assert(SHARDS_MAX <= HOMES_MAX);
   const id = idIn(0, 2 ** 43 - 1, HOMES_MAX - 1);
   assert(Number.isSafeInteger(id));

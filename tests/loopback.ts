@@ -1,7 +1,7 @@
 /**
- * Addresses for nodes that are started again and again, and whose ports no other program must take
- * meanwhile. On Linux they get addresses of their own: all of 127.0.0.0/8 is this machine. Elsewhere they
- * get free ports.
+ * Addresses for nodes that restart, whose ports no other program may take in between. On Linux each
+ * node gets its own address in 127.0.0.0/8, which is all loopback. On other systems nodes get free
+ * ports.
  *
  * @module
  */
@@ -14,7 +14,7 @@ export interface Places {
   readonly ports: readonly NodePorts[];
 }
 
-/** Finds places for nodes. */
+/** Allocates hosts and ports for nodes. */
 export function ownPlaces(nodes: number): Places {
   const each = Array.from({ length: nodes });
   if (Deno.build.os !== "linux") {
@@ -23,7 +23,7 @@ export function ownPlaces(nodes: number): Places {
   return { hosts: each.map(ownHost), ports: each.map(() => ({ client: 7400, peer: 7402 })) };
 }
 
-/** An address of this machine that hardly anybody else uses. */
+/** A loopback address that is unlikely to be in use. */
 export function ownHost(): string {
   const byte = (): number => 1 + Math.floor(Math.random() * 254);
   return `127.${byte()}.${byte()}.${byte()}`;

@@ -1,5 +1,5 @@
 /**
- * Pages and comments name files; a file that gets another name must not leave them behind.
+ * Checks that file names in documents and comments stay valid when files are renamed.
  *
  * @module
  */
@@ -18,16 +18,16 @@ function* filesIn(folder: string): Generator<string> {
   }
 }
 
-/** The text of a page, or the comments of a source file. */
+/** The text of a document, or the comments of a source file. */
 function proseOf(path: string): string {
   const text = Deno.readTextFileSync(repositoryRoot + path);
   return path.endsWith(".md") ? text : (text.match(/^\s*(?:\/\*|\*|\/\/).*$/gm) ?? []).join("\n");
 }
 
-Deno.test("pages and comments name files that exist", () => {
+Deno.test("documents and comments name only files that exist", () => {
   const paths = [...filesIn("")].filter((path) => /\.(md|ts)$/.test(path));
   const names = new Set(paths.map((path) => path.split("/").at(-1)));
-  // The changelog also names files of the past.
+  // The changelog also names files that no longer exist.
   const missing = paths.filter((path) => path !== "CHANGELOG.md").flatMap((path) => {
     const folder = path.slice(0, path.lastIndexOf("/") + 1);
     return [...proseOf(path).matchAll(/`([\w./-]+\.(?:ts|md))`/g)].map(([, name]) => name!)

@@ -1,5 +1,5 @@
 /**
- * Paths of the checkout, without a library for it.
+ * Paths in the checkout, without a path library.
  *
  * @module
  */
@@ -9,5 +9,5 @@ export function fromFileUrl(url: URL): string {
   return decodeURIComponent(url.pathname);
 }
 
-/** The root of the checkout, with a slash at its end. */
+/** The root of the checkout, with a trailing slash. */
 export const repositoryRoot: string = fromFileUrl(new URL("..", import.meta.url));

@@ -1,5 +1,5 @@
 /**
- * What `deno doc mod.ts` prints.
+ * Checks the output of `deno doc mod.ts`.
  *
  * @module
  */
@@ -17,11 +17,11 @@ async function doc(...flags: string[]): Promise<string> {
   return new TextDecoder().decode(stdout);
 }
 
-Deno.test("the reference of the client says what everything is, and refers to nothing that it does not have", async () => {
+Deno.test("the client reference documents every symbol, and refers to no missing one", async () => {
   await doc("--lint");
 });
 
-Deno.test("the reference of the client has no constructors that only the client can call", async () => {
+Deno.test("the client reference has no internal constructors", async () => {
   const lines = (await doc()).split("\n");
   const inner = /\b(ClientCore|QueueHost|PartitionPlace|MessageMemory)\b/;
   assertEquals(lines.filter((line) => inner.test(line)), []);

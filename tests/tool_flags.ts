@@ -1,15 +1,12 @@
 /**
- * Flags of the tools in this folder.
+ * Flag parsing for the tools in this folder.
  *
  * @module
  */
 
-/** The exit code of a tool that was called wrongly. */
 const USAGE_EXIT_CODE = 2;
 
-/**
- * Reads the flags that this process was started with, and ends it with a sentence where they are wrong.
- */
+/** Parses the flags of this process, and exits with a one-line error if they are invalid. */
 export function toolFlags<T>(read: (args: readonly string[]) => T): T {
   try {
     return read(Deno.args);

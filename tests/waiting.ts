@@ -1,19 +1,20 @@
 /**
- * Waiting with a deadline: a test says what it waits for, and fails with these words.
+ * Waits with a timeout. A test describes what it waits for, and that description appears in the
+ * failure.
  *
  * @module
  */
 
 import { sleep } from "../cli/terminal/waiting.ts";
 
-/** For a machine that is slow and busy: a wait that ends well takes a small part of it. */
+/** Sized for a slow, busy machine. A successful wait takes a fraction of this. */
 export const waitSeconds = 45;
 
 /**
- * Looks again and again until something is true.
+ * Polls until a condition is true.
  *
  * @param what For the failure: "Waited 45 s in vain until …".
- * @param condition Looked at every few milliseconds; may throw to end the wait at once.
+ * @param condition Polled every few milliseconds. It may throw to end the wait at once.
  */
 export async function until(
   what: string,
@@ -28,7 +29,7 @@ export async function until(
 }
 
 /**
- * Waits for a promise no longer than a deadline.
+ * Waits for a promise, with a timeout.
  *
  * @param what For the failure: "Waited 45 s in vain until …".
  */

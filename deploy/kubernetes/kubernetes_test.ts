@@ -1,4 +1,7 @@
-/** The stateful set for Kubernetes, with its API where that is installed, and always with something that stands in for it. */
+/**
+ * Tests the Kubernetes StatefulSet against stand-ins, and against a real API server if one is
+ * installed.
+ */
 
 import { X509Certificate } from "node:crypto";
 import { assert, assertEquals, assertMatch } from "@std/assert";
@@ -23,7 +26,9 @@ interface Manifest {
 const manifests = parseAll(await Deno.readTextFile(path)) as unknown as Manifest[];
 const scripts = manifests.find(({ kind }) => kind === "ConfigMap")!.data;
 
-/** Starts the API of Kubernetes, and gives a function that runs kubectl there as admin. */
+/**
+ * Starts the Kubernetes API server, and returns a function that runs kubectl against it as admin.
+ */
 async function startKubernetes(directory: string, hostname: string) {
   const stack = new AsyncDisposableStack();
   const start = (program: string, ...args: string[]) => {
@@ -64,7 +69,7 @@ async function startKubernetes(directory: string, hostname: string) {
 }
 
 Deno.test({
-  name: "Kubernetes takes the manifest, and lets a pod ask how many are wanted",
+  name: "Kubernetes accepts the manifest, and lets a pod read the desired replica count",
   ignore: !await has("kube-apiserver") || !await has("etcd"),
   fn: () =>
     withDirectory(async (directory) => {
@@ -117,13 +122,14 @@ Deno.test({
       assertEquals(await start("mq-1"), `${usual(1)} --node 2 --cluster ${founders}\n`);
       assertEquals(await start("mq-3"), `${usual(3)} ${join}`);
 
-      // Without permission to bootstrap, an empty volume is a lost one. A founder with data needs no permission.
+      // Without permission to bootstrap, an empty volume counts as lost. An initial member with
+      // data needs no permission.
       assertEquals(await start("mq-1", ""), `${usual(1)} ${join}`);
       assertEquals(await start("mq-1"), `${usual(1)} --node 2 --cluster ${founders}\n`);
       await Deno.writeTextFile(`${directory}/data/node/meta`, '{"standing":"member"}');
       assertEquals(await start("mq-1", ""), `${usual(1)} --node 2 --cluster ${founders}\n`);
 
-      // Its node was removed when the set had shrunk to one, and the pod is back.
+      // The pod returns after its node was removed by a scale-down to one replica.
       await Deno.writeTextFile(`${directory}/data/node/meta`, 'x\n{"a":1,"standing":"removed"}\n');
       await Deno.mkdir(`${directory}/secure`);
       await Deno.writeTextFile(`${directory}/secure/ca.pem`, "");
@@ -135,7 +141,7 @@ Deno.test({
     }),
 });
 
-Deno.test("a pod takes its node along only if fewer pods are wanted, and not if none is", () =>
+Deno.test("a stopping pod removes its node only on a scale-down, and not on a scale-down to zero", () =>
   withDirectory(async (directory) => {
     const hostname = ownHost();
     const authority = await createAuthority();

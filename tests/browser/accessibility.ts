@@ -1,5 +1,5 @@
 /**
- * Looks for what keeps people from using a page: by keyboard, with a screen reader, or with weak eyes.
+ * Finds accessibility problems for keyboard, screen reader and low-vision users.
  *
  * @module
  */
@@ -7,7 +7,10 @@
 import axe from "npm:axe-core@4.14.1";
 import type { Page } from "npm:playwright-core@1.66.1";
 
-/** The serious findings on a page, each with the first place where it is. The page has to be open with `bypassCSP`. */
+/**
+ * The serious findings on a page, each with its first location. The page must be opened with
+ * `bypassCSP`.
+ */
 export async function seriousFindings(page: Page): Promise<string[]> {
   await page.evaluate(axe.source);
   const { violations } = await page.evaluate(() => {

@@ -1,5 +1,5 @@
 /**
- * Opens the pages in a real browser, as people do, and notes whatever goes wrong there.
+ * Opens the dashboard in a real browser, and records any errors.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import {
   type Page,
 } from "npm:playwright-core@1.66.1";
 
-/** Where Chromium is: the variable says so, or the search path. */
+/** Finds Chromium through the environment variable or on the PATH. */
 function findChromium(): string {
   const named = Deno.env.get("CHROMIUM");
   if (named !== undefined) return named;
@@ -21,12 +21,12 @@ function findChromium(): string {
   throw new Error("There is no chromium on this machine: install it, or name it by CHROMIUM");
 }
 
-/** What a page may take to show something on a busy machine, in milliseconds. */
+/** The timeout for a page to show something, sized for a busy machine. */
 const PATIENCE_MS = 20_000;
 
 export class TestBrowser implements AsyncDisposable {
   readonly #browser: Browser;
-  /** Errors of scripts, what the policy of the pages has stopped, and requests to other hosts. */
+  /** Script errors, Content Security Policy violations, and requests to other hosts. */
   readonly problems: string[] = [];
 
   private constructor(browser: Browser) {
@@ -43,7 +43,7 @@ export class TestBrowser implements AsyncDisposable {
     );
   }
 
-  /** Opens a page in a profile of its own. */
+  /** Opens a page in its own browser profile. */
   async page(url: string, options: BrowserContextOptions = {}): Promise<Page> {
     const context = await this.#browser.newContext({
       viewport: { width: 1280, height: 900 },
@@ -53,7 +53,7 @@ export class TestBrowser implements AsyncDisposable {
     page.setDefaultTimeout(PATIENCE_MS);
     page.on("pageerror", (error) => this.problems.push(error.stack ?? error.message));
     page.on("console", (message) => {
-      // A node that was killed does not answer.
+      // A killed node does not respond.
       const isExpected = message.text().startsWith("Failed to load resource");
       if (message.type() === "error" && !isExpected) this.problems.push(message.text());
     });

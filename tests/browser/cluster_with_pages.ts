@@ -1,5 +1,5 @@
 /**
- * Three nodes as processes of this machine, each with its pages.
+ * Three local node processes, each serving the dashboard.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { program } from "../process/program.ts";
 
 export interface ClusterWithPages {
   readonly cluster: LocalCluster;
-  /** The address of the pages of a node. */
+  /** The URL of a node's dashboard. */
   url(node: number): string;
 }
 

@@ -1,4 +1,4 @@
-/** The page of a dead letter, and the list of them. */
+/** The dashboard's dead-letter list and detail page. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { connect, UnrecoverableError } from "../../mod.ts";
@@ -104,16 +104,19 @@ Deno.test("the list of dead letters groups, searches, and acts on a selection, o
     }
   });
 
-  await t.step("a deletion reports the letters that somebody else has removed", async () => {
-    await page.getByRole("searchbox").fill("<239");
-    await page.getByText("9 matches in all 1,800 dead letters.").waitFor();
-    await jobs.redriveDeadLetters({ ids: ["jobs/0/2399"] });
-    await select("Select 9");
-    await click("Delete 9");
-    await click("Delete 9 dead letters");
-    await notice(".bad", /Deleted 8 of 9 dead letters.*no such dead letter/);
-    assertEquals(await dead(), 1_791);
-  });
+  await t.step(
+    "a deletion reports dead letters that another user has already removed",
+    async () => {
+      await page.getByRole("searchbox").fill("<239");
+      await page.getByText("9 matches in all 1,800 dead letters.").waitFor();
+      await jobs.redriveDeadLetters({ ids: ["jobs/0/2399"] });
+      await select("Select 9");
+      await click("Delete 9");
+      await click("Delete 9 dead letters");
+      await notice(".bad", /Deleted 8 of 9 dead letters.*no such dead letter/);
+      assertEquals(await dead(), 1_791);
+    },
+  );
 
   await t.step("a user who may only consume gets no buttons", async () => {
     await client.users.add("root", ["admin"]);
@@ -129,7 +132,7 @@ Deno.test("the list of dead letters groups, searches, and acts on a selection, o
   assertEquals(browser.problems, []);
 });
 
-Deno.test("Delete spares the letters of a recreated queue, and those that arrive later", async () => {
+Deno.test("Delete spares the dead letters of a recreated queue, and those that arrive later", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1 });
   stack.use(cluster);

@@ -1,4 +1,4 @@
-/** The pages go on while the cluster loses the leader, and say what happens. */
+/** The dashboard keeps working during a failover, and reports it. */
 
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
@@ -6,7 +6,7 @@ import { until } from "../waiting.ts";
 import { TestBrowser } from "./browser.ts";
 import { startWithPages } from "./cluster_with_pages.ts";
 
-Deno.test("a page goes on when the leader is lost, and leads to others when its own node is", async () => {
+Deno.test("the dashboard survives a failover, and links to other nodes when its own is lost", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages();
   stack.use(cluster);

@@ -1,4 +1,4 @@
-/** Lists stay quick with ten thousand queues, and texts stay texts. */
+/** Lists stay responsive with ten thousand queues, and user input is rendered as plain text. */
 
 import { assert, assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
@@ -9,10 +9,10 @@ import { startWithPages } from "./cluster_with_pages.ts";
 
 const MANY = 10_000;
 
-/** What a page may take for it, in milliseconds: a person does not notice that. */
+/** The time budget for an interaction, short enough that a user does not notice it. */
 const QUICK_MS = 200;
 
-/** A busy machine takes longer now and then. */
+/** Several attempts, because a busy machine is occasionally slow. */
 const TRIES = 5;
 
 function queue(i: number): QueueNumbers {
@@ -51,7 +51,7 @@ Deno.test("ten thousand queues are found, sorted and scrolled without a wait", a
   const names = page.locator("tbody a.name");
   await names.first().waitFor();
 
-  /** Does something in the page, and measures until it has painted what came of it. */
+  /** Runs an action in the page, and measures the time until the result is painted. */
   const timed = async (what: string, act: string) => {
     let bestMs = Infinity;
     for (let i = 0; i < TRIES && bestMs > QUICK_MS; i++) {
@@ -114,13 +114,13 @@ Deno.test("Retry all asks first, shows its progress, and ends while the worker s
   assertEquals(browser.problems, []);
 });
 
-Deno.test("a page that nobody sees asks the node nothing", async () => {
+Deno.test("a hidden page sends no requests", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1 });
   stack.use(cluster);
   const browser = stack.use(await TestBrowser.open());
   const page = await browser.page("about:blank");
-  // A browser without a screen shows all of its tabs.
+  // A headless browser treats all tabs as visible.
   await page.addInitScript(`
     globalThis.sight = "visible";
     Object.defineProperty(document, "visibilityState", { get: () => sight });
@@ -162,7 +162,7 @@ Deno.test("six visible pages of one browser all stay live, and can send requests
   assertEquals(browser.problems, []);
 });
 
-Deno.test("what users write is text, wherever it is shown", async () => {
+Deno.test("user input is rendered as plain text everywhere", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1 });
   stack.use(cluster);

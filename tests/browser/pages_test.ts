@@ -1,4 +1,4 @@
-/** Each page, and all that can be done there, with the queues of a small shop. */
+/** Exercises every dashboard page and action on the queues of a sample shop. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Page } from "npm:playwright-core@1.66.1";
@@ -11,10 +11,10 @@ import { TestBrowser } from "./browser.ts";
 import { startWithPages } from "./cluster_with_pages.ts";
 import { Shop } from "./shop.ts";
 
-/** What a first visit may load, compressed. */
+/** The compressed size budget of a first visit. */
 const FIRST_LOAD_BYTES_MAX = 150_000;
 
-/** Presses a button, and waits for what the page says about it. */
+/** Clicks a button, and waits for the resulting notice. */
 async function press(page: Page, button: string, notice: RegExp): Promise<void> {
   await page.getByRole("button", { name: button, exact: true }).first().click();
   await said(page, notice);
@@ -24,17 +24,17 @@ async function said(page: Page, notice: RegExp): Promise<void> {
   await page.locator(".notices").getByText(notice).first().waitFor();
 }
 
-Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
+Deno.test("the dashboard shows a shop's queues, explains why they wait, and offers fixes", async (t) => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages();
   stack.use(cluster);
   const shop = stack.use(await Shop.open(cluster.servers));
   const browser = stack.use(await TestBrowser.open());
   const page = await browser.page(url(1));
-  /** A row by the words that it begins with. */
+  /** Finds a row by its leading text. */
   const row = (words: string) => page.getByRole("row", { name: new RegExp(`^${words} `) });
   const field = (name: string | RegExp) => page.getByRole("textbox", { name });
-  // What comes later needs what was done before.
+  // Later steps depend on earlier ones.
   const step = async (name: string, run: () => Promise<void>) => {
     if (!await t.step(name, run)) throw new Error(`Stopped, as this failed: ${name}`);
   };
@@ -42,7 +42,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await page.goto(`${url(1)}#/${path}`);
   };
 
-  await step("a first visit is small, and nothing of it is from elsewhere", async () => {
+  await step("a first visit is small, and loads nothing from other hosts", async () => {
     const names = ["", "dashboard/main.js", "dashboard/main.css", "dashboard/icon.svg"];
     let bytes = 0;
     for (const name of names) {
@@ -55,7 +55,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     assertEquals(await page.context().cookies(), []);
   });
 
-  await step("the overview says how each queue stands", async () => {
+  await step("the overview shows the status of each queue", async () => {
     await row("orders active").waitFor();
     await row("mails no consumers").waitFor();
     await row("reports delayed").waitFor();
@@ -94,7 +94,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     },
   );
 
-  await step("a paused queue goes on by the button beside it", async () => {
+  await step("a paused queue is resumed with the button beside it", async () => {
     await row("invoices").getByRole("button", { name: "Resume" }).click();
     await said(page, /invoices delivers again/);
     assertEquals((await shop.client.queue("invoices").info()).paused, false);
@@ -129,12 +129,12 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await page.getByLabel("Body as Hex").getByText("00000010").waitFor();
   });
 
-  await step("the history of a message can be switched on where it is missing", async () => {
+  await step("message history can be enabled from a page that lacks it", async () => {
     await press(page, "Keep a history of one day", /mails has its new settings/);
     assertEquals((await shop.client.queue("mails").info()).settings.historyMs, 86_400_000);
   });
 
-  await step("a message is published by hand, and has a time line", async () => {
+  await step("a message is published manually, and has a timeline", async () => {
     await open("queues/mails/messages");
     await page.getByRole("button", { name: "Publish a message" }).click();
     await field(/^Body/).fill('{"to":"<b>you</b>"}');
@@ -154,7 +154,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await page.getByText("Published by http").waitFor();
   });
 
-  await step("a message is removed after a question", async () => {
+  await step("a message is removed after confirmation", async () => {
     await page.getByRole("button", { name: "Delete message" }).click();
     await page.getByText("The message is deleted permanently").waitFor();
     await press(page, "Delete the message", /Deleted mails\/0\/40/);
@@ -168,7 +168,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     assertEquals(await page.getByRole("row", { name: /ready/ }).count(), 0);
   });
 
-  await step("a queue tells who holds what, and what it is made of", async () => {
+  await step("a queue's page shows its leases and its structure", async () => {
     await open("queues/payments");
     await page.getByRole("row", { name: /^bank-2 .* 3 of 3/ }).waitFor();
     await open("queues/orders");
@@ -187,7 +187,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     assertEquals((await reports.info()).ready, 2);
   });
 
-  await step("settings explain themselves, refuse nonsense, and are saved", async () => {
+  await step("settings are explained, validated and saved", async () => {
     await open("queues/invoices/settings");
     await field("Lease").fill("soon");
     await page.getByRole("alert").getByText(/it takes a duration/).waitFor();
@@ -215,7 +215,7 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await often.waitFor({ state: "detached" });
   });
 
-  await step("pause, purge and delete: what will be gone is said before", async () => {
+  await step("pause, purge and delete state their effect beforehand", async () => {
     await open("queues/mails");
     await press(page, "Pause", /mails is paused/);
     await page.getByText("is ready, and its queue is paused").waitFor();
@@ -237,14 +237,14 @@ Deno.test("the pages show a shop, say why queues wait, and help", async (t) => {
     await page.getByRole("heading", { name: "a/b?c#d e" }).waitFor();
   });
 
-  await step("the cluster page knows the replicas", async () => {
+  await step("the cluster page shows the replicas", async () => {
     await open("cluster");
     await page.getByText("leads", { exact: true }).first().waitFor();
     assertEquals(await page.getByText("follows", { exact: true }).count(), 2);
   });
 
   await step(
-    "nothing serious is in the way of a keyboard, a screen reader or weak eyes",
+    "the pages have no serious accessibility problems",
     async () => {
       const pages = [
         "",

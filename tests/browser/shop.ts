@@ -1,12 +1,12 @@
 /**
- * A small shop, whose queues are in all states that one can see: for tests of the pages, and for pictures of them.
+ * A sample shop with queues in every visible state, for dashboard tests and screenshots.
  *
  * @module
  */
 
 import { type Client, connect } from "../../mod.ts";
 
-/** The queues of the shop, with clients that go on until it closes. */
+/** The shop's queues, with clients that run until disposal. */
 export class Shop implements AsyncDisposable {
   readonly client: Client;
   readonly #consumers: Client[] = [];
@@ -31,12 +31,12 @@ export class Shop implements AsyncDisposable {
     await client.createQueue("reports");
     await client.createQueue("mails");
 
-    // Orders come and go.
+    // Orders are published and consumed continuously.
     this.#start(this.#publish("orders", 15));
     this.#start(this.#consume(servers, "orders", "kitchen-1"));
     this.#start(this.#consume(servers, "orders", "kitchen-2"));
 
-    // Nobody sends the mails.
+    // The mails have no consumer.
     const mails = client.queue("mails");
     for (let i = 1; i <= 40; i++) {
       await mails.publish({
@@ -46,7 +46,7 @@ export class Shop implements AsyncDisposable {
       });
     }
 
-    // The invoices are paused, and the reports wait for the night.
+    // The invoices are paused, and the reports are delayed until night.
     const invoices = client.queue("invoices");
     for (let i = 1; i <= 7; i++) await invoices.publish({ invoice: 2_000 + i, euros: i * 12.5 });
     await invoices.pause();
@@ -57,7 +57,7 @@ export class Shop implements AsyncDisposable {
       body: "sales of the day",
     });
 
-    // Some payments have failed, and a client holds others.
+    // Some payments have failed, and others are leased.
     const payments = client.queue("payments");
     for (let i = 1; i <= 12; i++) await payments.publish({ payment: i, card: "•••• 4242" });
     const bank = await this.#connect(servers, "bank");
@@ -72,7 +72,7 @@ export class Shop implements AsyncDisposable {
     await consumer.next();
   }
 
-  /** When the shop closes, work ends in the middle. */
+  /** Closing the shop interrupts running work. */
   #start(work: Promise<void>): void {
     this.#work.push(work.catch((error) => {
       if (this.#isOpen) throw error;
@@ -88,7 +88,7 @@ export class Shop implements AsyncDisposable {
   async #publish(queue: string, perSecond: number): Promise<void> {
     for (let i = 1; this.#isOpen; i++) {
       await this.client.queue(queue).publish({ order: i, table: i % 20, dishes: ["soup", "tea"] });
-      // Guests come in waves.
+      // Traffic arrives in waves.
       const wave = 1 + 0.6 * Math.sin(performance.now() / 30_000);
       await new Promise((resolve) => setTimeout(resolve, 1_000 / perSecond / wave));
     }

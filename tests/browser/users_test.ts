@@ -1,11 +1,11 @@
-/** Where the cluster has users, a page is as good as the token that it has. */
+/** In a cluster with users, the dashboard has the permissions of its token. */
 
 import { assertEquals } from "@std/assert";
 import { connect } from "../../mod.ts";
 import { TestBrowser } from "./browser.ts";
 import { startWithPages } from "./cluster_with_pages.ts";
 
-Deno.test("a token opens the pages, stays in its tab, and offers what its user may do", async () => {
+Deno.test("a token signs in to one tab, which offers only the actions that its user is allowed", async () => {
   await using stack = new AsyncDisposableStack();
   const { cluster, url } = await startWithPages({ nodes: 1, secure: true });
   stack.use(cluster);
@@ -53,7 +53,7 @@ Deno.test("a token opens the pages, stays in its tab, and offers what its user m
   await other.goto(url(1));
   await other.getByLabel("Token").waitFor();
 
-  // Whoever loses the token is out at once.
+  // Revoking the token signs the user out at once.
   await admin.users.remove("waiter");
   await page.getByLabel("Token").waitFor();
 

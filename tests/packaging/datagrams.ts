@@ -1,6 +1,6 @@
 /**
- * Prints what comes to a UNIX socket, a line of JSON for each datagram. A process of its own, as Deno has such sockets
- * behind a flag only.
+ * Prints each datagram received on a UNIX socket as a line of JSON. It is a separate process,
+ * because Deno needs a flag for such sockets.
  *
  * @module
  */

@@ -1,4 +1,4 @@
-/** What is in the Debian package. The release workflow installs it. */
+/** Checks the contents of the Debian package. The release workflow tests its installation. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { flowmq } from "../../cli/_testing.ts";
@@ -6,7 +6,7 @@ import { makeDebianPackage } from "../../packaging/debian_package.ts";
 import { has, runProgram } from "../../packaging/run_program.ts";
 
 Deno.test({
-  name: "the Debian package brings a service with its settings, and completion for the shells",
+  name: "the Debian package contains a service, its settings and shell completions",
   ignore: !await has("dpkg-deb"),
   async fn() {
     const folder = await Deno.makeTempDir({ prefix: "flowmq-package-" });
@@ -58,11 +58,11 @@ Deno.test({
 });
 
 Deno.test({
-  name: "the Debian package makes the user and its data directory, where the first certificates go",
+  name: "the Debian package creates the user and the data directory for the first certificates",
   ignore: Deno.build.os === "windows",
   async fn() {
     const folder = await Deno.makeTempDir({ prefix: "flowmq-postinst-" });
-    // They stand for the programs that would change this machine, and write down what they are told.
+    // Stubs that record their arguments replace the programs that would modify this machine.
     const programs = [
       "adduser",
       "install",
@@ -88,7 +88,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "systemd takes the unit",
+  name: "systemd accepts the unit",
   ignore: !await has("systemd-analyze"),
   async fn() {
     const folder = await Deno.makeTempDir({ prefix: "flowmq-unit-" });
@@ -96,7 +96,7 @@ Deno.test({
       const unit = await Deno.readTextFile(
         new URL("../../packaging/flowmq.service", import.meta.url),
       );
-      // The program has to be there.
+      // The executable must exist.
       const path = `${folder}/flowmq.service`;
       await Deno.writeTextFile(path, unit.replace("/usr/bin/flowmq", Deno.execPath()));
       const { success, stderr } = await new Deno.Command("systemd-analyze", {
@@ -111,7 +111,7 @@ Deno.test({
   },
 });
 
-Deno.test("the settings of the service are some that a node takes, also those for a cluster", async () => {
+Deno.test("a node accepts the service's settings, including those for a cluster", async () => {
   const settings = await Deno.readTextFile(
     new URL("../../packaging/flowmq.toml", import.meta.url),
   );

@@ -1,4 +1,4 @@
-/** `install.sh` against a file server that has a release. */
+/** Runs `install.sh` against a file server that hosts a release. */
 
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { exists } from "../../cli/terminal/paths.ts";
@@ -10,7 +10,10 @@ const platform = `${Deno.build.os === "darwin" ? "macos" : Deno.build.os}-${
 }`;
 const archive = `flowmq-${platform}.tar.gz`;
 
-/** Runs the script for a user with an empty home, who gets files from a server that has those of `released`. */
+/**
+ * Runs the script with an empty home directory, against a server that hosts the files in
+ * `released`.
+ */
 async function install(
   released: string,
 ): Promise<{ success: boolean; stderr: string; stdout: string; home: string }> {
@@ -38,7 +41,7 @@ async function install(
   return { success: output.success, stdout: stdout!, stderr: stderr!, home };
 }
 
-/** A directory with a release whose executable is a script of one line. */
+/** Creates a release directory whose executable is a one-line script. */
 async function makeRelease(): Promise<string> {
   const folder = await Deno.makeTempDir({ prefix: "flowmq-release-" });
   await Deno.writeTextFile(`${folder}/flowmq`, "#!/bin/sh\necho flowmq of a test\n", {
@@ -60,21 +63,21 @@ Deno.test({
     const released = await makeRelease();
     const homes: string[] = [];
     try {
-      await t.step("an archive with the right sum", async () => {
+      await t.step("an archive with the correct checksum", async () => {
         const { success, stdout, stderr, home } = await install(released);
         homes.push(home);
         assertEquals([success, stderr], [true, ""]);
         assertStringIncludes(stdout, `flowmq of a test\ninstalled as ${home}/bin/flowmq\n`);
         assertEquals(await runProgram(`${home}/bin/flowmq`, []), "flowmq of a test\n");
       });
-      await t.step("one that was changed", async () => {
+      await t.step("a modified archive", async () => {
         await Deno.writeTextFile(`${released}/${archive}`, "more", { append: true });
         const { success, stderr, home } = await install(released);
         homes.push(home);
         assertEquals([success, exists(`${home}/bin`)], [false, false]);
         assertMatch(stderr, /^install\.sh: flowmq-.* is not the file that was released/);
       });
-      await t.step("one that is not there", async () => {
+      await t.step("a missing archive", async () => {
         await Deno.remove(`${released}/${archive}`);
         const { success, stderr, home } = await install(released);
         homes.push(home);

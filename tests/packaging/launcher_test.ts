@@ -1,16 +1,16 @@
-/** `flowmq` of the npm package, which looks for Deno. */
+/** The npm package's `flowmq` launcher, which locates Deno. */
 
 import { assertEquals } from "@std/assert";
 import { repositoryRoot } from "../paths.ts";
 
 Deno.test({
-  name: "the launcher takes no Deno from the directory where it is called",
+  name: "the launcher ignores a Deno in the working directory",
   ignore: Deno.build.os === "windows",
   async fn() {
     const directory = await Deno.makeTempDir({ prefix: "flowmq-launcher-" });
     const script = { mode: 0o755 };
     await Deno.writeTextFile(`${directory}/deno`, "#!/bin/sh\necho deno 2.0.0\n", script);
-    // Stands for Deno, too: it says where npx has looked for it.
+    // The stub also stands in for Deno, and prints where npx looked for it.
     await Deno.writeTextFile(
       `${directory}/npx`,
       `#!/bin/sh\nif [ "$1" = --no ]; then pwd > '${directory}/place'; echo '${directory}/npx'; fi\n`,

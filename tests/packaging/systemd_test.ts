@@ -1,11 +1,14 @@
-/** What a node tells systemd, read from a socket of our own. */
+/** Reads a node's systemd notifications from a test socket. */
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { freePort } from "../../cli/local_cluster/ports.ts";
 import { selfCommand } from "../../cli/local_cluster/self_command.ts";
 import { fromFileUrl } from "../paths.ts";
 
-/** Starts a node that finds a service manager, and returns what it tells; SIGTERM after `ready`. */
+/**
+ * Starts a node under a mock service manager, sends SIGTERM after `ready`, and returns the
+ * notifications.
+ */
 async function news(
   flags: readonly string[],
   env: Readonly<Record<string, string>> = {},
@@ -44,7 +47,7 @@ async function news(
 const isLinux = Deno.build.os === "linux";
 
 Deno.test({
-  name: "systemd hears when a node answers clients, and when it stops",
+  name: "a node notifies systemd when it serves clients and when it stops",
   ignore: !isLinux,
   async fn() {
     const [ready, stopping] = await news(["--peer=127.0.0.1:0"]);
@@ -54,7 +57,7 @@ Deno.test({
 });
 
 Deno.test({
-  name: "systemd hears that a node works, where the unit asks for it",
+  name: "a node sends watchdog notifications if the unit requests them",
   ignore: !isLinux,
   async fn() {
     const [first] = await news(["--peer=127.0.0.1:0"], { WATCHDOG_USEC: "60000000" });

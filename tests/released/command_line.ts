@@ -1,5 +1,5 @@
 /**
- * The command line of the released version and that of today, side by side.
+ * Runs the released and the current command line side by side.
  *
  * @module
  */
@@ -7,13 +7,13 @@
 import type { Outcome } from "../../cli/_testing.ts";
 import { importCli } from "./released_version.ts";
 
-/** What a command reads, and the variables that it finds. */
+/** A command's stdin and environment variables. */
 export interface CommandInput {
   readonly stdin?: string | Uint8Array;
   readonly variables?: Readonly<Record<string, string>>;
 }
 
-/** A command line that runs in this process, as it would in one of its own. */
+/** Runs a command line in this process as if it had its own. */
 export type CommandLine = (words: readonly string[], input?: CommandInput) => Promise<Outcome>;
 
 /** The command line of the version whose source is at `root`, for a node at `server`. */
@@ -30,7 +30,7 @@ export async function commandLineOf(root: string, server: string): Promise<Comma
   };
 }
 
-/** The paths of what one JSON value has and another one lacks, or has with another type. */
+/** The paths in `before` that are missing from `after` or have another type there. */
 export function lost(before: unknown, after: unknown, path = ""): string[] {
   if (before === null || after === null) return after === undefined ? [path] : [];
   if (typeof before !== typeof after) return [path];

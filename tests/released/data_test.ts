@@ -13,7 +13,7 @@ import { Versions } from "./versions.ts";
 
 const dayMs = 86_400_000;
 
-/** Publishes and acks a lot, and leaves a message here and there. */
+/** Publishes and acks many messages, and leaves a few scattered ones unacked. */
 async function work(client: Client, name: string): Promise<void> {
   const queue = client.queue(name);
   const body = "x".repeat(300);
@@ -28,7 +28,7 @@ async function work(client: Client, name: string): Promise<void> {
   await Promise.all(acks);
 }
 
-/** Makes messages in every state. @returns A delivery that its consumer holds. */
+/** Creates messages in every state. @returns A delivery that is still leased. */
 async function fill(client: Client): Promise<Delivery> {
   await client.createQueue("plain", { partitions: 2 });
   const plain = client.queue("plain");
@@ -73,7 +73,7 @@ async function fill(client: Client): Promise<Delivery> {
   return value!;
 }
 
-/** All there is to know that does not change on its own. */
+/** All observable state that does not change by itself. */
 async function contentsOf(client: Client): Promise<Record<string, unknown>> {
   const contents: Record<string, unknown> = {};
   for (const { name, settings, paused } of await client.queues()) {
@@ -102,14 +102,14 @@ function factsOf(message: PeekedMessage): Record<string, unknown> {
   };
 }
 
-/** Without who is attached, and since when. */
+/** Omits the attached consumers and their timestamps. */
 function countsOf(report: QueueReport): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(report).filter(([name]) => name !== "consumers" && name !== "partitions"),
   );
 }
 
-/** Works on until the log has a snapshot, and a segment of which only the living part is left. */
+/** Generates load until the log has a snapshot and a segment rewritten to only its live data. */
 async function untilRewritten({ shell, cluster }: ProcessTest, client: Client): Promise<void> {
   const inspect = `flowmq log inspect ${cluster.node(1).settings.dataDirectory} --json`;
   await until("a segment is rewritten behind a snapshot", async () => {
@@ -142,7 +142,7 @@ for (const release of releases) {
       await node.start();
       assertEquals(await contentsOf(client), before);
 
-      // More shards change nothing of what is there, and a released client finds them by itself.
+      // Adding shards changes no existing data, and a released client discovers them.
       await test.shell.output("flowmq cluster edit --shards 4");
       const { partitions } = await client.createQueue("spread", { partitions: 4 });
       assertEquals(partitions.map(({ shard }) => shard).sort(), [0, 1, 2, 3]);
@@ -155,7 +155,7 @@ for (const release of releases) {
       assertEquals(others, before);
       assertEquals((found as { messages: unknown[] }).messages.length, bodies.length);
 
-      // What is not in any list is remembered as well.
+      // State that no listing shows is preserved too.
       await held.ack();
       const plain = client.queue("plain");
       const again = await plain.publish("another body", { key: "a key", unique: "only once" });

@@ -1,5 +1,6 @@
 /**
- * Nodes go back to the released version before: all of them while the upgrade is held off, and none afterwards.
+ * Rollback to the previous release: all nodes can roll back while finalization is deferred, and
+ * none afterward.
  *
  * @module
  */
@@ -14,7 +15,7 @@ import { Versions } from "./versions.ts";
 const release = releases.at(-1)!;
 const versions = new Versions(release);
 
-/** Node 1 holds the upgrade off. */
+/** Node 1 defers finalization. */
 function adapt(settings: LocalNodeSettings): LocalNodeSettings {
   const adapted = versions.adapt(settings);
   return {
@@ -33,7 +34,7 @@ function adapt(settings: LocalNodeSettings): LocalNodeSettings {
 }
 
 processTest(
-  "while an upgrade is held off all nodes can go back, and then one that does is told that it is too old",
+  "all nodes can roll back before finalization, and afterward a downgraded node is rejected as too old",
   { adapt, seconds: 120 },
   async (test) => {
     const nemesis = await test.nemesis();

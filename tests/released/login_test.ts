@@ -1,5 +1,6 @@
 /**
- * Released clients cannot log in: a cluster with users tells them so, in words that they print.
+ * Released clients cannot authenticate. A cluster with users rejects them with a message that they
+ * print.
  *
  * @module
  */
@@ -11,7 +12,7 @@ import { firstRelease, importCli } from "./released_version.ts";
 
 const reason = /log in with a token, by --token or FLOWMQ_TOKEN/;
 
-Deno.test("the released client and command line say what a cluster with users wants of them", async () => {
+Deno.test("the released client and command line report that a cluster requires authentication", async () => {
   await using cluster = await TestCluster.start(1, { adminTokenHash: hashToken("secret") });
   const { connect } = await firstRelease.client();
   const error = await assertRejects(() => connect(cluster.server(), { connectTimeoutMs: 1_000 }));

@@ -1,5 +1,6 @@
 /**
- * Most nodes of a cluster of a released version are lost, and today's version goes on with the last one.
+ * A cluster of a released version loses its majority, and the current version recovers from the
+ * last node.
  *
  * @module
  */
@@ -12,7 +13,7 @@ import { Versions } from "./versions.ts";
 for (const release of releases) {
   const versions = new Versions(release);
   processTest(
-    `the last node of a cluster of ${release.version} goes on with all that it has`,
+    `the last node of a ${release.version} cluster recovers with all its data`,
     { adapt: versions.adapt, serveArguments: ["--shards=2"] },
     async (test) => {
       const { cluster, shell } = test;
@@ -24,7 +25,7 @@ for (const release of releases) {
       const publish = () => Promise.all(queues.map((queue) => queue.publish("hello")));
       for (let i = 0; i < 20; i++) await publish();
       await lost[0]!.stop();
-      // Now that takes both that are left.
+      // A publish now needs both remaining nodes.
       await publish();
       await lost[1]!.stop();
       await last!.stop();

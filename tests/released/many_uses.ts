@@ -1,5 +1,5 @@
 /**
- * Uses a queue in most of the ways there are, so that a log has commands of all kinds.
+ * Exercises most queue operations, so that the log has commands of every kind.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { assertEquals } from "@std/assert";
 import type { Client, Consumer, Delivery } from "../../mod.ts";
 import { until } from "../waiting.ts";
 
-/** Makes a queue, uses it, and leaves some of everything in it. */
+/** Creates and uses a queue, and leaves examples of every kind of state in it. */
 export async function useQueue(client: Client, name: string): Promise<void> {
   await client.createQueue(name, {
     partitions: 2,
@@ -35,7 +35,7 @@ export async function useQueue(client: Client, name: string): Promise<void> {
   }
   assertEquals(seen.sort(), ["fails 1", "fails 2", "late 1", "plain 1", "rejected 1"]);
   await client.editQueue(name, { order: "fifo" });
-  // To a queue in another shard, dead letters take a moment.
+  // Dead letters take a moment to reach a queue in another shard.
   await until("both dead letters are there", async () => (await queue.deadLetters()).length === 2);
   assertEquals((await queue.deadLetters()).map(({ death }) => death?.reason).sort(), [
     "maxDeliveries",

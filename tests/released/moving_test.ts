@@ -3,7 +3,7 @@ import { useMovingQueue } from "../cluster/moving_queue.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { firstRelease } from "./released_version.ts";
 
-Deno.test("a program with the released client goes on while its queue moves", async () => {
+Deno.test("a program with the released client keeps working while its queue moves", async () => {
   const released = await firstRelease.client();
   await using cluster = await TestCluster.start(3, { shards: 3 });
   await using client = await released.connect(cluster.server(1)) as Client;

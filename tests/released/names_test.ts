@@ -1,6 +1,6 @@
 /**
- * Every name of the released versions is still there: the exports of the client module, and the commands,
- * flags and exit codes of the command line.
+ * Checks that every released name still exists: the client's exports, and the commands, flags and
+ * exit codes of the command line.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { variableOf, withdrawnKeys } from "../../cli/flags/variables.ts";
 import { repositoryRoot } from "../paths.ts";
 import { importCli, releases } from "./released_version.ts";
 
-/** What is the same for each name. `R` is the released module, `T` that of today. */
+/** Declarations shared by all checks. `R` is the released module, and `T` the current one. */
 const prelude = `
 type Method = (...args: never[]) => unknown;
 type Arguments<C> = { [K in keyof C as C[K] extends Method ? K : never]: C[K] extends Method ? Parameters<C[K]> : never };
@@ -44,7 +44,7 @@ async function deno(...args: string[]): Promise<{ success: boolean; text: string
   return { success, text: new TextDecoder().decode(success ? stdout : stderr) };
 }
 
-/** What a module exports, types included. */
+/** A module's exports, including types. */
 async function exportsOf(module: string): Promise<Declaration[]> {
   const { text } = await deno("doc", "--json", module);
   const [{ symbols }] = Object.values(JSON.parse(text).nodes) as [{
@@ -59,7 +59,7 @@ async function exportsOf(module: string): Promise<Declaration[]> {
   });
 }
 
-/** Lines that the compiler accepts if a program written with the released type goes on working. */
+/** Lines that compile only if programs written against the released type still work. */
 function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
   const [released, today] = [`R.${name}${typeArguments}`, `T.${name}${typeArguments}`];
   const lines: string[] = [];
@@ -83,7 +83,7 @@ function checksOf({ name, kinds, typeArguments }: Declaration): string[] {
 }
 
 for (const { version, root: releasedRoot } of releases) {
-  Deno.test(`every export of the client module of ${version} is there, and takes what it took`, async () => {
+  Deno.test(`every client export of ${version} still exists, and accepts the same arguments`, async () => {
     const released = await exportsOf(`${releasedRoot}mod.ts`);
     const path = await Deno.makeTempFile({ suffix: ".ts" });
     try {
@@ -116,7 +116,7 @@ async function tablesOf(root: string): Promise<Tables> {
   return { commands, exitCodes };
 }
 
-/** What a script can rely on of a command: its flags with their short forms and words. */
+/** The parts of a command that scripts rely on: its flags with their short forms and words. */
 function namesOf({ flags }: Command): string[] {
   return Object.entries(flags as Record<string, Flag>).flatMap(([key, flag]) => {
     const words = flag.kind === "value" && flag.valueName.includes("|")
@@ -131,7 +131,7 @@ function namesOf({ flags }: Command): string[] {
 }
 
 for (const { version, root: releasedRoot } of releases) {
-  Deno.test(`every command, flag and exit code of ${version} is there`, async () => {
+  Deno.test(`every command, flag and exit code of ${version} still exists`, async () => {
     const released = await tablesOf(releasedRoot);
     const today = await tablesOf(repositoryRoot);
     assertEquals({ ...today.exitCodes, ...released.exitCodes }, today.exitCodes);

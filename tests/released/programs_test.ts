@@ -1,6 +1,6 @@
 /**
- * Programs with the released client module, and scripts with the released command line, work on today's
- * nodes.
+ * Programs that use the released client, and scripts that use the released command line, work with
+ * current nodes.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { commandLineOf, lost } from "./command_line.ts";
 import { useQueue } from "./many_uses.ts";
 import { firstRelease } from "./released_version.ts";
 
-processTest("a program with the released client works on a node of today", {
+processTest("a program with the released client works with a current node", {
   nodes: 1,
   seconds: 300,
 }, async (test) => {
@@ -50,7 +50,7 @@ processTest("a program with the released client works on a node of today", {
   assert(error instanceof released.QueueNotFoundError, `${error}`);
 });
 
-/** Runs a command line that has to succeed. */
+/** Runs a command line that must succeed. */
 type Script = (line: string, stdin?: string) => Promise<string>;
 
 async function scriptOf(root: string, server: string): Promise<Script> {
@@ -65,7 +65,7 @@ async function scriptOf(root: string, server: string): Promise<Script> {
   };
 }
 
-/** What a script does with a queue. */
+/** A script's typical operations on a queue. */
 async function useCommands(flowmq: Script): Promise<void> {
   const tomorrow = new Date(Date.now() + 86_400_000).toISOString();
   await flowmq("queue add jobs --partitions 1 --lease 10s --history 1h --max-deliveries 3");
@@ -84,7 +84,7 @@ async function useCommands(flowmq: Script): Promise<void> {
   await flowmq("msg rm jobs/0/4");
 }
 
-/** Commands that change nothing. With `--json` they answer with one object a line. */
+/** Read-only commands. With `--json` they print one object per line. */
 const questions = [
   "queue ls",
   "queue info jobs",
@@ -100,21 +100,25 @@ const questions = [
   "version",
 ];
 
-processTest("scripts with the released command line get the same from today's nodes and commands", {
-  nodes: 1,
-  seconds: 300,
-}, async ({ cluster }) => {
-  const [server] = cluster.servers as [string];
-  const released = await scriptOf(firstRelease.root, server);
-  const today = await scriptOf(repositoryRoot, server);
-  await useCommands(released);
-  for (const question of questions) {
-    const [before, after] = await Promise.all([released, today].map(async (flowmq) => {
-      const lines = (await flowmq(`${question} --json`)).trim().split("\n");
-      return lines.map((line) => line === "" ? {} : JSON.parse(line));
-    }));
-    assertEquals(lost(before, after), [], question);
-  }
-  await released("queue rm jobs");
-  await useCommands(today);
-});
+processTest(
+  "scripts for the released command line get the same results from current nodes and commands",
+  {
+    nodes: 1,
+    seconds: 300,
+  },
+  async ({ cluster }) => {
+    const [server] = cluster.servers as [string];
+    const released = await scriptOf(firstRelease.root, server);
+    const today = await scriptOf(repositoryRoot, server);
+    await useCommands(released);
+    for (const question of questions) {
+      const [before, after] = await Promise.all([released, today].map(async (flowmq) => {
+        const lines = (await flowmq(`${question} --json`)).trim().split("\n");
+        return lines.map((line) => line === "" ? {} : JSON.parse(line));
+      }));
+      assertEquals(lost(before, after), [], question);
+    }
+    await released("queue rm jobs");
+    await useCommands(today);
+  },
+);

@@ -1,5 +1,5 @@
 /**
- * The versions that were released, which people run and have written programs against: their sources come from
+ * The released versions, which users run and have written programs against. Their sources come from
  * this repository's history.
  *
  * @module
@@ -11,13 +11,12 @@ import { exists } from "../../cli/terminal/paths.ts";
 import type * as Today from "../../mod.ts";
 import { repositoryRoot } from "../paths.ts";
 
-/** The client module, as a program of that version imports it. What it exports, `mod.ts` still does. */
+/** The client module of a released version. `mod.ts` still has all of its exports. */
 export type ReleasedClient = typeof Today;
 
-/** A released version. */
 export interface Release {
   readonly version: string;
-  /** Where the source is, with a slash at its end. */
+  /** The source directory, with a trailing slash. */
   readonly root: string;
   /** `flowmq` as it was released. */
   readonly program: SelfCommand;
@@ -25,14 +24,14 @@ export interface Release {
   client(): Promise<ReleasedClient>;
 }
 
-/** All of them, the oldest first. */
+/** All releases, oldest first. */
 export const releases: readonly Release[] = await Promise.all([
   release("0.1.0", "459fe32f8839"),
   release("0.2.0", "1a30228"),
   release("0.3.0", "6a51e9bc"),
 ]);
 
-/** The version that differs most from today's. */
+/** The version that differs most from the current one. */
 export const firstRelease: Release = releases[0]!;
 
 async function release(version: string, commit: string): Promise<Release> {
@@ -47,7 +46,7 @@ async function release(version: string, commit: string): Promise<Release> {
   };
 }
 
-/** It stays there for the next run: a commit does not change. */
+/** The checkout is cached across runs, since a commit never changes. */
 async function checkOut(commit: string): Promise<string> {
   const root = `${repositoryRoot}dist/released-${commit}/`;
   if (exists(root)) return root;

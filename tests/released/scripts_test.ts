@@ -1,6 +1,6 @@
 /**
- * Scripts written for the released version get the same exit codes, the same messages and the same JSON from
- * today's commands, line by line. Where a result was wrong and is another one now, a table says why.
+ * Scripts written for the released version get the same exit codes, messages and JSON from the
+ * current commands, line by line. A table explains each result that changed because it was wrong.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { until } from "../waiting.ts";
 import { type CommandInput, type CommandLine, commandLineOf } from "./command_line.ts";
 import { firstRelease } from "./released_version.ts";
 
-/** A command line as it is typed, and what it reads. */
+/** A command line and its input. */
 type Line = readonly [typed: string, input?: CommandInput];
 
 const bytes = (...values: number[]): CommandInput => ({ stdin: Uint8Array.from(values) });
@@ -64,7 +64,8 @@ const sameResults: Readonly<Record<string, readonly Line[]>> = {
     ["queue dlq ls jobs --json"],
     ["queue dlq redrive jobs --json"],
     ["queue dlq redrive jobs --json"],
-    // What is brought back comes a little later, and would else be found in the next queue of the name.
+    // Redriven messages arrive slightly later, and would otherwise end up in the next queue of this
+    // name.
     ["sub jobs --count 1"],
     ["queue dlq purge jobs --json"],
   ],
@@ -132,20 +133,20 @@ const sameResults: Readonly<Record<string, readonly Line[]>> = {
   ],
 };
 
-/** What the released version got wrong. */
+/** Wrong results of the released version that have been corrected. */
 const corrected: readonly {
   readonly typed: string;
   readonly was: number;
   readonly is: number;
-  /** What today's version says. */
+  /** The output of the current version. */
   readonly says: RegExp;
 }[] = [
   { typed: "queue add jobs", was: 0, is: 0, says: /^$/ },
-  // It took the day after the end of a month for one of the next month.
+  // The release rolled an out-of-range day over into the next month.
   { typed: "queue peek jobs --to 2027-02-30", was: 0, is: 2, says: /2027-02 has 28 days/ },
-  // It showed its help, and published nothing.
+  // The release printed its help, and published nothing.
   { typed: "pub jobs x -h broker", was: 0, is: 2, says: /write -s broker/ },
-  // It published a dash.
+  // The release published a dash.
   { typed: "pub jobs -", was: 0, is: 0, says: /^a dash stands for stdin: -- - publishes one/ },
 ];
 
@@ -153,7 +154,7 @@ const corrected: readonly {
 const passing =
   /^(id|partitionId|term|index|publishedAt|died|nextAt|lastAt|bytesHeld|remembersSince|sentence)$/;
 
-/** Tells where a value of today lacks something that the released one has, or has it otherwise. */
+/** Lists where a current value lacks or changes part of the released value. */
 function changes(before: unknown, after: unknown, path = ""): string[] {
   if (typeof before !== "object" || before === null) {
     const isSame = passing.test(path.split(".").at(-1)!)
@@ -166,14 +167,14 @@ function changes(before: unknown, after: unknown, path = ""): string[] {
   );
 }
 
-/** What a script sees of a result: JSON as values, and text as it is. */
+/** A result as a script sees it: JSON is parsed, and text is unchanged. */
 function seen(typed: string, stdout: string): unknown {
   if (/^[{[]/.test(stdout)) return stdout.trim().split("\n").map((line) => JSON.parse(line));
-  // All other texts are for people.
+  // All other text output is for humans.
   return /^(sub|queue peek)/.test(typed) ? stdout : "";
 }
 
-/** Runs command lines one after the other, and leaves no queue behind. */
+/** Runs command lines in order, and leaves no queue behind. */
 async function resultsOf(
   flowmq: CommandLine,
   lines: readonly Line[],
@@ -181,7 +182,7 @@ async function resultsOf(
   const results = [];
   for (const [typed, input] of lines) {
     const run = () => flowmq(typed.split(" "), input);
-    // Dead letters come a little later.
+    // Dead letters arrive slightly later.
     if (typed.startsWith("queue dlq ls")) {
       await until("a dead letter is there", async () => (await run()).stdout.includes('"offset"'));
     }
@@ -208,7 +209,7 @@ processTest("scripts for the released version get the same results, line by line
   }
 });
 
-processTest("what the released version got wrong is another result now, with a word about it", {
+processTest("results that the released version got wrong are corrected, with an explanation", {
   nodes: 1,
 }, async ({ cluster, shell }) => {
   const [server] = cluster.servers as [string];
@@ -223,7 +224,7 @@ processTest("what the released version got wrong is another result now, with a w
     assertEquals(code, is, typed);
     assertMatch(stderr.join("\n").replace(/^flowmq: /, ""), says);
   }
-  // It took midnight in UTC for a date alone.
+  // The release read a date without a time as midnight UTC.
   const peeked = await shell.run("TZ=Europe/Berlin flowmq queue peek jobs --from 2027-01-31");
   assertEquals(
     peeked.stderr,

@@ -1,6 +1,7 @@
 /**
- * By the same log, the machine of the newest released version and today's come to the same state, command by
- * command. While a cluster is upgraded, both are in use, and `flowmq verify` compares them.
+ * Given the same log, the state machines of the latest release and of the current version reach the
+ * same state after every command. Both run during a rolling upgrade, and `flowmq verify` compares
+ * them.
  *
  * `FLOWMQ_MODEL_RUNS` sets how many logs are tried.
  *
@@ -45,7 +46,7 @@ const { queueSettings: releasedSettings }: { queueSettings: Fill } = await impor
 const releasedNames = new Set(Object.keys(releasedSettings({})));
 const laterNames = new Set(Object.keys(queueSettings())).difference(releasedNames);
 
-/** Whether a command is in the log of a cluster only when all nodes are of a later version. */
+/** Whether a command can be logged only after all nodes run a later version. */
 function isLater(command: Command): boolean {
   const { level: needed = 0 }: CommandDeclaration = COMMANDS[command.kind];
   return needed > level;
@@ -53,21 +54,24 @@ function isLater(command: Command): boolean {
 
 type Fill = (settings: Partial<QueueSettings>) => QueueSettings;
 
-/** A command as it is before all nodes are of a later version, for a machine that fills settings in like this. */
+/**
+ * A command as it is logged before the upgrade is complete, for a machine that completes settings
+ * with `fill`.
+ */
 function withSettings(command: Command, fill: Fill): Command {
   if (!("settings" in command)) return command;
   const known = Object.entries(command.settings).filter(([name, value]) =>
     releasedNames.has(name) && levelOfSettings({ [name]: value }) <= level
   );
   const settings = Object.fromEntries(known);
-  // An edit has only what is to be changed.
+  // An edit contains only the changed settings.
   return {
     ...command,
     settings: command.kind === "editQueue" ? settings : fill(settings),
   } as Command;
 }
 
-/** Parts of a snapshot as a node reads them, whose version fills settings in like this. */
+/** Snapshot parts as read by a version that completes settings with `fill`. */
 function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
   return Array.from(parts, (part) => {
     if (part.kind === "partition") return { ...part, settings: fill(part.settings) };
@@ -86,11 +90,11 @@ function textOf(outcome: unknown): string {
   );
 }
 
-/** A machine of each version. */
+/** One state machine of each version. */
 class Versions {
   #before = new released.ShardMachine(OPTIONS);
   #today = new ShardMachine(OPTIONS);
-  /** Only says what there is, so that commands can be about it. */
+  /** Only tracks what exists, so that generated commands can refer to it. */
   readonly #model = new Model(LIMITS);
   #index = 0;
   #nowMs = 1_000;
@@ -123,7 +127,7 @@ class Versions {
     }
   }
 
-  /** Nodes of both versions go on, each from a snapshot of the other one. */
+  /** Restarts each version from the other's snapshot. */
   #restart(): void {
     const [before, today] = [this.#before, this.#today].map((machine) => machine.capture().parts());
     this.#before = released.ShardMachine.restore(

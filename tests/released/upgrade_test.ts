@@ -1,5 +1,5 @@
 /**
- * A cluster of the released version is upgraded at work, one node after the other.
+ * A rolling upgrade of a released cluster under load.
  *
  * @module
  */
@@ -14,7 +14,10 @@ import { useQueue } from "./many_uses.ts";
 import { firstRelease, releases } from "./released_version.ts";
 import { Versions } from "./versions.ts";
 
-/** Nodes of both versions know the same: none writes what the other one reads differently. */
+/**
+ * Checks that both versions have the same state, so neither writes anything that the other reads
+ * differently.
+ */
 async function assertSameState(client: Client): Promise<void> {
   for (const { shard, replicas } of await client.compareReplicas()) {
     const hashes = new Set(replicas.map(({ hash, problem }) => hash ?? problem));
@@ -29,16 +32,16 @@ function assertAllRun({ nodes }: LocalCluster): void {
 for (const release of releases) {
   const versions = new Versions(release);
   processTest(
-    `a cluster of ${release.version} is upgraded node by node at work, with a step back, and loses nothing`,
+    `a rolling upgrade from ${release.version} under load, including a rollback, loses nothing`,
     {
       adapt: versions.adapt,
-      // Snapshots and rewritten segments have to be read by the other version, too.
+      // The other version must also read snapshots and rewritten segments.
       serveArguments: ["--segment-bytes=256KiB", "--snapshot-bytes=256KiB"],
       seconds: 300,
     },
     async (test) => {
       const released = await release.client();
-      /** Every other client is of the released version. */
+      /** Every second client uses the released version. */
       const connect = (name: string): Promise<Client> => {
         return /[13579]$/.test(name)
           ? test.connect(name, {}, released.connect)
@@ -77,10 +80,10 @@ for (const release of releases) {
           /all nodes .*have FlowMQ 0\.2\.0 or later/,
         );
       }
-      // Now a node of today leads, and one of the released version follows it.
+      // Now a current node leads, and a released node follows it.
       await restart(leader, "released");
       await restart(leader, "today");
-      // Released clients are at work, and go on in shards that they have not heard of.
+      // The running released clients continue in shards that are new to them.
       await operator.editCluster({ shards: 3 });
       await work.progressed(200);
       await Promise.all(users.map((user, i) => useQueue(user, `more-shards-user-${i}`)));
@@ -105,7 +108,7 @@ for (const release of releases) {
 const mixed = new Versions(firstRelease);
 
 processTest(
-  "what only today's version knows waits until no node of the released one is left",
+  "new features are unavailable until no node runs the released version",
   { adapt: mixed.adapt, seconds: 120 },
   async (test) => {
     const nemesis = await test.nemesis();
@@ -116,7 +119,7 @@ processTest(
       await nemesis.restart(node);
       await nemesis.untilLevel(node);
     }
-    // It gave the lead away when it stopped.
+    // The node transferred leadership when it stopped.
     if (await nemesis.leadingNode() === old) {
       await old.stop();
       await nemesis.restart(old);
@@ -143,7 +146,7 @@ processTest(
       assertMatch(reason.message, /all nodes .*have FlowMQ 0\.[23]\.0 or later/);
     }
     await client.queue("jobs").publish("still at work");
-    // Until then, a release is a failure that waits as long.
+    // Until then, a release counts as a failure with the same delay.
     await using consumer = client.queue("jobs").consume();
     const { failure } = await (await consumer.next()).value!.release({ delayMs: 200 });
     assertEquals(failure, undefined);

@@ -1,5 +1,5 @@
 /**
- * Nodes that are started as a released version or as today's, each time anew.
+ * Selects the released or the current version at each start of a node.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { SelfCommand } from "../../cli/local_cluster/self_command.ts";
 import { program } from "../process/program.ts";
 import type { Release } from "./released_version.ts";
 
-/** Which version each node is started as; the released one, until something else is said. */
+/** The version of each node. The default is the released one. */
 export class Versions {
   readonly #release: Release;
   readonly #today = new Set<number>();
@@ -18,7 +18,7 @@ export class Versions {
     this.#release = release;
   }
 
-  /** For `LocalCluster`: a node asks at each start. */
+  /** For `LocalCluster`, which calls it at each start of a node. */
   readonly adapt = (settings: LocalNodeSettings): LocalNodeSettings => {
     const programOf = (): SelfCommand =>
       this.#today.has(settings.id) ? program : this.#release.program;
@@ -30,7 +30,7 @@ export class Versions {
     };
   };
 
-  /** From its next start on, a node is of today's version, or of the released one again. */
+  /** Sets the version that a node runs from its next start. */
   set(node: number, version: "released" | "today"): void {
     if (version === "today") this.#today.add(node);
     else this.#today.delete(node);

@@ -1,5 +1,5 @@
 /**
- * The client in a page of a browser, which is imported from a node, and goes on when that node dies.
+ * A web page imports the client from a node, and keeps working when that node fails.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { until } from "../waiting.ts";
 
-/** Sends what it receives back to where the page is from. */
+/** A page that reports what it receives to the server that served it. */
 const page = (node: string, token: string) =>
   `<!doctype html><script type="module">
   const tell = (text) => fetch("/", { method: "POST", body: text });
@@ -31,7 +31,7 @@ const page = (node: string, token: string) =>
       await tell(delivery.text());
     }
   } catch (error) {
-    // An ack may fail before the cluster says why.
+    // An ack may fail before the cluster reports the reason.
     await tell(String(await client?.queue("clicks").publish("late").catch((error) => error) ?? error));
   }
 </script>`;
@@ -39,8 +39,8 @@ const page = (node: string, token: string) =>
 const chromium = new Deno.Command("sh", { args: ["-c", "command -v chromium"] }).outputSync();
 
 Deno.test({
-  name: "a page publishes and consumes, also when its node dies, and until its user is removed",
-  // There is no chromium on this machine.
+  name: "a web page publishes and consumes through a node failure, until its user is removed",
+  // Skipped if Chromium is not installed.
   ignore: !chromium.success,
   async fn() {
     await using cluster = await TestCluster.start(3);
@@ -77,7 +77,7 @@ Deno.test({
         "--disable-background-networking",
         "--disable-component-update",
         "--disable-sync",
-        // Chromium does not start for root otherwise.
+        // Chromium does not start as root without this flag.
         ...(Deno.uid() === 0 ? ["--no-sandbox"] : []),
         `--user-data-dir=${profile}`,
         origin,
@@ -100,7 +100,7 @@ Deno.test({
       browser.kill();
       await browser.status;
       await Promise.all([web.shutdown(), ...ports.map((port) => port.close())]);
-      // Processes that Chromium has started still write there for a moment.
+      // Chromium's child processes keep writing there for a moment.
       const remove = () => Deno.remove(profile, { recursive: true });
       await until("Chromium has left", () => remove().then(() => true, () => false));
     }

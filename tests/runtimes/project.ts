@@ -1,6 +1,6 @@
 /**
- * A project as others have them: with the npm package of the client, and the runtimes and tools that
- * `docs/INSTALL.md` names, from npm. A newer Node comes from conda-forge.
+ * A typical user project with the client's npm package, and the runtimes and tools that
+ * `docs/INSTALL.md` lists, from npm. A newer Node comes from conda-forge.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { repositoryRoot } from "../paths.ts";
 import { Shell, type ShellResult } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 
-/** What is installed. Newer versions of some take a newer Node than 20. */
+/** The installed packages. Newer versions of some need a Node newer than 20. */
 const manifest = {
   private: true,
   dependencies: {
@@ -36,14 +36,14 @@ const manifest = {
     "vitest": "4.1.12",
     "webpack": "5.98.0",
   },
-  // Only the one for this machine is installed.
+  // Only the package for this platform is installed.
   optionalDependencies: {
     "bun-arm64": "npm:@oven/bun-linux-aarch64@1.5.0",
     "bun-x64": "npm:@oven/bun-linux-x64@1.5.0",
   },
 };
 
-/** What a program does with the client, in the words that every runtime and tool knows. */
+/** A client program in syntax that every runtime and tool supports. */
 const use = `
 async function use(connect) {
   const client = await connect(process.env.FLOWMQ_SERVER, { requestTimeoutMs: 10_000 });
@@ -79,9 +79,9 @@ const files: Readonly<Record<string, string>> = {
     await Promise.all(Array.from({ length: 20 }, () => client.ensureQueue("jobs", { signal })));
     await client.queue("jobs").publish("hello", { signal });
     await client.close();
-    // Node notes there who listens, and which signals follow this one.
+    // Node stores a signal's listeners and dependent signals in these properties.
     console.log(Object.getOwnPropertySymbols(signal).filter((key) => signal[key]?.size > 0));`,
-  // Timers are what Electron's windows have in common with a browser; the rest is Node.
+  // Electron's windows have the timers of a browser; the rest is Node.
   "electron.mjs": `
     const { setTimeout, setInterval } = globalThis;
     globalThis.setTimeout = (...all) => Number(setTimeout(...all));
@@ -135,7 +135,6 @@ const files: Readonly<Record<string, string>> = {
     build: { ssr: "program.mjs", outDir: "out/vite" }, ssr: { noExternal: true }, logLevel: "warn" };`,
 };
 
-/** See the module comment. */
 export class Project {
   readonly #directory: string;
 
@@ -143,7 +142,7 @@ export class Project {
     this.#directory = directory;
   }
 
-  /** Makes the package and installs everything, which takes a minute. */
+  /** Builds the package and installs everything, which takes a minute. */
   static async make(): Promise<Project> {
     const project = new Project(await Deno.makeTempDir({ prefix: "flowmq-runtimes-" }));
     for (const [name, text] of Object.entries(files)) {

@@ -1,5 +1,5 @@
 /**
- * The client where JavaScript runs: each runtime and tool that `docs/INSTALL.md` names, as it comes from npm.
+ * Runs the client in every runtime and tool that `docs/INSTALL.md` lists, as published on npm.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Project } from "./project.ts";
 
-/** All tests share it. */
+/** Shared by all tests. */
 let project: Project;
 Deno.test.beforeAll(async () => {
   project = await Project.make();
@@ -16,19 +16,19 @@ Deno.test.afterAll(() => project.remove());
 
 const micromamba = new Deno.Command("sh", { args: ["-c", "command -v micromamba"] });
 
-/** What cannot be tested everywhere. */
+/** Cases that some machines must skip. */
 const ignored: Readonly<Record<string, boolean>> = {
   "Node 26, from micromamba": !micromamba.outputSync().success,
   "Bun": Deno.build.os !== "linux",
 };
 
-/** Next.js prints lines of its own before the answer. */
+/** Next.js prints its own lines before the result. */
 function nextJs(bundler: string): string {
   return `{ next build ${bundler} >next.log 2>&1 || cat next.log >&2; } && ` +
     "NODE_ENV=production node next.mjs | tail -n 1";
 }
 
-/** Command lines by which a program publishes and consumes. */
+/** Command lines that run a program that publishes and consumes. */
 const ways: Readonly<Record<string, string>> = {
   "Node, by import": "node program.mjs",
   "Node, by require()": "node program.cjs",
@@ -63,7 +63,7 @@ for (const [name, line] of Object.entries(ways)) {
   });
 }
 
-Deno.test("a signal that lives long keeps nothing of what was done with it", async () => {
+Deno.test("a long-lived signal retains nothing from finished operations", async () => {
   const { stdout, stderr } = await project.run("node signal.mjs");
   assertEquals([stdout, stderr], ["[]\n", ""]);
 });
@@ -83,7 +83,7 @@ for (const environment of ["node", "jsdom"]) {
   });
 }
 
-/** Settings of projects. By default, TypeScript 5 has the types of Node, and 7 has not. */
+/** Project configurations. TypeScript 5 includes Node's types by default, and 7 does not. */
 const settings = [
   "--module commonjs",
   "--module nodenext",

@@ -1,10 +1,9 @@
 /**
- * One address for all nodes: each connection goes to a node that answers, as with a service of Kubernetes.
+ * A load balancer: each connection goes to a reachable node, as with a Kubernetes Service.
  *
  * @module
  */
 
-/** See the module comment. */
 export class Balancer implements Disposable {
   readonly url: string;
   readonly #listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
@@ -22,14 +21,14 @@ export class Balancer implements Disposable {
   }
 
   async #serve(): Promise<void> {
-    // It ends when the listener is closed.
+    // The loop ends when the listener is closed.
     for await (const client of this.#listener) void this.#forward(client).catch(() => {});
   }
 
   async #forward(client: Deno.TcpConn): Promise<void> {
     const node = await this.#connect();
     if (node === undefined) return client.close();
-    // A node that dies ends the connections of its clients.
+    // When a node fails, its clients' connections are closed.
     await Promise.allSettled([
       client.readable.pipeTo(node.writable),
       node.readable.pipeTo(client.writable),
@@ -41,7 +40,7 @@ export class Balancer implements Disposable {
       try {
         return await Deno.connect(this.#nodes[this.#turn++ % this.#nodes.length]!);
       } catch {
-        // It is down.
+        // The node is down.
       }
     }
     return undefined;

@@ -1,5 +1,5 @@
 /**
- * Clients of SQS, unchanged, with three nodes: they need nothing but the address.
+ * Runs unmodified SQS clients against three nodes. They need only the endpoint address.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { ownPlaces } from "../loopback.ts";
 import { program } from "../process/program.ts";
 import { hasConda, SqsPrograms, succeeds } from "./programs.ts";
 
-/** How many tasks a worker of Celery gets. */
+/** The number of tasks for the Celery worker. */
 const tasks = Number(Deno.env.get("FLOWMQ_CELERY_TASKS") ?? 500);
 
 const clients: Readonly<Record<string, { readonly line: string; readonly isHere: boolean }>> = {
@@ -49,7 +49,7 @@ Deno.test("clients of SQS", async (test) => {
   for (const [name, { line, isHere }] of Object.entries(clients)) {
     await test.step({
       name,
-      // This machine has no such client.
+      // Skipped if the client is not installed.
       ignore: !isHere,
       async fn() {
         const { code, stdout, stderr } = await programs.run(line, urls[turn++ % 3]!, 300);

@@ -1,8 +1,8 @@
 /**
- * Leaders are killed, and all nodes are restarted, under programs that speak SQS with the retries that their SDKs have:
- * nothing is lost, groups keep their order, and no request fails for good.
+ * Kills leaders and restarts all nodes under SQS clients that use their SDK's retries. No message
+ * is lost, groups keep their order, and no request fails permanently.
  *
- * `FLOWMQ_SQS_KILLS=20` kills more of them.
+ * `FLOWMQ_SQS_KILLS=20` kills more leaders.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import { SqsPrograms, succeeds } from "./programs.ts";
 const kills = Number(Deno.env.get("FLOWMQ_SQS_KILLS") ?? 2);
 
 processTest(
-  "programs that speak SQS lose nothing when leaders are killed and nodes restarted",
+  "SQS clients lose nothing when leaders are killed and nodes restarted",
   { seconds: 120 + 15 * kills },
   async (test) => {
     const nemesis = await test.nemesis();
@@ -57,7 +57,7 @@ processTest(
   },
 );
 
-/** How many messages a program has received, as it has said last. */
+/** The number of received messages that a program last reported. */
 function countOf({ stdout }: ShellCommand): number {
   return Number(/(\d+)\n$/.exec(stdout)?.[1] ?? 0);
 }

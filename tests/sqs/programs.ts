@@ -1,6 +1,6 @@
 /**
- * Programs that speak SQS, as their authors publish them: from npm, from conda-forge, and what Debian has installed.
- * Some of Debian's are old, and speak the query protocol.
+ * Unmodified SQS clients from npm, conda-forge and installed Debian packages. Some of Debian's are
+ * old, and use the query protocol.
  *
  * @module
  */
@@ -8,19 +8,19 @@
 import { repositoryRoot } from "../paths.ts";
 import { Shell, type ShellResult } from "../process/shell.ts";
 
-/** What the programs in JavaScript need. */
+/** Dependencies of the JavaScript clients. */
 const packages = ["@aws-sdk/client-sqs@3.1193.0", "sqs-consumer@14.2.8", "sqs-producer@8.0.4"];
 
-/** What those in Python need. */
+/** Dependencies of the Python clients. */
 const pythonPackages = ["python", "boto3", "awscli", "celery", "kombu", "pycurl"];
 
-/** Whether a command line succeeds here: so programs are found that this machine has. */
+/** Whether a command line succeeds. Used to detect installed programs. */
 export function succeeds(line: string): boolean {
   return new Deno.Command("sh", { args: ["-c", line], stdout: "null", stderr: "null" })
     .outputSync().success;
 }
 
-/** Programs from conda-forge can be installed here. */
+/** Whether conda-forge packages can be installed. */
 export const hasConda: boolean = succeeds("command -v micromamba");
 
 /** A directory with the programs. */
@@ -31,7 +31,7 @@ export class SqsPrograms implements Disposable {
     this.directory = directory;
   }
 
-  /** Installs what takes no administrator, which takes a minute. */
+  /** Installs the clients that do not need root, which takes a minute. */
   static async install({ javascript = true, python = hasConda } = {}): Promise<SqsPrograms> {
     const programs = new SqsPrograms(await Deno.makeTempDir({ prefix: "flowmq-sqs-" }));
     const shell = Shell.withoutProgram(programs.directory, {});
@@ -46,7 +46,10 @@ export class SqsPrograms implements Disposable {
     return programs;
   }
 
-  /** Gives a shell in which the programs find a server, and nothing else: no metadata address, and not the real service. */
+  /**
+   * Returns a shell in which clients use only the given server, never a metadata address or the
+   * real service.
+   */
   shell(url: string): Shell {
     return Shell.withoutProgram(this.directory, {
       SQS_URL: url,

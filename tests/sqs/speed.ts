@@ -1,8 +1,8 @@
 /**
- * Measures the SQS API beside the client of FlowMQ and, where it is installed, the server of moto, which is for tests and
- * keeps messages in memory. All run in turns, as a machine is not always as fast.
+ * Compares the SQS API with the native client and, if installed, with moto, an in-memory test
+ * server. The runs alternate, because machine speed varies.
  *
- * `deno run -A tests/sqs/speed.ts --seconds 5 --rounds 3 --moto moto_server` (takes `wrk`)
+ * `deno run -A tests/sqs/speed.ts --seconds 5 --rounds 3 --moto moto_server` (needs `wrk`)
  *
  * @module
  */
@@ -17,7 +17,7 @@ import { until } from "../waiting.ts";
 const BODY = "x".repeat(256);
 const CONNECTIONS = 64;
 
-/** What SDKs send with a request. By the key, moto knows that it is one for SQS. */
+/** The headers that SDKs send. moto identifies an SQS request by its credential. */
 const headersOf = (action: string) => ({
   "X-Amz-Target": `AmazonSQS.${action}`,
   "Content-Type": "application/x-amz-json-1.0",
@@ -25,7 +25,7 @@ const headersOf = (action: string) => ({
     "AWS4-HMAC-SHA256 Credential=test/20260101/us-east-1/sqs/aws4_request, SignedHeaders=host, Signature=00",
 });
 
-/** The same in the words of `wrk`. */
+/** The same headers as a `wrk` script. */
 const head = (action: string) =>
   Object.entries(headersOf(action)).map(([name, value]) => `headers["${name}"] = "${value}"`)
     .join("; ");
@@ -42,7 +42,7 @@ function sending(url: string, count: number): string {
 wrk.method = "POST"; wrk.headers = headers; wrk.body = '${JSON.stringify(body)}'`;
 }
 
-/** Receives messages, deletes those that came before, and tells how many. */
+/** A script that receives messages, deletes earlier ones, and reports the count. */
 function receiving(url: string, count: number): string {
   const ask = JSON.stringify({ QueueUrl: url, MaxNumberOfMessages: count });
   const start = `{"QueueUrl":"${url}",`;
@@ -75,7 +75,7 @@ function setup(one) thread = one end
 function done() print("Deleted: " .. thread:get("deleted")) end`;
 }
 
-/** Sends requests for some time. @returns What `wrk` tells of them. */
+/** Sends requests for `seconds`. @returns The results from `wrk`. */
 async function load(url: string, script: string, seconds: number): Promise<string> {
   const path = await Deno.makeTempFile({ suffix: ".lua" });
   await Deno.writeTextFile(path, script);
@@ -96,14 +96,16 @@ async function ask(url: string, action: string, input: object): Promise<Record<s
   return await response.json();
 }
 
-/** Measures a server of SQS: messages sent a second, and messages received and deleted. */
+/**
+ * Measures an SQS server: messages sent per second, and messages received and deleted per second.
+ */
 async function measure(server: string, count: number, seconds: number): Promise<[number, number]> {
   const QueueName = `speed-${crypto.randomUUID()}`;
   const { QueueUrl } = await ask(server, "CreateQueue", { QueueName });
   const url = QueueUrl!;
   const sends = await load(server, sending(url, count), seconds);
   const sent = Number(/Requests\/sec: +([\d.]+)/.exec(sends)![1]) * count;
-  // It must not receive more than was sent.
+  // The run must not receive more than was sent.
   const shorter = Math.ceil(seconds / 2);
   const receives = await load(server, receiving(url, count), shorter);
   const received = Number(/Deleted: (\d+)/.exec(receives)![1]) / shorter;
@@ -111,7 +113,7 @@ async function measure(server: string, count: number, seconds: number): Promise<
   return [sent, received];
 }
 
-/** The same by the client of FlowMQ, with as many messages under way. */
+/** The same measurement with the native client and the same number of in-flight messages. */
 async function measureClient(
   client: Client,
   count: number,
