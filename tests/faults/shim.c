@@ -1,10 +1,10 @@
 /*
- * Stands between a program and the C library (LD_PRELOAD), counts the calls that change what is in one
- * directory, and does harm at one of them. strace could inject signals and errors, too, but counts
- * threads apart and kinds of calls apart, and cannot tear a write; and a run costs it seconds.
+ * Intercepts C library calls (LD_PRELOAD), counts those that modify one directory, and injects a fault
+ * at one of them. strace can also inject signals and errors, but it counts each thread and each kind
+ * of call separately, cannot tear a write, and adds seconds to a run.
  *
- * Counted are: write, writev, pwrite, fsync, fdatasync, ftruncate, rename, unlink, rmdir, mkdir, and
- * open where it makes or empties a file. shim.ts says what the variables mean.
+ * Counted calls: write, writev, pwrite, fsync, fdatasync, ftruncate, rename, unlink, rmdir, mkdir, and
+ * open if it creates or truncates a file. harm.ts documents the environment variables.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -22,7 +22,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* EXT4_IOC_SHUTDOWN, with EXT4_GOING_FLAGS_NOLOGFLUSH: what is not on the disk yet never will be. */
+/* EXT4_IOC_SHUTDOWN, with EXT4_GOING_FLAGS_NOLOGFLUSH: unsynced data is dropped. */
 #define SHUTDOWN _IOR('X', 125, unsigned int)
 #define NO_LOG_FLUSH 2
 
@@ -92,7 +92,7 @@ static int path_of(int fd, char *path) {
   return is_inside(path);
 }
 
-/* xorshift: the same seed gives the same run of numbers. */
+/* xorshift: the same seed gives the same sequence. */
 static unsigned int next_chance(void) {
   chance ^= chance << 13;
   chance ^= chance >> 17;
@@ -100,7 +100,7 @@ static unsigned int next_chance(void) {
   return chance;
 }
 
-/* Cuts the power of a mounted file system; for those who load this library as one. */
+/* Cuts the power of a mounted file system. For callers that load this library directly. */
 int cut_power_of(const char *mount) {
   unsigned int flags = NO_LOG_FLUSH;
   int fd = open(mount, O_RDONLY | O_CLOEXEC);
@@ -126,12 +126,12 @@ static void die(void) {
 
 struct verdict {
   int fails;      /* return -1 with this errno; 0 for none */
-  size_t length;  /* how much of a write is carried out */
+  size_t length;  /* how much of a write is performed */
   int then_die;
-  int skipped;    /* a sync that is not carried out */
+  int skipped;    /* a sync that is skipped */
 };
 
-/* Counts a call, and says what is to be done with it. Does not return where the process has to end first. */
+/* Counts a call, and returns the action for it. Does not return if the process must be killed first. */
 static struct verdict judge(const char *name, const char *path, size_t length, int is_sync, int is_write) {
   struct verdict verdict = { 0, length, 0, is_sync && no_syncs };
   pthread_mutex_lock(&mutex);
@@ -218,7 +218,7 @@ ssize_t writev(int fd, const struct iovec *parts, int part_count) {
   struct verdict verdict = judge("writev", path, length, 0, 1);
   FAIL_IF(verdict)
   if (verdict.length == length) return real(fd, parts, part_count);
-  /* A part of the first piece is a part of the whole. */
+  /* A prefix of the first buffer is a prefix of the whole write. */
   struct iovec piece = parts[0];
   if (piece.iov_len > verdict.length) piece.iov_len = verdict.length;
   ssize_t result = real(fd, &piece, 1);
@@ -226,7 +226,7 @@ ssize_t writev(int fd, const struct iovec *parts, int part_count) {
   return result;
 }
 
-/* A sync takes longer while a file is there. */
+/* Delays a sync while the marker file exists. */
 static void dawdle(void) {
   if (slow_ms > 0 && access(slow_while, F_OK) == 0) usleep((useconds_t)slow_ms * 1000);
 }

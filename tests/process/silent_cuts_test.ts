@@ -5,7 +5,7 @@ import { OwnNetworks } from "./own_networks.ts";
 import { cutLeadersOff } from "./silent_cuts.ts";
 
 const reason = await OwnNetworks.reasonWhyNot();
-const name = "a leader that is cut off without a word is replaced, and nothing fails";
+const name = "a silently partitioned leader is replaced, and no publish fails";
 if (reason !== undefined) console.log(`skipped: "${name}": ${reason}`);
 
 Deno.test({

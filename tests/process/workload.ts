@@ -133,11 +133,11 @@ export class Workload implements AsyncDisposable {
         acked = this.history.totals.acked;
         movedAt = performance.now();
       } else if (performance.now() - movedAt > waitSeconds * 1_000) {
-        return; // History.check() says what is missing
+        return; // History.check() reports what is missing
       }
       await sleep(10);
     }
-    await sleep(300); // a message that comes again needs some time
+    await sleep(300); // allow time for a redelivery
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,5 +1,5 @@
-// Sends and receives by the AWS SDK until it gets SIGTERM. Any error ends the program: the
-// SDK tries again by itself what can be tried again. In the end it tells how many messages there were.
+// Sends and receives with the AWS SDK until SIGTERM. Any error is fatal, because the
+// SDK already retries transient errors. Prints the message count at the end.
 import * as sdk from "@aws-sdk/client-sqs";
 
 const sqs = new sdk.SQSClient({ endpoint: process.env.SQS_URL });

@@ -1,4 +1,4 @@
-"""Sends to groups of a FIFO queue and receives by boto3, until it gets SIGTERM. Each group has to come in order."""
+"""Sends to and receives from a FIFO queue with boto3 until SIGTERM. Each group must arrive in order."""
 
 import os
 import signal
@@ -36,7 +36,7 @@ def receive():
         answer = sqs.receive_message(QueueUrl=queue, MaxNumberOfMessages=10, WaitTimeSeconds=1)
         for message in answer.get("Messages", []):
             group, number = map(int, message["Body"].split())
-            # One whose deletion got no answer may come again.
+            # A message whose deletion got no response may be redelivered.
             if number > seen[group]:
                 raise AssertionError(f"{number} of group {group} came before {seen[group]}")
             seen[group] = max(seen[group], number + 1)

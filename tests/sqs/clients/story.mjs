@@ -1,4 +1,4 @@
-// Uses queues by the AWS SDK for JavaScript, and by what stands on it: sqs-producer and sqs-consumer.
+// Tests the AWS SDK for JavaScript, and two libraries built on it: sqs-producer and sqs-consumer.
 import assert from "node:assert/strict";
 import * as sdk from "@aws-sdk/client-sqs";
 import { Consumer } from "sqs-consumer";
@@ -26,7 +26,7 @@ assert.equal(owl.MessageAttributes.photo.DataType, "Binary.png");
 assert.deepEqual([...owl.MessageAttributes.photo.BinaryValue], [0, 255]);
 await send(sdk.DeleteMessageCommand, { QueueUrl, ReceiptHandle: owl.ReceiptHandle });
 
-// A worker, as people write it. One job fails first.
+// A typical worker. One job fails first.
 const jobs = Array.from({ length: 50 }, (_, i) => `job-${i}`);
 await Producer.create({ queueUrl: QueueUrl, sqs }).send(jobs);
 const done = new Set();

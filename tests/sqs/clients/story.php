@@ -1,5 +1,5 @@
 <?php
-// Uses a queue by AsyncAws, as Symfony does.
+// Uses a queue through AsyncAws, as Symfony does.
 require '/usr/share/php/AsyncAws/Sqs/autoload.php';
 
 $sqs = new AsyncAws\Sqs\SqsClient(['endpoint' => getenv('SQS_URL'), 'region' => 'us-east-1',

@@ -1,4 +1,4 @@
-"""Uses queues by boto3 as programs do: what it takes and answers must be as with SQS."""
+"""Uses queues through boto3 as applications do. Requests and responses must match SQS."""
 
 import json
 import os
@@ -12,7 +12,7 @@ name = f"boto3-{sqs.meta.service_model.protocol}"
 
 
 def receive(url, count, **options):
-    """Receives until there are so many messages."""
+    """Receives until the requested number of messages has arrived."""
     messages = []
     end = time.monotonic() + 20
     while len(messages) < count:
@@ -44,13 +44,13 @@ assert message["MessageId"] == sent["MessageId"]
 assert message["MessageAttributes"] == attributes, message["MessageAttributes"]
 assert message["Attributes"]["ApproximateReceiveCount"] == "1"
 
-# It comes again when it is let go, and not after its end.
+# A released message is redelivered; a deleted one is not.
 sqs.change_message_visibility(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"], VisibilityTimeout=0)
 [message] = receive(url, 1)
 assert message["Attributes"]["ApproximateReceiveCount"] == "2"
 delete(url, [message, message])
 
-# Batches, in part refused.
+# Partially rejected batches.
 entries = [{"Id": f"n{i}", "MessageBody": str(i)} for i in range(9)]
 answer = sqs.send_message_batch(QueueUrl=url, Entries=entries + [{"Id": "bad", "MessageBody": "\x01"}])
 assert len(answer["Successful"]) == 9
@@ -62,14 +62,14 @@ answer = sqs.delete_message_batch(
     Entries=[{"Id": str(i), "ReceiptHandle": m["ReceiptHandle"]} for i, m in enumerate(messages)])
 assert len(answer["Successful"]) == 9
 
-# Who waits gets a message when it comes.
+# A long poll returns when a message arrives.
 threading.Timer(1, lambda: sqs.send_message(QueueUrl=url, MessageBody="late")).start()
 begun = time.monotonic()
 [message] = sqs.receive_message(QueueUrl=url, WaitTimeSeconds=15)["Messages"]
 assert message["Body"] == "late" and time.monotonic() - begun < 5
 delete(url, [message])
 
-# What fails too often goes to the dead letters, and a task brings it back.
+# A message that fails too often is dead-lettered, and a move task redrives it.
 dead = sqs.create_queue(QueueName=f"{name}-dead")["QueueUrl"]
 arn = sqs.get_queue_attributes(QueueUrl=dead, AttributeNames=["QueueArn"])["Attributes"]["QueueArn"]
 policy = json.dumps({"deadLetterTargetArn": arn, "maxReceiveCount": "1"})
@@ -84,7 +84,7 @@ if hasattr(sqs, "start_message_move_task"):
     [message] = receive(url, 1)
     assert message["Body"] == "bad job"
 
-# Groups keep their order, and repeats are left out.
+# Groups keep their order, and duplicates are dropped.
 fifo = sqs.create_queue(
     QueueName=f"{name}.fifo", Attributes={"FifoQueue": "true", "ContentBasedDeduplication": "true"})["QueueUrl"]
 for i in range(6):

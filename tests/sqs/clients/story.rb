@@ -1,4 +1,4 @@
-# Uses a queue by version 1 of the SDK for Ruby, which sends requests to the address of the queue.
+# Uses a queue through version 1 of the SDK for Ruby, which sends requests to the queue URL.
 require 'aws-sdk-v1'
 
 address = URI(ENV['SQS_URL'])

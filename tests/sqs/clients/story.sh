@@ -1,4 +1,4 @@
-# Uses a queue by the aws command.
+# Uses a queue through the aws command.
 set -e
 sqs() { "$AWS" --endpoint-url "$SQS_URL" sqs "$@"; }
 url=$(sqs create-queue --queue-name "$NAME" --attributes VisibilityTimeout=30 --query QueueUrl --output text)

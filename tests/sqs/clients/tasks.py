@@ -1,4 +1,4 @@
-"""Tasks of Celery. As a program, it asks for so many, and waits until all have been done once."""
+"""Celery tasks. Run as a program, it submits the given number and waits until each has run once."""
 
 import os
 import sys
