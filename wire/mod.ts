@@ -1,9 +1,8 @@
 /**
  * The bytes on the wire and in the log: frames, requests, replies, pushes, commands, peer messages.
  *
- * Everything here is pure but `frame_stream.ts`, which moves frames over a byte stream that it is
- * given. What comes from outside is checked before anything is allocated or believed; what is wrong
- * throws `MalformedFrameError`.
+ * Only `frame_stream.ts` does I/O, on a byte stream that the caller provides. Input is validated
+ * before anything is allocated or trusted, and invalid input throws `MalformedFrameError`.
  *
  * @module
  */

@@ -1,8 +1,8 @@
 /**
  * The packed layouts of the two commands by which a partition moves into a shard.
  *
- * Its messages. The command has the layout of a publish command, so that a reader finds a message in an entry without
- * knowing which command it is:
+ * `arriveMessages` carries the messages. It has the layout of a publish command, so a reader can
+ * locate a message in an entry without knowing the command kind:
  *
  * ```text
  *  0  the command header, see command_header.ts
@@ -13,7 +13,7 @@
  *     u64 revision
  * ```
  *
- * Its state:
+ * `arriveState` carries the partition state:
  *
  * ```text
  *  0  the command header
@@ -46,16 +46,16 @@ const dateBytes = 8;
 const revisionBytes = 8;
 const stateHeadOffset = commandHeaderBytes + 4;
 
-/** A message that has ended, between others that have not. */
+/** Placeholder for a finished message between live ones. */
 export const endedRecord = new Uint8Array([0]);
 
-/** The state of a partition that moves, but for the parts. */
+/** An `arriveState` command without its parts. */
 export type ArriveStateHead = Omit<ArriveStateCommand, "kind" | "parts">;
 
 /**
- * Lays out messages that move into a shard.
+ * Encodes an `arriveMessages` command.
  *
- * @param dates When each was published.
+ * @param dates The wall-clock publish time of each message.
  */
 export function encodeArriveMessages(
   { partitionId, revision, after, firstOffset }: Omit<ArriveMessagesCommand, "kind" | "count">,
@@ -77,9 +77,9 @@ export function encodeArriveMessages(
 }
 
 /**
- * Decodes such a command; its messages stay in the bytes.
+ * Decodes an `arriveMessages` command. The messages stay in the buffer.
  *
- * @throws {MalformedFrameError} when it is not one.
+ * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeArriveMessages(bytes: Uint8Array): ArriveMessagesCommand {
   const count = bytes.length < publishTableOffset ? Infinity : publishCount(bytes);
@@ -97,9 +97,10 @@ export function decodeArriveMessages(bytes: Uint8Array): ArriveMessagesCommand {
 }
 
 /**
- * Checks each message of such a command that comes from a client. Nodes have done so when it was published.
+ * Validates each message of an `arriveMessages` command from a client. Messages from other nodes
+ * were validated at publish time.
  *
- * @throws {MalformedFrameError} when a message is not what it should be.
+ * @throws {MalformedFrameError} if a message is malformed.
  */
 export function checkArriveMessages(bytes: Uint8Array): void {
   const { count } = decodeArriveMessages(bytes);
@@ -115,7 +116,10 @@ export function checkArriveMessages(bytes: Uint8Array): void {
   }
 }
 
-/** When a message was published that has moved, by the calendar; `undefined` where the entry brought it itself. */
+/**
+ * The wall-clock publish time of a moved message; `undefined` if the entry is not an
+ * `arriveMessages` command.
+ */
 export function arrivedDate(command: Uint8Array, position: number): number | undefined {
   if (command[0] !== COMMANDS.arriveMessages.code) return undefined;
   const behind = publishCount(command) - position;
@@ -123,9 +127,9 @@ export function arrivedDate(command: Uint8Array, position: number): number | und
 }
 
 /**
- * Lays out parts of the state of a partition that moves into a shard.
+ * Encodes an `arriveState` command.
  *
- * @param parts Each as `encodePart` makes it, without defaults.
+ * @param parts Each encoded by `encodePart`, without defaults.
  */
 export function encodeArriveState(
   { partitionId, ...head }: ArriveStateHead,
@@ -148,9 +152,9 @@ const stateHead = readerOf({
 });
 
 /**
- * Decodes such a command.
+ * Decodes an `arriveState` command.
  *
- * @throws {MalformedFrameError} when it is not one.
+ * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeArriveState(bytes: Uint8Array): ArriveStateCommand {
   const partsStart = bytes.length < stateHeadOffset

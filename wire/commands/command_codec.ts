@@ -1,5 +1,5 @@
 /**
- * Commands of the queue machine as bytes: what is proposed to Raft and what is read back from it.
+ * Encodes state machine commands for Raft proposals and decodes them from the log.
  *
  * Most commands are the header, then a CBOR map of the fields that `queue/format/command_table.ts` declares, without
  * `partitionId`, which is in the header. Those without declared fields are packed, each in a codec of its own.
@@ -60,10 +60,10 @@ import { decodeFireSchedule } from "./schedule_codec.ts";
 import { decodeSettle, encodeSettle } from "./settle_codec.ts";
 import { decodeSettleAndPublish, decodeTransfer } from "./transfer_codec.ts";
 
-/** The commands that are told by their fields alone: those with messages are built around them. */
+/** Commands that consist of fields only. Commands that carry messages have their own encoders. */
 export type EncodableCommand = Exclude<Command, PackedCommand> | SettleCommand;
 
-/** Encodes a command, with the time 0. */
+/** Encodes a command with timestamp 0. */
 export function encodeCommand(command: EncodableCommand): Uint8Array {
   if (command.kind === "settle") return encodeSettle(command);
   const { kind, ...rest } = command;
@@ -80,11 +80,11 @@ export function encodeCommand(command: EncodableCommand): Uint8Array {
 }
 
 /**
- * Decodes a command read from the log. A publish command is told by its numbers; its messages stay
- * in the bytes.
+ * Decodes a command from the log. For a publish command, only the numeric fields are decoded; the
+ * messages stay in the buffer.
  *
  * @param bytes The data of an entry, not empty.
- * @throws {MalformedFrameError} when the bytes are no command of this version.
+ * @throws {MalformedFrameError} if the bytes are not a command that this version supports.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   if (bytes.length < commandHeaderBytes || bytes[1] !== commandLayoutVersion) {
@@ -164,7 +164,7 @@ const fieldReaders: { readonly [T in keyof FieldTypes]: Reader<FieldTypes[T]> } 
   }),
 };
 
-/** Makes the decoder of a command that is a map. */
+/** Builds the decoder for a CBOR command. */
 function mapDecoder(kind: string, fields: CommandDeclaration["fields"] & object): Decoder<Command> {
   const readers = Object.entries(fields).map(([name, type]) => {
     const present = type.replace("?", "") as keyof FieldTypes;
@@ -177,7 +177,7 @@ function mapDecoder(kind: string, fields: CommandDeclaration["fields"] & object)
   };
 }
 
-/** By the first byte of the command. */
+/** Indexed by the first byte of the command. */
 const decoders: (Decoder<Command> | undefined)[] = [];
 for (const [kind, { code, fields }] of Object.entries<CommandDeclaration>(COMMANDS)) {
   decoders[code] = fields === undefined

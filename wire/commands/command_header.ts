@@ -9,7 +9,7 @@
  *  8  u64 timestampMs, 0 from a client; stamped in place by the leader before it proposes
  * ```
  *
- * A change of a layout raises the version; the reader of the old one stays next to the new one.
+ * A layout change increments the version. Keep the reader for the old version.
  *
  * @module
  */
@@ -22,7 +22,7 @@ export const commandHeaderBytes = 16;
 /** The layout version that is written. */
 export const commandLayoutVersion = 1;
 
-/** Writes the header of a command, with the time 0 where the bytes are new. */
+/** Writes a command header. The timestamp stays 0 in a zeroed buffer. */
 export function writeCommandHeader(
   bytes: Uint8Array,
   offset: number,

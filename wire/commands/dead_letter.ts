@@ -1,5 +1,5 @@
 /**
- * What a dead letter says about its death: headers beside those that the message was published with.
+ * The headers that are added to a message when it is dead-lettered.
  *
  * @module
  */
@@ -19,55 +19,61 @@ const prefix = "flowmq-dead-";
 export const DeadLetterHeader = {
   /** `maxDeliveries`, `rejected` or `expired`. */
   reason: `${prefix}reason`,
-  /** The queue it was in. */
+  /** The source queue. */
   queue: `${prefix}queue`,
-  /** The partition there. */
+  /** The source partition. */
   partition: `${prefix}partition`,
-  /** Its offset there. */
+  /** The offset in the source partition. */
   offset: `${prefix}offset`,
-  /** How often it had been delivered. */
+  /** The delivery count. */
   deliveries: `${prefix}deliveries`,
-  /** When it died: ISO 8601. */
+  /** When the message was dead-lettered, in ISO 8601. */
   at: `${prefix}at`,
-  /** What the consumer said about it last; not always there. */
+  /** The last failure reason from a consumer, if any. */
   detail: `${prefix}detail`,
   /** The stack trace of the last error, if the consumer passed an `Error`. */
   stack: `${prefix}stack`,
-  /** How long it was to live, if it said so itself: a dead letter does not expire by that. */
+  /** The original per-message TTL, if any. It does not apply to the dead letter. */
   ttlMs: `${prefix}ttl-ms`,
-  /** When it was published to the queue that it was in: ISO 8601. */
+  /** When the message was published to the source queue, in ISO 8601. */
   publishedAt: `${prefix}published-at`,
-  /** The text by which it was unique; not always there. */
+  /** The deduplication key, if any. */
   unique: `${prefix}unique`,
-  /** The id of its partition, which no other has in the whole life of the cluster. */
+  /** The id of the source partition. The cluster never reuses these ids. */
   partitionId: `${prefix}partition-id`,
 } as const;
 
-/** What a dead letter tells of the message that it was. */
+/** Properties of the original message that a dead letter preserves. */
 export interface FormerMessage {
-  /** How long the message was to live, where it said so itself. */
+  /** The per-message TTL, if one was set. */
   readonly ttlMs?: number;
-  /** When it was published to that queue, in milliseconds since 1970. Letters from before 0.3.0 do not tell it. */
+  /**
+   * When the message was published to the source queue, in milliseconds since 1970. Absent in dead
+   * letters from before 0.3.0.
+   */
   readonly publishedAtMs?: number;
-  /** The text by which it was unique. */
+  /** The deduplication key. */
   readonly unique?: string;
-  /** The id of its partition: no other has it, also when the queue is gone. Letters from before 0.3.0 do not tell it. */
+  /**
+   * The id of the source partition, which is never reused, even after the queue is deleted. Absent
+   * in dead letters from before 0.3.0.
+   */
   readonly partitionId?: number;
 }
 
-/** What became of a message, as its headers tell. */
+/** Why, when and where a message was dead-lettered, as recorded in its headers. */
 export interface DeathNote extends FormerMessage {
-  /** Why it died. */
+  /** Why the message was dead-lettered. */
   readonly reason: DeathReason;
-  /** The queue that it was in. */
+  /** The source queue. */
   readonly queue: string;
-  /** The partition there. */
+  /** The source partition. */
   readonly partition: number;
-  /** Its place there. */
+  /** The offset in the source partition. */
   readonly offset: number;
-  /** How often it was delivered; 0 if it expired waiting. */
+  /** The delivery count; 0 if the message expired before its first delivery. */
   readonly deliveryCount: number;
-  /** When it died, in milliseconds since 1970. */
+  /** When the message was dead-lettered, in milliseconds since 1970. */
   readonly atMs: number;
   /** The last reason that a consumer gave. */
   readonly detail?: string;
@@ -75,7 +81,7 @@ export interface DeathNote extends FormerMessage {
   readonly stack?: string;
 }
 
-/** Writes down a death in the headers of a message. */
+/** Adds the dead-letter headers. */
 export function withDeathNote(
   headers: MessageHeaders,
   death: Omit<Death, "entryIndex" | "position">,
@@ -102,7 +108,7 @@ export function withDeathNote(
   };
 }
 
-/** Takes out what the headers of a message say of its death. */
+/** Removes the dead-letter headers. */
 export function withoutDeathNote(headers: MessageHeaders): MessageHeaders {
   return Object.fromEntries(
     Object.entries(headers).filter(([name]) => !name.startsWith(prefix)),
@@ -110,9 +116,9 @@ export function withoutDeathNote(headers: MessageHeaders): MessageHeaders {
 }
 
 /**
- * Reads what became of a message.
+ * Parses the dead-letter headers.
  *
- * @returns What they say, or `undefined` where it was not brought here by its death.
+ * @returns The parsed headers, or `undefined` if the message was not dead-lettered.
  */
 export function deathNoteOf(headers: MessageHeaders): DeathNote | undefined {
   const queue = headers[DeadLetterHeader.queue];
@@ -121,7 +127,7 @@ export function deathNoteOf(headers: MessageHeaders): DeathNote | undefined {
   const detail = headers[DeadLetterHeader.detail];
   const stack = headers[DeadLetterHeader.stack];
   const unique = headers[DeadLetterHeader.unique];
-  // Whoever can publish to a dead-letter queue can write any text there.
+  // Untrusted: any client that can publish to a dead-letter queue can set these headers.
   const ttlMs = Number(headers[DeadLetterHeader.ttlMs]);
   const publishedAtMs = Date.parse(headers[DeadLetterHeader.publishedAt] ?? "");
   const partitionId = Number(headers[DeadLetterHeader.partitionId]);

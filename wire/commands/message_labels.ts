@@ -1,5 +1,5 @@
 /**
- * The keys and headers of the messages in a command, read when a queue that feeds others asks for them.
+ * Reads the keys and headers of a command's messages on demand, for fan-out.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { partitionOfKey } from "./partition_of_key.ts";
 import { messageEnd, messageStart } from "./publish_batch.ts";
 import { decodeMessage, type MessageHeaders, readMessageDetails } from "./message_record.ts";
 
-/** Of a command with the layout of a publish, which was checked when it came in. */
+/** The command must have the publish layout and be validated already. */
 export class CommandLabels implements MessageLabels {
   readonly #command: Uint8Array;
 

@@ -1,5 +1,5 @@
 /**
- * What a message asks of its queue beside being delivered, as bytes of its record.
+ * The encoding of per-message options in a message record.
  *
  * ```text
  * u8 fields     1 delay, 2 at, 4 ttl, 8 priority, 16 unique; other bits 0
@@ -7,8 +7,8 @@
  * u64 delayMs | u64 atMs | u64 ttlMs | u8 priority | u16 bytes, unique: text
  * ```
  *
- * A message that asks for nothing has no such bytes. One that asks for a delay of 0 does not want that of its queue: it
- * is due one millisecond after 1970 began, which older versions understand, too.
+ * A message without options omits these bytes. An explicit delay of 0 overrides the queue's default
+ * delay. It is encoded as a due time of 1 ms after the epoch, which older versions also understand.
  *
  * @module
  */
@@ -29,32 +29,35 @@ import { messageTimeMsMax, priorityMax, uniqueBytesMax } from "../format/limits.
 
 const Field = { delay: 1, at: 2, ttl: 4, priority: 8, unique: 16 } as const;
 const allFields = 31;
-/** The date of a message that asks for no delay. */
+/** The due time that encodes an explicit delay of 0. */
 const atOnceMs = 1;
 
-/** What a message asks of its queue. Whatever is absent was not asked for. */
+/** Per-message options. */
 export interface MessageOptions {
   /**
-   * Nobody gets it before so long after it was published; not together with `atMs`. With neither, the queue says how
-   * long.
+   * Delays delivery by this long after publishing. Cannot be combined with `atMs`. If neither is
+   * set, the queue's default delay applies.
    */
   readonly delayMs?: number;
-  /** Nobody gets it before this time, in milliseconds since the epoch. */
+  /** Delays delivery until this time, in milliseconds since the epoch. */
   readonly atMs?: number;
-  /** It expires so long after it was published. */
+  /** The TTL, measured from publishing. */
   readonly ttlMs?: number;
-  /** From 0 to 9: those of a higher one go first. */
+  /** From 0 to 9. Higher priorities are delivered first. */
   readonly priority?: number;
-  /** Not stored as long as an earlier message with the same text waits or is held. */
+  /**
+   * The deduplication key. The message is not stored while an earlier message with the same key is
+   * waiting or leased.
+   */
   readonly unique?: string;
 }
 
 /**
  * Encodes options for `PublishBatch.add`. Options that have their default are left out.
  *
- * @returns The bytes, or `undefined` where nothing is.
- * @throws {TypeError} when `unique` is not text, or there is both a delay and a time.
- * @throws {RangeError} when one is out of its range.
+ * @returns The bytes, or `undefined` if no option is set.
+ * @throws {TypeError} if `unique` is not a string, or both `delayMs` and `atMs` are set.
+ * @throws {RangeError} if an option is out of range.
  *
  * @example Usage
  * ```ts
@@ -119,7 +122,7 @@ function checkUnique(unique: string): number {
   return bytes;
 }
 
-/** How long the options with these fields are, but for the text of `unique`. */
+/** The encoded size of the options, excluding the bytes of the deduplication key. */
 function fixedBytes(fields: number): number {
   return 1 + ((fields & Field.delay) !== 0 ? 8 : 0) + ((fields & Field.at) !== 0 ? 8 : 0) +
     ((fields & Field.ttl) !== 0 ? 8 : 0) + ((fields & Field.priority) !== 0 ? 1 : 0) +
@@ -129,7 +132,7 @@ function fixedBytes(fields: number): number {
 /**
  * Where the options that begin at `start` end.
  *
- * @throws {MalformedFrameError} when they have unknown fields, or are not over by `end`.
+ * @throws {MalformedFrameError} if the options have unknown fields or extend past `end`.
  */
 export function messageOptionsEnd(bytes: Uint8Array, start: number, end: number): number {
   if (start >= end) throw cutOff();
@@ -149,10 +152,9 @@ function cutOff(): MalformedFrameError {
 }
 
 /**
- * Checks the options that fill `bytes[start..end)`: that each is in its range.
+ * Validates the ranges of the options in `bytes[start..end)`.
  *
- * @param start Where they begin.
- * @throws {MalformedFrameError} when one is not.
+ * @throws {MalformedFrameError} if an option is invalid.
  */
 export function checkMessageOptions(bytes: Uint8Array, start: number, end: number): void {
   const fields = bytes[start]!;
@@ -184,11 +186,7 @@ export function checkMessageOptions(bytes: Uint8Array, start: number, end: numbe
   }
 }
 
-/**
- * Reads the options that begin at `start`.
- *
- * @param start Where they begin.
- */
+/** Reads the options that begin at `start`. */
 export function readMessageOptions(bytes: Uint8Array, start: number): MessageOptions {
   const fields = bytes[start]!;
   const options: { -readonly [K in keyof MessageOptions]: MessageOptions[K] } = {};

@@ -1,5 +1,5 @@
 /**
- * One message as bytes, the same in a publish command, in the log, and in a deliver frame.
+ * The message record: one encoding for publish commands, the log and deliver frames.
  *
  * ```text
  * u8 flags   1 key, 2 headers, 4 options; other bits 0
@@ -26,16 +26,16 @@ export const RecordFlag = { key: 1, headers: 2, options: 4 } as const;
 
 const allFlags = 7;
 
-/** The headers of a message: names to values, both text. */
+/** Message headers. Names and values are strings. */
 export type MessageHeaders = { readonly [name: string]: string };
 
-/** A message as it is read out of a record. */
+/** A decoded message record. */
 export interface Message {
-  /** Decides the partition; messages of one key keep their order. */
+  /** Selects the partition. Messages with the same key stay in order. */
   readonly key: string | undefined;
-  /** Empty where the message has none. */
+  /** Empty if the message has no headers. */
   readonly headers: MessageHeaders;
-  /** What it asked for; empty where that was nothing. */
+  /** Empty if the message has no options. */
   readonly options: MessageOptions;
   /** A view of the record. */
   readonly body: Uint8Array;
@@ -56,7 +56,8 @@ export function encodeHeaders(headers: MessageHeaders): Uint8Array {
 /**
  * Validates headers, and returns them as they are stored: well-formed, and without those that are `undefined`.
  *
- * @throws {TypeError} when it is something else, a value is not text, or a name is `__proto__`.
+ * @throws {TypeError} if `headers` is not a plain object, a value is not a string, or a name is
+ *   `__proto__`.
  */
 export function checkHeaders(headers: MessageHeaders): MessageHeaders {
   if (typeof headers !== "object" || headers === null || Symbol.iterator in headers) {
@@ -89,9 +90,7 @@ export function checkHeaders(headers: MessageHeaders): MessageHeaders {
 /**
  * Reads the message record at `bytes[start..end)`.
  *
- * @param start Where the record begins.
- * @param end Where it ends.
- * @throws {MalformedFrameError} when the record is not one.
+ * @throws {MalformedFrameError} if the record is malformed.
  */
 export function decodeMessage(bytes: Uint8Array, start: number, end: number): Message {
   const bodyStart = findBody(bytes, start, end);
@@ -116,11 +115,7 @@ export function decodeMessage(bytes: Uint8Array, start: number, end: number): Me
   return { key, headers, options, body };
 }
 
-/**
- * Reads what the message whose record begins at `start` asks of its queue.
- *
- * @param start Where the record begins.
- */
+/** Reads the key and options of the record at `start`. */
 export function readMessageDetails(bytes: Uint8Array, start: number): MessageDetails {
   const flags = bytes[start]!;
   let at = start + 1;
@@ -153,7 +148,7 @@ export function findBody(bytes: Uint8Array, start: number, end: number): number 
   return (flags & RecordFlag.options) === 0 ? at : messageOptionsEnd(bytes, at, end);
 }
 
-/** Where the options begin, or the body where there are none. */
+/** The offset of the options, or of the body if there are no options. */
 function skipKeyAndHeaders(bytes: Uint8Array, start: number, end: number): number {
   const flags = bytes[start]!;
   let at = start + 1;
@@ -174,9 +169,9 @@ function cutOff(): MalformedFrameError {
 }
 
 /**
- * Checks key, headers and options of a record that has some: every length, every text, every range.
+ * Validates the lengths, UTF-8 and ranges of a record's key, headers and options.
  *
- * @throws {MalformedFrameError} when one of them is not what it should be.
+ * @throws {MalformedFrameError} if any of them is invalid.
  */
 export function checkMessage(bytes: Uint8Array, start: number, end: number): void {
   const bodyStart = findBody(bytes, start, end);
@@ -197,7 +192,10 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): voi
   if ((flags & RecordFlag.options) !== 0) checkMessageOptions(bytes, at, bodyStart);
 }
 
-/** What counts against the limit of a message: key, headers and body, without options and framing. */
+/**
+ * The size that counts toward the message size limit: key, headers and body, without options and
+ * framing.
+ */
 export function messageContentBytes(bytes: Uint8Array, start: number, end: number): number {
   const flags = bytes[start]!;
   let framing = 1;
@@ -211,9 +209,9 @@ export function messageContentBytes(bytes: Uint8Array, start: number, end: numbe
 }
 
 /**
- * What a message counts against the limit, before it is laid out.
+ * Measures a message against the size limit before it is encoded.
  *
- * @param enough Text need not be counted exactly where its upper bound is not over this.
+ * @param enough Strings are not measured exactly if their upper bound is at most this.
  * @returns Key, headers and body in bytes, or an upper bound that is not over `enough`.
  */
 export function measureMessage(

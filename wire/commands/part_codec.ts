@@ -1,5 +1,5 @@
 /**
- * A part of a machine's state as bytes: in snapshots, and in the log where a partition moves.
+ * Encodes a part of the state machine's state, for snapshots and for partition moves in the log.
  *
  * ```text
  *  0 u32 length of the skeleton
@@ -25,15 +25,16 @@ import { MalformedFrameError } from "../format/errors.ts";
 /** The bytes before the skeleton. */
 export const partHeadBytes = 8;
 
-/** How long a part is, as its first bytes say. */
+/** The total length of a part, read from its header. */
 export function partBytesAt(bytes: Uint8Array, at: number): number {
   return partHeadBytes + readU32(bytes, at) + readU32(bytes, at + 4);
 }
 
 /**
- * Makes the bytes of a part.
+ * Encodes a part.
  *
- * @param omitsDefaults Whether all settings that have their defaults are left out, and not only later ones.
+ * @param omitsDefaults Whether to omit all settings with default values, instead of only those
+ *   added in later versions.
  */
 export function encodePart(part: SnapshotPart, omitsDefaults: boolean): Uint8Array {
   const arrays: Uint8Array[] = [];
@@ -66,7 +67,7 @@ function isTypedArray(value: object): value is TypedArray {
     value instanceof Uint8Array;
 }
 
-/** The map that stands for an array in the skeleton. */
+/** The placeholder for an array in the skeleton. */
 function placeholderOf(array: TypedArray): Record<string, number> {
   if (array instanceof Float64Array) return { f64: array.length };
   return array instanceof Uint32Array ? { u32: array.length } : { u8: array.length };
@@ -82,7 +83,7 @@ function withoutArrays(value: unknown, arrays: Uint8Array[], omitsDefaults: bool
   if (Array.isArray(value)) return value.map((item) => withoutArrays(item, arrays, omitsDefaults));
   const copy: Record<string, unknown> = {};
   for (const [name, item] of Object.entries(value)) {
-    // Very many queues have nearly the same settings.
+    // Many queues have nearly the same settings, so defaults are omitted.
     if (name === "settings") {
       const settings = item as QueueSettings;
       copy[name] = omitsDefaults ? unusualSettings(settings) : withoutLaterDefaults(settings);
@@ -127,7 +128,7 @@ class ArrayReader {
       );
     }
     this.#at = end;
-    // A copy of its own, since an array must begin at a multiple of its elements' size.
+    // Copy, because a typed array must be aligned to its element size.
     return new type(this.#bytes.slice(start, end).buffer as ArrayBuffer);
   }
 

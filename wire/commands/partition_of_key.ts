@@ -37,7 +37,7 @@ export function partitionOfKey(key: string, partitionCount: number): number {
   return partitionCount === 1 ? 0 : partitionOfHash(fnv1a(key), partitionCount);
 }
 
-/** The same for a key of which only the hash is known. */
+/** Like `partitionOfKey`, given the hash of the key. */
 export function partitionOfHash(hash: number, partitionCount: number): number {
   let mixed = hash;
   let partition = 0;
@@ -69,7 +69,7 @@ function jump(partition: number, mixed: number): number {
   return Math.floor((partition + 1) * 0x1_0000_0000 / (mixed + 1));
 }
 
-/** Goes from a u32 to the next one that looks random. */
+/** Derives the next pseudorandom u32. */
 function mix(previous: number): number {
   let mixed = (previous + 0x9e37_79b9) >>> 0;
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85eb_ca6b);

@@ -1,6 +1,6 @@
 /**
- * The packed layout of a publish command. The client lays the messages out once. The same bytes are replicated and
- * written to every disk, and consumers get slices of them.
+ * The packed layout of a publish command. The client encodes the messages once. The same bytes are
+ * replicated and written to every disk, and consumers receive slices of them.
  *
  * ```text
  *  0  the command header, see command_header.ts; its u16 at 2 is how many partitions the queue had when
@@ -15,7 +15,7 @@
  *     with feature 4: for how long messages are unique, see unique_times.ts
  * ```
  *
- * A log from before there were features says 0 there, whatever is in its messages.
+ * Logs written before the features field existed have 0 there, regardless of their messages.
  *
  * @module
  */
@@ -55,7 +55,7 @@ import {
   type UniqueTime,
 } from "./unique_times.ts";
 
-/** Where the table of ends begins in a publish command. */
+/** The offset of the table of message end offsets. */
 export const publishTableOffset = commandHeaderBytes + 24;
 
 const partitionCountOffset = 2;
@@ -64,7 +64,7 @@ const countOffset = commandHeaderBytes + 16;
 
 const featuresOffset = commandHeaderBytes + 20;
 
-/** Says what some message of a publish command has. Without these, readers need not look for them. */
+/** Flags for what any message in the command contains. Readers skip the scan if a flag is clear. */
 const Feature = { options: 1, key: 2, uniqueTime: 4 } as const;
 
 /** The features of a command that holds a message with these flags. */
@@ -79,20 +79,19 @@ export interface PublishTarget {
   readonly shard: number;
   /** The session in that shard. */
   readonly sessionId: number;
-  /** Where to. */
+  /** The target partition. */
   readonly partitionId: number;
-  /** The number of the first message. */
+  /** The sequence number of the first message. */
   readonly baseSequence: number;
   /** How many partitions the queue had when this one was chosen by keys. @default {0: it was not} */
   readonly partitionCount?: number;
 }
 
 /**
- * Messages on their way into one publish command.
+ * Accumulates the messages of one publish command.
  *
- * Each body is copied into the message area when the message is added: the caller may use its array again at once.
- * Areas of consecutive batches lie one behind the other in large chunks, so that small batches cost no allocation of
- * their own.
+ * `add` copies the body, so the caller can reuse its array immediately. Consecutive batches share
+ * large chunks, so small batches need no allocation.
  *
  * @example Usage
  * ```ts
@@ -108,33 +107,31 @@ export interface PublishTarget {
  */
 export class PublishBatch {
   readonly #arena: PublishArena;
-  /** Where each message ends. A typed array would cost more than all else for a single message. */
+  /**
+   * The end offset of each message. A typed array would dominate the cost of a single-message
+   * batch.
+   */
   readonly #ends: number[] = [];
   #bytes = 0;
   #features = 0;
-  /** By position: for how long a message is unique. Most batches have none. */
+  /** Deduplication windows by message position. Most batches have none. */
   #times: Map<number, UniqueTime> | undefined;
-  /** The chunk that the area lies in, and where it begins there. */
+  /** The chunk that holds the message area, and the area's offset in it. */
   #chunk: Uint8Array;
   #start: number;
 
-  /**
-   * Begins an empty batch. Only the newest batch of an arena may be added to.
-   *
-   * @param arena Where the bytes go.
-   */
+  /** Begins an empty batch. Only the newest batch of an arena may be added to. */
   constructor(arena: PublishArena) {
     this.#arena = arena;
     this.#chunk = arena.chunk;
     this.#start = arena.used;
   }
 
-  /** How many messages it holds. */
   get count(): number {
     return this.#ends.length;
   }
 
-  /** How long its message area is. */
+  /** The size of the message area. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -144,7 +141,7 @@ export class PublishBatch {
    *
    * @param body Copied; text becomes UTF-8.
    * @param key At most 65,535 bytes of UTF-8.
-   * @param time For how long it is unique by the text in its options, if not for as long as it is alive.
+   * @param time The deduplication window, if it differs from the lifetime of the message.
    * @returns How many bytes the message takes in the area.
    * @throws {RangeError} when the key is too long.
    */
@@ -156,7 +153,7 @@ export class PublishBatch {
     time?: UniqueTime,
   ): number {
     const isText = typeof body === "string";
-    // Text is encoded straight into the area: three bytes a code unit always do.
+    // Strings are encoded in place. Three bytes per code unit always suffice.
     const room = 1 + (isText ? body.length * 3 : body.length) +
       (key === undefined ? 0 : 2 + key.length * 3) +
       (headers === undefined ? 0 : 4 + headers.length) +
@@ -204,9 +201,9 @@ export class PublishBatch {
   }
 
   /**
-   * Adds a message that is laid out already.
+   * Adds an already encoded message.
    *
-   * @param record A message as it is in a command that was checked; copied.
+   * @param record A record from a validated command. It is copied.
    */
   addRecord(record: Uint8Array, time?: UniqueTime): void {
     this.#reserve(record.length);
@@ -226,18 +223,18 @@ export class PublishBatch {
     this.#times.set(this.count, time);
   }
 
-  /** Whether some message is unique for a time. */
+  /** Whether any message has a deduplication window. */
   get hasTimes(): boolean {
     return this.#times !== undefined;
   }
 
-  /** For how long a message is unique, if it asks for that. */
+  /** The deduplication window of a message, if any. */
   timeAt(position: number): UniqueTime | undefined {
     return this.#times?.get(position);
   }
 
   /**
-   * Looks at a message.
+   * Returns a view of a message record.
    *
    * @param position From 0.
    */
@@ -252,7 +249,9 @@ export class PublishBatch {
     return messageContentBytes(record, 0, record.length);
   }
 
-  /** Lays out everything before the message area, frame header included. Frame = head + tail. */
+  /**
+   * Encodes everything before the message area, including the frame header. Frame = head + tail.
+   */
   encodeHead(type: number, correlationId: number, target: PublishTarget): Uint8Array {
     const commandBytes = publishTableOffset + 4 * this.count;
     const head = newBytes(frameHeaderBytes + commandBytes);
@@ -274,7 +273,7 @@ export class PublishBatch {
       : concatBytes([this.area, encodeUniqueTimes(this.#times)]);
   }
 
-  /** Makes the whole command in one piece. */
+  /** Encodes the whole command into one buffer. */
   encodeCommand(target: PublishTarget): Uint8Array {
     const areaStart = publishTableOffset + 4 * this.count;
     const { tail } = this;
@@ -295,7 +294,7 @@ export class PublishBatch {
     for (let i = 0; i < this.#ends.length; i++, at += 4) writeU32(bytes, at, this.#ends[i]!);
   }
 
-  /** Makes room behind the last message, in a new chunk where the present one is full. */
+  /** Reserves space after the last message, moving to a new chunk if the current one is full. */
   #reserve(room: number): void {
     if (this.#start + this.#bytes + room <= this.#chunk.length) return;
     const area = this.area;
@@ -307,13 +306,13 @@ export class PublishBatch {
 }
 
 /**
- * Memory for message areas: a chunk that batches share, one behind the other. Chunks grow with what
- * goes through, so that a quiet queue costs little and a busy one seldom asks for memory.
+ * Memory that consecutive batches share. Chunks grow with throughput, so an idle queue costs little
+ * and a busy one rarely allocates.
  */
 export class PublishArena {
   readonly #chunkBytesMax: number;
   #chunkBytes: number;
-  /** The chunk in use. Those before it live as long as a batch in them. */
+  /** The current chunk. Earlier chunks live as long as any batch in them. */
   chunk: Uint8Array;
   /** How much of the chunk is taken. */
   used = 0;
@@ -321,7 +320,7 @@ export class PublishArena {
   /**
    * Makes an arena.
    *
-   * @param chunkBytesMax The most to ask memory for at once, but for a batch that needs more.
+   * @param chunkBytesMax The largest allocation, unless a single batch needs more.
    */
   constructor(chunkBytesMax = 1024 * 1024) {
     this.#chunkBytesMax = chunkBytesMax;
@@ -348,7 +347,7 @@ export function publishSessionId(command: Uint8Array): number {
   return readU64(command, commandHeaderBytes);
 }
 
-/** Gives a publish or settle command to another session, in place. */
+/** Reassigns a publish or settle command to another session, in place. */
 export function setSessionId(command: Uint8Array, sessionId: number): void {
   writeU64(command, commandHeaderBytes, sessionId);
 }
@@ -369,7 +368,7 @@ export function publishAreaBytes(command: Uint8Array): number {
   return (hasUniqueTimes(command) ? uniqueTimesStart(command) : command.length) - areaStart;
 }
 
-/** Whether a publish command has a message that is unique for a time. Older nodes cannot read that. */
+/** Whether any message has a deduplication window. Older nodes cannot read such a command. */
 export function hasUniqueTimes(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & Feature.uniqueTime) !== 0;
 }
@@ -404,9 +403,7 @@ export function messageEnd(command: Uint8Array, position: number): number {
 
 /** Where a message record is; filled in by {@linkcode messageBounds}. */
 export interface MessageBounds {
-  /** Where it begins. */
   start: number;
-  /** Where it ends. */
   end: number;
 }
 
@@ -426,8 +423,8 @@ export function messageBounds(
 }
 
 /**
- * Checks a publish command that came from a client, down to every message. Later readers of the same bytes, on any
- * node, need not check them again.
+ * Fully validates a publish command from a client, so that later readers on any node can skip
+ * validation.
  *
  * @returns The position of the first message that is over the limit, or -1.
  * @throws {MalformedFrameError} when it is not a publish command.
@@ -514,7 +511,7 @@ export function publishDetails(command: Uint8Array): PublishDetails | undefined 
 
 class CommandDetails implements PublishDetails {
   readonly #command: Uint8Array;
-  /** Read when they are first needed. */
+  /** Decoded lazily. */
   #times: Map<number, UniqueTime> | undefined;
 
   constructor(command: Uint8Array) {

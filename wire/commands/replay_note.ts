@@ -1,5 +1,5 @@
 /**
- * What a message that was brought back says about where it was.
+ * The header that identifies the origin of a replayed message.
  *
  * @module
  */
@@ -7,13 +7,13 @@
 import type { MessageHeaders } from "./message_record.ts";
 import type { Transfer } from "../../queue/format/transfer.ts";
 
-/** The header of a message that was acked and brought back: the id that it had, `QUEUE/PARTITION/OFFSET`. */
+/** The header of a replayed message that holds its original id, `QUEUE/PARTITION/OFFSET`. */
 export const REPLAYED_FROM_HEADER = "flowmq-replayed-from";
 
 /**
- * Writes down where a message was.
+ * Adds the replay header.
  *
- * @param replayOf Where it was last.
+ * @param replayOf The previous location of the message.
  */
 export function withReplayNote(
   headers: MessageHeaders,

@@ -1,5 +1,5 @@
 /**
- * What makes a message a request: headers that say where the answer goes.
+ * The headers for request/reply.
  *
  * @module
  */
@@ -10,9 +10,9 @@ export { isReplyQueue, replyQueueOf } from "../../queue/format/reply_queue.ts";
 
 /** The headers of a request. */
 export const RequestHeader = {
-  /** The queue for the answer. */
+  /** The reply queue. */
   replyTo: "flowmq-reply-to",
-  /** Tells the answers to a client's requests apart. The answer has it, too. */
+  /** Correlates a reply with its request. The reply carries the same header. */
   id: "flowmq-request-id",
 } as const;
 
@@ -26,19 +26,19 @@ export const ReplyHeader = {
   noValue: "flowmq-reply-empty",
 } as const;
 
-/** Where the answer to a request goes. */
+/** Where to send the reply to a request. */
 export interface RequestNote {
   readonly replyTo: string;
   readonly id: string;
 }
 
 /**
- * Reads where the answer to a message goes.
+ * Parses the request headers of a message.
  *
- * Answers go to reply queues only. Otherwise a request could have a worker publish to any queue that the worker may use,
- * and the one who asks may not.
+ * Replies go only to reply queues. Otherwise a requester could use a worker's permissions to
+ * publish to queues that it cannot access itself.
  *
- * @returns What the headers say; `undefined` where the message is no request.
+ * @returns `undefined` if the message is not a request.
  */
 export function requestNoteOf(headers: MessageHeaders): RequestNote | undefined {
   const replyTo = headers[RequestHeader.replyTo];
@@ -48,10 +48,10 @@ export function requestNoteOf(headers: MessageHeaders): RequestNote | undefined 
 }
 
 /**
- * Makes an ordinary message of a request. A handler that passes on the headers of its job must not create a second request
- * with the same id.
+ * Removes the request headers. A handler that forwards the headers of its job must not create a
+ * second request with the same id.
  *
- * @returns The same headers where there is nothing to leave out.
+ * @returns The same object if there is nothing to remove.
  */
 export function withoutRequestNote(headers: MessageHeaders): MessageHeaders {
   // Programs without type checks can pass anything. Encoding rejects it.

@@ -35,18 +35,18 @@ import {
 const dueOffset = commandHeaderBytes + 8;
 const nextBytes = 8;
 
-/** The headers by which a consumer knows what a schedule has published. */
+/** The headers of a message that a schedule published. */
 export const ScheduleHeader = {
-  /** What people call the schedule. */
+  /** The schedule id. */
   id: "flowmq-schedule",
-  /** The time that it was due for: ISO 8601. */
+  /** The due time, in ISO 8601. */
   dueAt: "flowmq-schedule-due-at",
 } as const;
 
 /**
- * Makes the command that fires a schedule, with the time 0.
+ * Encodes a `fireSchedule` command with timestamp 0.
  *
- * @param nextMs When it is due after that, 0 when never again.
+ * @param nextMs The next due time, or 0 if there is none.
  */
 export function encodeFireSchedule(
   { partitionId, id, number, message }: Schedule,
@@ -60,7 +60,7 @@ export function encodeFireSchedule(
   });
   const batch = new PublishBatch(new PublishArena());
   const { ttlMs, priority = 0, delayMs, unique, uniqueUntil } = message;
-  // A schedule may ask for longer times than a message can: see COMMAND_BOUNDS.
+  // A schedule allows longer durations than a message does: see COMMAND_BOUNDS.
   const options = encodeMessageOptions({
     ...(ttlMs === undefined ? {} : { ttlMs: Math.min(ttlMs, messageTimeMsMax) }),
     priority,
@@ -82,7 +82,7 @@ export function encodeFireSchedule(
 /**
  * Decodes a command that fires a schedule; its message stays in the bytes.
  *
- * @throws {MalformedFrameError} when it is not one.
+ * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeFireSchedule(bytes: Uint8Array): FireScheduleCommand {
   const publish = bytes.subarray(0, Math.max(0, bytes.length - nextBytes));

@@ -1,5 +1,5 @@
 /**
- * The command that settles messages. It is on the hot path: packed, and it comes from the client as it is.
+ * The settle command. It is on the hot path, so it is packed and proposed as the client sent it.
  *
  * ```text
  *  0  the command header, see command_header.ts
@@ -15,8 +15,8 @@
  *     leaseMs (extend), as far as they are given
  * ```
  *
- * Session 0 settles messages that belong to no session: as consumer 1 by shared leases, or else as consumer 0. Only there,
- * `leaseMs` is possible. Before feature level 2, there is no session 0, and no `return`.
+ * Session 0 settles sessionless leases: as consumer 1 for shared leases, otherwise as consumer 0.
+ * Only session 0 can set `leaseMs`. Session 0 and `return` require feature level 2.
  *
  * @module
  */
@@ -58,7 +58,7 @@ const settleListOffset = commandHeaderBytes + 24;
 /** Enough for a time and the longest reason. A stack shares the reason's limit, so older nodes accept and ignore it. */
 const optionBytesMax = reasonBytesMax + 64;
 
-/** Encodes a command that settles, with the time 0. */
+/** Encodes a settle command with timestamp 0. */
 export function encodeSettle(command: SettleCommand): Uint8Array {
   const options = encodeSettleOptions(command);
   const bytes = newBytes(settleCommandBytes(command, options));
@@ -127,7 +127,7 @@ export function checkSettleCommand(command: Uint8Array): void {
   if (optionBytes > 0) readSettleOptions(command, optionBytes);
 }
 
-/** Checks all but the offsets and the options: these are checked when they are read. */
+/** Validates the layout. Offsets and options are validated when they are read. */
 function checkLayout(command: Uint8Array): void {
   if (command.length < settleListOffset) {
     throw new MalformedFrameError(`Cannot read a settle command of ${command.length} bytes`);
@@ -146,12 +146,12 @@ function checkLayout(command: Uint8Array): void {
   }
 }
 
-/** Whether a settle command gives messages back without a failure. */
+/** Whether a settle command releases messages without counting a failure. */
 export function isReturn(command: Uint8Array): boolean {
   return command[operationOffset] === SettleOperation.return;
 }
 
-/** Whether a settle command is that of a consumer: otherwise it is about messages that belong to no session. */
+/** Whether a settle command belongs to a session, rather than to sessionless leases. */
 function isOfSession(command: Uint8Array): boolean {
   return readU64(command, commandHeaderBytes) > 0;
 }
@@ -162,7 +162,7 @@ const settleOptions = readerOf({
   "leaseMs?": uintTo(COMMAND_BOUNDS.looseLeaseMsMax),
 });
 
-/** Reads the options at the end of a settle command: each fits its operation, and is in its range. */
+/** Reads the trailing options and validates each against the operation and its range. */
 function readSettleOptions(
   command: Uint8Array,
   optionBytes: number,
@@ -195,7 +195,7 @@ function readSettleOptions(
 /**
  * Decodes a command that settles.
  *
- * @throws {MalformedFrameError} when it is not one.
+ * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeSettle(bytes: Uint8Array): SettleCommand {
   checkLayout(bytes);
@@ -211,10 +211,10 @@ export function decodeSettle(bytes: Uint8Array): SettleCommand {
   return optionBytes === 0 ? command : { ...command, ...readSettleOptions(bytes, optionBytes) };
 }
 
-/** What one delivery takes. */
+/** The encoded size of one delivery. */
 export const settleItemBytes = 12;
 
-/** Deliveries, told by message and count. */
+/** Deliveries, identified by offset and delivery count. */
 export interface SettleList {
   readonly offsets: readonly number[];
   readonly deliveryCounts: readonly number[];
@@ -223,9 +223,8 @@ export interface SettleList {
 /**
  * Writes a list.
  *
- * @param bytes Where to, with room for `settleItemBytes` a delivery.
- * @param start Where it begins.
- * @returns Where it ends.
+ * @param bytes Must have `settleItemBytes` of space per delivery.
+ * @returns The end offset.
  */
 export function writeSettleList(
   bytes: Uint8Array,
@@ -242,7 +241,6 @@ export function writeSettleList(
 /**
  * Reads a list.
  *
- * @param start Where it begins.
  * @throws {MalformedFrameError} when an offset is over 2^53 - 1.
  */
 export function readSettleList(bytes: Uint8Array, start: number, count: number): SettleList {

@@ -1,8 +1,9 @@
 /**
- * The packed layouts of the two commands that carry messages besides a publish: an ack that publishes,
- * as a client sends it, and a transfer, which brings messages from the outbox of a shard to a partition.
+ * The packed layouts of two more commands that carry messages: `settleAndPublish`, an atomic ack
+ * and publish from a client, and `transfer`, which moves messages from a shard's outbox to a
+ * partition.
  *
- * An ack that publishes:
+ * `settleAndPublish`:
  *
  * ```text
  *  0  the command header, see command_header.ts; the partition is that of what is acked
@@ -74,11 +75,11 @@ const comesBackFeature = 8;
 
 const readTargets = readerOf({ targets: [pair(text, uint)] });
 
-/** An ack that publishes, before its messages are laid out. */
+/** A `settleAndPublish` command without its messages. */
 export type SettleAndPublishHead = Omit<SettleAndPublishCommand, "kind">;
 
 /**
- * Lays out an ack that publishes.
+ * Encodes a `settleAndPublish` command.
  *
  * @param head What is acked, and where the messages go.
  * @param messages One for each target, in their order.
@@ -110,7 +111,7 @@ export function encodeSettleAndPublish(
 }
 
 /**
- * Checks an ack that publishes, which came from a client, down to every message.
+ * Fully validates a `settleAndPublish` command from a client.
  *
  * @returns The position of the first message that is over the limit, or -1.
  * @throws {MalformedFrameError} when it is not such a command.
@@ -134,9 +135,9 @@ export function checkSettleAndPublish(
 }
 
 /**
- * Decodes an ack that publishes; its messages stay in the bytes.
+ * Decodes a `settleAndPublish` command. The messages stay in the buffer.
  *
- * @throws {MalformedFrameError} when it is not one.
+ * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishCommand {
   const isWhole = bytes.length >= ackListOffset &&
@@ -168,7 +169,7 @@ export function publishedWith(command: Uint8Array): Uint8Array {
   return command.subarray(messagesStart(command));
 }
 
-/** Finds a message in an entry, whichever command brought it. */
+/** Locates a message in an entry of any command kind. */
 export function messageBoundsIn(
   command: Uint8Array,
   position: number,
@@ -183,19 +184,15 @@ export function messageBoundsIn(
   bounds.end += start;
 }
 
-/** A transfer, before its messages are laid out. */
+/** A transfer without its messages. */
 export type TransferHead =
   & Omit<TransferCommand, "kind" | "count" | "bytes" | "details" | "labels" | "keys">
   & {
-    /** Whether the messages come back to a queue. It takes feature level 2. @default {false} */
+    /** Whether the messages are returning to a queue. Requires feature level 2. @default {false} */
     readonly comesBack?: boolean;
   };
 
-/**
- * Lays out a transfer.
- *
- * @param head Where from and where to.
- */
+/** Encodes a transfer. */
 export function encodeTransfer(
   { partitionId, sourceShard, firstId, lastId, comesBack = false }: TransferHead,
   messages: PublishBatch,
@@ -217,7 +214,7 @@ export function encodeTransfer(
 /**
  * Decodes a transfer; its messages stay in the bytes.
  *
- * @throws {MalformedFrameError} when it is not one.
+ * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeTransfer(bytes: Uint8Array): TransferCommand {
   if (bytes.length < publishTableOffset || publishAreaBytes(bytes) < 0) {

@@ -1,8 +1,9 @@
 /**
- * What a publish command says of messages whose text is unique for a time, or until their delivery.
+ * Encodes the deduplication windows of a publish command: for a fixed time, or until first
+ * delivery.
  *
- * It stands behind the messages, and not in their records: consumers of older versions read those, and a record goes on
- * to other queues, where the time means nothing.
+ * The windows follow the messages instead of being part of their records, because older consumers
+ * read the records, and records are forwarded to other queues, where the window does not apply.
  *
  * ```text
  * for each such message, in their order:
@@ -27,17 +28,19 @@ import { uniqueDigestBytesMax, uniqueForMsMax } from "../format/limits.ts";
 
 const headBytes = 13;
 
-/** For how long the text of a message is unique, if not for as long as the message is alive. */
+/** The deduplication window, if it differs from the lifetime of the message. */
 export interface UniqueTime {
-  /** Counts from the first message with the text, in milliseconds. */
+  /** In milliseconds, measured from the first message with the key. */
   readonly uniqueForMs?: number;
-  /** Instead: until the message is first delivered. */
+  /** Alternatively, the window ends at the first delivery. */
   readonly uniqueUntil?: "delivery";
-  /** With `uniqueForMs`: another message with the text is a repeat only if it has the same digest. */
+  /**
+   * With `uniqueForMs`: a message with the same key is a duplicate only if its digest also matches.
+   */
   readonly uniqueDigest?: string;
 }
 
-/** Lays out the times of the messages of a command, by their positions. */
+/** Encodes the windows of a command, keyed by message position. */
 export function encodeUniqueTimes(times: ReadonlyMap<number, UniqueTime>): Uint8Array {
   return concatBytes(Array.from(times, ([position, { uniqueForMs = 0, uniqueDigest = "" }]) => {
     const digest = encodeUtf8(uniqueDigest);
@@ -50,7 +53,7 @@ export function encodeUniqueTimes(times: ReadonlyMap<number, UniqueTime>): Uint8
   }));
 }
 
-/** Reads the times that begin at `start`, which were checked. */
+/** Reads the already validated windows at `start`. */
 export function readUniqueTimes(bytes: Uint8Array, start: number): Map<number, UniqueTime> {
   const times = new Map<number, UniqueTime>();
   for (let at = start; at < bytes.length; at += headBytes + bytes[at + 12]!) {
@@ -66,9 +69,9 @@ export function readUniqueTimes(bytes: Uint8Array, start: number): Map<number, U
 }
 
 /**
- * Checks the times that begin at `start`.
+ * Validates the windows at `start`.
  *
- * @param isUnique Whether the message at a position has a unique text.
+ * @param isUnique Whether the message at a position has a deduplication key.
  * @throws {MalformedFrameError} when one is cut off or out of its range.
  */
 export function checkUniqueTimes(

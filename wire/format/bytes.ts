@@ -14,7 +14,6 @@ const safeHighMax = 0x1f_ffff;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** No bytes at all. */
 export const emptyBytes: Uint8Array = new Uint8Array(0);
 
 /** Reads the u16 at `offset`. */
@@ -54,7 +53,7 @@ export function setU64(view: DataView, offset: number, value: number): void {
 }
 
 function joinHalves(low: number, high: number): number {
-  // A sum would be a floating-point number for V8, which needs memory wherever it is stored.
+  // V8 would represent a sum as a double, which needs a heap allocation when stored.
   if (high === 0) return low;
   if (high > safeHighMax) {
     throw new MalformedFrameError(`Cannot read a u64 over 2^53 - 1: its high half is ${high}`);
@@ -82,7 +81,7 @@ export function writeU64(bytes: Uint8Array, offset: number, value: number): void
   writeU32(bytes, offset + 4, Math.floor(value / two32));
 }
 
-/** Encodes text as UTF-8 into bytes of its own. */
+/** Encodes a string as UTF-8 into a new array. */
 export function encodeUtf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
@@ -150,7 +149,7 @@ export function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
   return true;
 }
 
-/** Joins byte arrays into one of their own. */
+/** Concatenates byte arrays into a new array. */
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;

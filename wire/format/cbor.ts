@@ -1,13 +1,13 @@
 /**
  * CBOR (RFC 8949) as FlowMQ uses it: a plain subset, the same on every path.
  *
- * cbor-x knows far more than a protocol should accept: records and shared structures that define
- * readers on the fly, dates, sets, typed arrays, references. So bytes from outside are walked once
- * before cbor-x sees them, and only this passes: integers within the safe range, floats, byte and
- * text strings, arrays, maps with text keys, `false`, `true`, `null`, `undefined`; lengths that are
- * definite and fit into what is there; nesting up to 16. What passes means the same to everyone.
+ * cbor-x supports far more than a protocol should accept: records and shared structures that define
+ * readers on the fly, dates, sets, typed arrays and references. Untrusted bytes are therefore
+ * validated before cbor-x sees them. The subset is: safe integers, floats, byte and text strings,
+ * arrays, maps with text keys, `false`, `true`, `null` and `undefined`, with definite lengths that
+ * fit the input and nesting up to 16. All decoders interpret this subset identically.
  *
- * This is the one place that names cbor-x.
+ * No other module imports cbor-x.
  *
  * @module
  */
@@ -30,14 +30,14 @@ const settings = {
   tagUint8Array: false,
   int64AsNumber: true,
 };
-/** Arrays and bytes of another realm, which cbor-x does not know. */
+/** Arrays and bytes from another realm, which cbor-x does not recognize. */
 class Foreign {
   static [Symbol.hasInstance](value: unknown): boolean {
     return Array.isArray(value) || !(value instanceof Uint8Array) && isBytes(value);
   }
 }
 
-/** Writes a copy that is of this realm. An extension without a tag adds nothing to it. */
+/** Encodes a copy made in this realm. An extension without a tag adds no bytes. */
 const foreignExtension = {
   Class: Foreign,
   encode: (value: unknown[] | Uint8Array, encode: (copy: unknown) => Uint8Array) =>
@@ -59,7 +59,7 @@ const Major = {
   simple: 7,
 } as const;
 
-/** Counts the items of a payload: one with too many is refused before it is decoded. */
+/** Counts the items of a payload, so that an oversized one is rejected before decoding. */
 interface ItemCount {
   left: number;
   readonly max: number;
@@ -69,14 +69,14 @@ const uncounted: ItemCount = { left: Infinity, max: Infinity };
 
 /** Encodes plain data. */
 export function encodeCbor(value: unknown): Uint8Array {
-  // cbor-x answers with a view of its pool, which a frame that waits to be sent would keep alive.
+  // cbor-x returns a view of its pool, which a queued frame would keep alive.
   return new Uint8Array(encoder.encode(value));
 }
 
 /**
  * Decodes one item that fills `bytes`.
  *
- * @param limits How large it may be; without limits unless told otherwise.
+ * @param limits Unlimited by default.
  * @throws {MalformedFrameError} when it is not one item of the subset, or with the code `invalidArgument` when it
  *   is over a limit.
  */
@@ -100,8 +100,9 @@ export function decodeCbor(bytes: Uint8Array, limits?: PayloadLimits): unknown {
 }
 
 /**
- * Decodes checked bytes in which a text begins with a byte order mark. cbor-x removes the mark from longer texts, each
- * time it decodes them. A replica that read its state from a snapshot would then have other names than the rest.
+ * Decodes validated bytes that contain a string with a leading byte order mark. cbor-x strips the
+ * mark from longer strings on every decode, so a replica restored from a snapshot would have
+ * different names than the others.
  */
 function decodeItems(bytes: Uint8Array): unknown {
   let at = 0;
@@ -145,7 +146,7 @@ export function decodeCborMap(bytes: Uint8Array, limits?: PayloadLimits): CborMa
 /**
  * Checks that `bytes[start..end)` is a map of text to text, as the headers of a message are.
  *
- * @throws {MalformedFrameError} when it is something else.
+ * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function checkTextMap(bytes: Uint8Array, start: number, end: number): void {
   if (start >= end || bytes[start]! >> 5 !== Major.map) {
@@ -266,7 +267,7 @@ function headBytes(head: number): number {
   return info < 24 ? 1 : 1 + (1 << (info - 24));
 }
 
-/** A key is text, and not the one name that means something to a JavaScript object. */
+/** A key must be a string other than `__proto__`. */
 function checkKey(bytes: Uint8Array, at: number, end: number): void {
   if (at >= end || bytes[at]! >> 5 !== Major.text) {
     throw new MalformedFrameError("Cannot read a CBOR map with keys that are not text");

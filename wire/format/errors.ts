@@ -1,21 +1,20 @@
 /**
- * What decoding throws. A peer that sends such bytes is broken or hostile: it gets an `error` frame
- * with the code, then its connection closes. Only a request that is too large is refused like any other.
+ * Decoding errors. A peer that sends malformed bytes is broken or hostile: it receives an `error`
+ * frame with the code, and its connection is closed. An oversized request is the exception and is
+ * rejected like any other request.
  *
  * @module
  */
 
 import { ErrorCode } from "./error_codes.ts";
 
-/** Bytes that are not what they claim to be. Decoders throw this and nothing else. */
+/** Malformed input. Decoders throw only this error. */
 export class MalformedFrameError extends Error {
   /** `malformedFrame`; `frameTooLarge` where a length is over its limit; `invalidArgument` for a large request. */
   readonly code: number;
 
   /**
-   * Makes the error.
-   *
-   * @param code `malformedFrame` unless told otherwise.
+   * @param code Defaults to `malformedFrame`.
    * @param options May carry a `cause`.
    */
   constructor(message: string, code: number = ErrorCode.malformedFrame, options?: ErrorOptions) {
@@ -27,7 +26,6 @@ export class MalformedFrameError extends Error {
 
 /** The log was written by a later version, which this one does not understand. */
 export class LaterVersionError extends MalformedFrameError {
-  /** Makes the error. */
   constructor(level: number, levelMax: number) {
     super(
       `This version of FlowMQ is too old for its cluster: start the version that the other nodes have (the log has ` +
@@ -37,9 +35,8 @@ export class LaterVersionError extends MalformedFrameError {
   }
 }
 
-/** The other side encrypts, and this one does not. */
+/** The peer uses TLS, but this side does not. */
 export class SpeaksTlsError extends MalformedFrameError {
-  /** Makes the error. */
   constructor() {
     super(
       "Cannot read a frame: the other side speaks TLS (see --tls-ca, between nodes --peer-tls-cert)",

@@ -1,5 +1,5 @@
 /**
- * Frames: how a stream of bytes is cut into messages. Pure: bytes in, frames out.
+ * Framing: splits a byte stream into frames. This module does no I/O.
  *
  * ```text
  *  0  u32 length of what follows (8 + payload)
@@ -10,10 +10,10 @@
  * 12  payload
  * ```
  *
- * {@linkcode FrameParser} hands out the space to read into. Its chunks are never written twice, so
- * the payload of a frame is a view that stays valid, and needs no copy. The price: a small view that is kept for long
- * keeps its whole chunk in memory. Only the head of a frame that runs over the
- * end of its chunk is copied, into the next one.
+ * {@linkcode FrameParser} provides the read buffer. Its chunks are never overwritten, so a payload
+ * is a view that stays valid without a copy. The cost is that a small long-lived view keeps its
+ * whole chunk in memory. Only the start of a frame that overflows its chunk is copied into the next
+ * one.
  *
  * @module
  */
@@ -33,8 +33,8 @@ const countedHeaderBytes = 8;
 const chunkBytesDefault = 256 * 1024;
 
 /**
- * For a connection with many long frames, such as the entries for a follower or the messages for a consumer. A frame that
- * does not fit into its chunk is copied into the next one, which takes longer than reading it.
+ * The chunk size for connections with many long frames, such as replication or delivery. Copying an
+ * overflowing frame into the next chunk takes longer than reading it.
  */
 export const wideChunkBytes = 512 * 1024;
 
@@ -44,13 +44,13 @@ const firstChunkBytes = 16 * 1024;
 /** Less space than this is not worth a read: the next one goes into a new chunk. */
 const spaceBytesMin = 4 * 1024;
 
-/** One frame as it came in. */
+/** A received frame. */
 export class Frame {
   /** What the frame is; see `client_messages.ts` and `peer_messages.ts`. */
   readonly type: number;
   /** The shard a request is for, 0 where it does not matter. */
   readonly shard: number;
-  /** Joins a reply to its request; 0 for a push. */
+  /** Matches a reply to its request; 0 for a push. */
   readonly correlationId: number;
   /** The content: a view that stays valid. Only the owner of the frame may write to it. */
   readonly payload: Uint8Array;
@@ -77,13 +77,16 @@ export class Frame {
 
 /** Settings of a {@linkcode FrameParser}. */
 export interface FrameParserOptions {
-  /** The most a frame may hold behind its length field. @default {frameBytesMax} */
+  /** The maximum value of the length field. @default {frameBytesMax} */
   readonly frameBytesMax?: number;
-  /** The same for the first one, which says who is there. @default {frameBytesMax} */
+  /** The limit for the first frame, which identifies the peer. @default {frameBytesMax} */
   readonly firstFrameBytesMax?: number;
-  /** Whether the limit of the first frame holds for the next one, too: asked after each frame until it does not. */
+  /**
+   * Whether the first-frame limit also applies to the next frame. Called after each frame until it
+   * returns `false`.
+   */
   readonly isStranger?: () => boolean;
-  /** How many bytes to ask memory for at once, but for the first time. @default {262144} */
+  /** The size of each allocation after the first. @default {262144} */
   readonly chunkBytes?: number;
 }
 
@@ -108,7 +111,7 @@ export class FrameParser {
   /** The limit of the frame that comes next. */
   #nextBytesMax: number;
   #chunk: Uint8Array;
-  /** Where the first byte is that is not yet part of a frame handed out. */
+  /** The offset of the first byte that is not part of an emitted frame. */
   #start = 0;
   #end = 0;
 
@@ -126,12 +129,14 @@ export class FrameParser {
     this.#chunk = new Uint8Array(Math.min(this.#chunkBytes, firstChunkBytes));
   }
 
-  /** Bytes that came in and are not yet a whole frame: not 0 at the end means a cut-off frame. */
+  /**
+   * Bytes of an incomplete frame. A nonzero value at the end of the stream means a truncated frame.
+   */
   get pendingBytes(): number {
     return this.#end - this.#start;
   }
 
-  /** The length of a frame that is coming in and needs more memory than a connection has by itself; else 0. */
+  /** The length of an incoming frame that exceeds the connection's own buffer; otherwise 0. */
   get longFrameBytes(): number {
     if (this.pendingBytes < 4) return 0;
     const bytes = 4 + readU32(this.#chunk, this.#start);
@@ -160,7 +165,7 @@ export class FrameParser {
   }
 
   /**
-   * Says that the first `count` bytes of {@linkcode space} were filled, and hands out the frames that are complete.
+   * Commits the first `count` bytes of {@linkcode space} and emits the complete frames.
    *
    * @throws {MalformedFrameError} when a length is out of its range; the parser is unusable then.
    */
@@ -196,7 +201,7 @@ export class FrameParser {
   }
 
   /**
-   * Takes bytes that are somewhere else already, at the cost of a copy.
+   * Copies bytes from another buffer into the parser.
    *
    * @throws {MalformedFrameError} as {@linkcode filled} does.
    */
@@ -211,7 +216,7 @@ export class FrameParser {
   }
 }
 
-/** Whether there is the beginning of a TLS connection: an alert or a handshake of version 3. */
+/** Detects the start of a TLS connection: an alert or handshake record of version 3. */
 function isTls(bytes: Uint8Array, offset: number): boolean {
   return (bytes[offset] === 0x15 || bytes[offset] === 0x16) && bytes[offset + 1] === 3;
 }
@@ -219,7 +224,7 @@ function isTls(bytes: Uint8Array, offset: number): boolean {
 /**
  * Writes the header of a frame.
  *
- * @param target Where to, at least 12 bytes behind `offset`.
+ * @param target Must have at least 12 bytes after `offset`.
  * @param offset Where the frame begins.
  */
 export function writeFrameHeader(
@@ -251,7 +256,7 @@ export function encodeFrame(
   return frame;
 }
 
-/** Gives a frame another shard and correlation id, in place. Returns its bytes. */
+/** Changes the shard and correlation id of a frame in place, and returns its bytes. */
 export function readdressFrame({ bytes }: Frame, shard: number, correlationId: number): Uint8Array {
   writeU16(bytes, 6, shard);
   writeU32(bytes, 8, correlationId);

@@ -1,9 +1,9 @@
 /**
- * Frames over a byte stream: a loop that reads, and a writer that gathers.
+ * Frames over a byte stream: a read loop and a coalescing writer.
  *
- * The writer starts in a microtask: all that is sent in one turn of the event loop, and all that
- * comes while a write is under way, goes out together. Small parts are copied into one write, as a
- * system call costs more than the copy; a big part is written from where it is.
+ * The writer starts in a microtask, so everything sent in one turn of the event loop, or during a
+ * pending write, goes out together. Small parts are copied into one write, because a system call
+ * costs more than the copy. Large parts are written without copying.
  *
  * @module
  */
@@ -19,7 +19,7 @@ export interface FrameSource {
 
 /** What a {@linkcode FrameWriter} writes to. */
 export interface FrameSink {
-  /** Writes some bytes, and says how many. */
+  /** Writes some bytes and returns how many were written. */
   write(bytes: Uint8Array): Promise<number>;
 }
 
@@ -41,7 +41,7 @@ export interface ReadFramesOptions extends FrameParserOptions {
 /**
  * Reads frames until the stream ends.
  *
- * @param onFrame Called for each frame, in order; what it throws ends the loop.
+ * @param onFrame Called for each frame, in order. An exception ends the loop.
  * @param options Limits, and a callback after each read.
  * @returns When the stream has ended; a frame that was cut off by the end is dropped.
  * @throws {MalformedFrameError} when a length is out of its range, and whatever `read` or `onFrame`
@@ -66,40 +66,39 @@ export async function readFrames(
 const gatherBytesMax = 256 * 1024;
 const gatherBytesFirst = 4 * 1024;
 
-/** A part of this size or more is written from where it is. */
+/** Parts of at least this size are written without copying. */
 const bigPartBytes = 32 * 1024;
 
-/** Sends frames in order; see the module comment. */
+/** Sends frames in order and coalesces small writes. */
 export class FrameWriter {
   readonly #sink: FrameSink;
   readonly #onFailed: ((error: unknown) => void) | undefined;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #takenBytes = 0;
-  /** Where parts are gathered: grown when needed, used again after each write. */
+  /** The coalescing buffer. It grows on demand and is reused after each write. */
   #scratch: Uint8Array | undefined;
   #running = false;
   #failed = false;
-  /** In order, each with how much the stream will have taken then. */
+  /** In order, each with the value of `takenBytes` that resolves it. */
   readonly #flushWaiters: { readonly takenBytes: number; readonly resolve: () => void }[] = [];
 
   /**
-   * Makes a writer, which is the only one to write to `sink`.
+   * The writer must have exclusive use of `sink`.
    *
-   * @param sink Where to.
-   * @param onFailed Called once, when a write failed; from then on what is sent is dropped.
+   * @param onFailed Called once when a write fails. Later sends are dropped.
    */
   constructor(sink: FrameSink, onFailed?: (error: unknown) => void) {
     this.#sink = sink;
     this.#onFailed = onFailed;
   }
 
-  /** How many bytes have been sent and not yet been taken by the stream. */
+  /** Bytes queued but not yet accepted by the stream. */
   get waitingBytes(): number {
     return this.#waitingBytes;
   }
 
-  /** How many bytes the stream has taken so far: while that grows, the other end is there. */
+  /** Bytes accepted by the stream so far. Progress shows that the peer is alive. */
   get takenBytes(): number {
     return this.#takenBytes;
   }
@@ -112,8 +111,9 @@ export class FrameWriter {
   /**
    * Sends bytes: a whole frame, or the first part of one.
    *
-   * @param head Not to be changed from now on.
-   * @param body The rest of the frame, where it lies elsewhere. Not to be changed from now on.
+   * @param head Must not be modified afterward.
+   * @param body The rest of the frame, if it is in a separate buffer. Must not be modified
+   *   afterward.
    */
   send(head: Uint8Array, body?: Uint8Array): void {
     if (this.#failed) return;
@@ -130,9 +130,9 @@ export class FrameWriter {
   }
 
   /**
-   * Waits until everything sent so far has been taken by the stream, or cannot be any more.
+   * Waits until the stream has accepted everything sent so far, or has failed.
    *
-   * @returns At once where nothing waits.
+   * @returns Resolves immediately if nothing is queued.
    */
   flushed(): Promise<void> {
     if (!this.#running) return Promise.resolve();
@@ -165,7 +165,10 @@ export class FrameWriter {
     for (const { resolve } of this.#flushWaiters.splice(0)) resolve();
   };
 
-  /** Takes what goes out in the next write: good until the next call. `undefined` where nothing waits. */
+  /**
+   * Dequeues the bytes for the next write, valid until the next call. Returns `undefined` if
+   * nothing is queued.
+   */
   #next(): Uint8Array | undefined {
     let total = 0;
     let count = 0;

@@ -1,5 +1,5 @@
 /**
- * How the list of nodes is read from messages.
+ * Readers for the cluster membership list.
  *
  * @module
  */

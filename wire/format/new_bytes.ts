@@ -1,17 +1,17 @@
 /**
  * Memory for small frames.
  *
- * Deno gives each `Uint8Array` memory outside of V8's heap, which costs a call of the allocator, an
- * entry in V8's tables, and work for the collector in the end. A view of memory that is there costs a
- * fifth of that. So small arrays share a block, one behind the other; each part is given out once, and
- * a block lives as long as any of its parts.
+ * Deno allocates each `Uint8Array` outside V8's heap, which costs an allocator call, an entry in
+ * V8's tables and later garbage collection. A view of existing memory costs a fifth of that, so
+ * small arrays are carved from a shared block. Each range is handed out once, and a block lives as
+ * long as any of its views.
  *
  * @module
  */
 
 const blockBytes = 16 * 1024;
 
-/** Longer arrays have memory of their own: few of them would fill a block, and they are copied anyway. */
+/** Longer arrays are allocated separately: a few would fill a block, and they are copied anyway. */
 const sharedBytesMax = 1_024;
 
 let block = new Uint8Array(0);
@@ -20,7 +20,7 @@ let used = 0;
 /**
  * Makes an array of zeros.
  *
- * @returns The array; nothing else is where it is, but its `buffer` may have others beside it.
+ * @returns An array that overlaps no other, although its `buffer` may be shared.
  */
 export function newBytes(length: number): Uint8Array {
   if (length > sharedBytesMax) return new Uint8Array(length);

@@ -45,7 +45,7 @@ export type TypeOf<S> = S extends Reader<infer T> ? T
 /** The same type, written as one object. */
 export type Plain<T> = { [K in keyof T]: T[K] } & unknown;
 
-/** The fields of a type that is written out already: the compiler sees to it that the two agree. */
+/** The field declarations for an existing type. The compiler checks that they match. */
 export type FieldsOf<T> = {
   readonly [K in keyof T & string as Record<never, never> extends Pick<T, K> ? `${K}?` : K]-?:
     ShapeOf<Exclude<T[K], undefined>>;
@@ -53,12 +53,12 @@ export type FieldsOf<T> = {
 
 type ShapeOf<T> = Reader<T> | (T extends readonly (infer Item)[] ? readonly [Reader<Item>] : never);
 
-/** A map whose type is written out already. */
+/** A reader for a map with an existing TypeScript type. */
 export function record<T>(fields: NoInfer<FieldsOf<T>>): Reader<T> {
   return readerOf(fields as Fields) as Reader<T>;
 }
 
-/** Makes a reader of what is declared. */
+/** Builds a reader from a shape. */
 export function readerOf<const S extends Shape>(shape: S): Reader<TypeOf<S>>;
 export function readerOf(shape: Shape): Reader<unknown> {
   if (typeof shape === "function") return shape;
@@ -150,13 +150,13 @@ export function uintTo(max: number): Reader<number> {
 /** A whole number of 0 or more. */
 export const uint: Reader<number> = uintTo(Number.MAX_SAFE_INTEGER);
 
-/** The same, where older versions do not send it: then it is 0. */
+/** A `uint` that defaults to 0 because older versions omit it. */
 export const uintOr0: Reader<number> = withDefault(uint, 0);
 
-/** A whole number that has its place in 32 bits: the id of a partition or a consumer. */
+/** An unsigned 32-bit integer, such as a partition or consumer id. */
 export const u32: Reader<number> = uintTo(0xffff_ffff);
 
-/** A whole number, perhaps a negative one. */
+/** A signed integer. */
 export const integer: Reader<number> = typed({ type: "integer" }, (value, field) => {
   if (!Number.isSafeInteger(value)) throw wrongField(field, "a whole number", value);
   return value as number;
@@ -174,13 +174,13 @@ export const boolean: Reader<boolean> = typed({ type: "boolean" }, (value, field
   return value;
 });
 
-/** Text. */
+/** A string. */
 export const text: Reader<string> = typed({ type: "string" }, (value, field) => {
   if (typeof value !== "string") throw wrongField(field, "text", value);
   return value;
 });
 
-/** One of a few words. */
+/** One of a fixed set of strings. */
 export function word<const T extends string>(...words: readonly T[]): Reader<T> {
   return typed({ type: "string", enum: words }, (value, field) => {
     const found = text(value, field) as T;

@@ -1,5 +1,5 @@
 /**
- * By what the cluster knows a token: its SHA-256, in hexadecimal digits.
+ * The cluster identifies a token by its SHA-256 hash in hexadecimal.
  *
  * The library is synchronous, as the simulator needs it, and small: `node:crypto` costs each process 8 MB and 40 ms.
  *

@@ -1,8 +1,9 @@
 /**
  * Users, their tokens and their permissions. `queue/tables/access.ts` says what these allow.
  *
- * A token is known by its hash. The token itself is only in the hello of a client that logs in; and in what shard 0 is
- * told and keeps of a key for the SQS API, whose signatures cannot be checked by a hash.
+ * Tokens are identified by their hash. The plaintext appears only in a client's hello and, for SQS
+ * access keys, in the requests to and state of shard 0, because a hash cannot verify their
+ * signatures.
  *
  * @module
  */
@@ -27,39 +28,42 @@ export const storedUser: Reader<StoredUser> = record({
   tokens: [storedToken],
 });
 
-/** What `setUser` and `setUserWithKey` say. */
+/** The fields that `setUser` and `setUserWithKey` share. */
 const change = {
   name: text,
-  /** Whether the user is to be made: then it must not exist. */
+  /** Whether to create the user, which must not exist yet. */
   create: boolean,
-  /** All that the user may do from now on. */
+  /** Replaces the user's permissions. */
   "allow?": [text],
-  /** The hash of a token, or as many of its first digits as tell it from the user's others. */
+  /** A token hash, or a prefix that is unique among the user's tokens. */
   "removeToken?": text,
 } as const;
 
 export const accessRequests = {
-  /** Answered by the node itself. */
+  /** Handled by the receiving node. */
   whoAmI: [110, {}, "whoAmIReply", "reads"],
-  /** Makes a user, or changes one. What is absent stays as it is. */
+  /** Creates or updates a user. Absent fields stay unchanged. */
   setUser: [70, {
     ...change,
-    /** Always a new one: by it, a repeated request is recognised. The cluster sets its `createdAtMs`. */
+    /**
+     * Always a new token, which also identifies a retried request. The cluster sets its
+     * `createdAtMs`.
+     */
     "addToken?": newToken,
   }, "userReply"],
-  /** The same where the new token is a key for the SQS API. Older nodes do not know it, and say so. */
+  /** Like `setUser`, where the new token is an SQS access key. Older nodes reject it as unknown. */
   setUserWithKey: [73, { ...change, addToken: { ...newToken, secret: text } }, "userReply"],
   removeUser: [71, { name: text }, "done"],
   listUsers: [72, {}, "userList", "reads"],
 } as const;
 
 export const accessReplies = {
-  /** Without `user`, nobody has logged in, or the cluster has no users. */
+  /** `user` is absent if the client is not authenticated or the cluster has no users. */
   whoAmIReply: [185, {
     "user?": text,
-    /** All that the client may do. */
+    /** The client's permissions. */
     allow: [text],
-    /** Whether everybody can do everything without a login. */
+    /** Whether the cluster allows everything without authentication. */
     isOpen: boolean,
   }],
   userReply: [198, { user }],

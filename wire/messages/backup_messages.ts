@@ -6,27 +6,33 @@
 
 import { boolean, bytes, type Reader, text, uint, word } from "../format/readers.ts";
 
-/** What is read of a state that was kept: its parts, or the log entries that they need. */
+/** What to read from a captured state: its parts, or the log entries that they reference. */
 const pieceKind: Reader<"state" | "entries"> = word("state", "entries");
 
 export const backupRequests = {
   /**
-   * Has a shard put off what other shards ask of it. With `ends` it goes on, and a mark is in its log where it stood
-   * still.
+   * Makes a shard defer requests from other shards. With `ends`, it resumes, and a mark in its log
+   * records the pause.
    */
   holdShard: [92, { mark: uint, "ends?": boolean }, "done", { needs: "restores" }],
-  /** Answered by the node itself, once its replica has applied the mark: it keeps the state for `readCapture`. */
+  /**
+   * Handled by the receiving node once its replica has applied the mark. The node retains the state
+   * for `readCapture`.
+   */
   captureState: [
     93,
     {
       mark: uint,
-      /** Names and patterns of queues. Without them the state is whole; otherwise it has no users. */
+      /**
+       * Queue names and patterns. If absent, the whole state is captured; otherwise users are
+       * excluded.
+       */
       "queues?": [text],
     },
     "stateCaptured",
     { needs: "restores" },
   ],
-  /** Reads on in a state that the same node has kept. */
+  /** Reads the next piece of a state captured on the same node. */
   readCapture: [94, { mark: uint, what: pieceKind }, "capturePiece", { needs: "restores" }],
   /** Reports that a backup is complete and synced. `isPartial`: it has only selected queues. */
   recordBackup: [120, { isPartial: boolean }, "done", { needs: "backupTimes" }],
@@ -36,23 +42,26 @@ export const backupReplies = {
   stateCaptured: [168, {
     /** The feature level of the shard. */
     level: uint,
-    /** Messages that wait or are leased in the queues that were chosen. */
+    /** Waiting or leased messages in the selected queues. */
     messages: uint,
-    /** Of shard 0: how many shards there are; 0 for as many as the cluster began with. */
+    /** Shard 0 only: the shard count; 0 means the initial count. */
     "shards?": uint,
-    /** Of shard 0: how many queues were chosen. */
+    /** Shard 0 only: the number of selected queues. */
     "queues?": uint,
-    /** A queue that is changing over to another shard, or whose restore is being committed: the state lacks something of it. */
+    /**
+     * A queue whose captured state is incomplete, because it is switching shards or its restore is
+     * being committed.
+     */
     "unsettled?": text,
   }],
   capturePiece: [169, {
     /** Whole parts of the state, or whole records of the log. */
     bytes,
-    /** The last of them is cut off: the next piece has more of it. */
+    /** The last part or record continues in the next piece. */
     isCut: boolean,
-    /** How many entries are to come. Unknown as long as the state is read. */
+    /** The remaining entries. Unknown while the state is being read. */
     "entriesLeft?": uint,
-    /** There is no more of this kind. */
+    /** This is the last piece of its kind. */
     isLast: boolean,
   }],
 } as const;

@@ -1,12 +1,12 @@
 /**
- * Everything that clients and brokers say to each other, joined from the files of each subject.
+ * The client protocol, assembled from the message tables of each topic.
  *
  * A request gets exactly one reply with its correlation id; a push has none. Most messages are CBOR maps, and a new one
  * is a line in the table of its subject. Publishing, settling and delivering are packed, as they carry the messages of
  * users: see `publish_batch.ts`, `command_codec.ts`, `transfer_codec.ts`, `packed_replies.ts` and `deliver_frame.ts`.
  *
- * The line of a request is all that the client's `Shards.ask()` needs. ARCHITECTURE.md lists the other steps, under
- * "Adding an operation".
+ * The table entry of a request is all that the client's `Shards.ask()` needs. ARCHITECTURE.md lists
+ * the other steps, under "Adding an operation".
  *
  * @module
  */
@@ -91,7 +91,7 @@ export const RequestType = {
   ...requestTable.types,
 } as const;
 
-/** The oldest version that all nodes need for a request that a node did not know. */
+/** The minimum version that all nodes need for a request that a node rejected as unknown. */
 export function versionFor(kind: ClientRequest["kind"]): string {
   const last = (requests as Declarations)[kind]?.at(-1);
   const feature = (last as { readonly needs?: Feature } | undefined)?.needs;
@@ -99,23 +99,26 @@ export function versionFor(kind: ClientRequest["kind"]): string {
   return LEVEL_VERSIONS[FEATURES[feature ?? "storedLevel"]]!;
 }
 
-/** Frame type of a publish with messages that are unique for a time: older nodes do not know it, and say so. */
+/** Frame type of a publish with deduplication windows. Older nodes reject it as unknown. */
 export const publishUniqueFor = 29;
 
-/** Frame type of a settle by which a consumer gives messages back without a failure. Older nodes say that, too. */
+/**
+ * Frame type of a settle that releases messages without counting a failure. Older nodes reject it
+ * as unknown.
+ */
 export const settleByReturn = 24;
 
-/** What requests may hold that carry more than others. */
+/** Payload limits for requests that may exceed the default. */
 const LIMITS: ReadonlyMap<number, PayloadLimits> = new Map([
   [RequestType.attachConsumer, attachLimits],
   [RequestType.restorePartition, { ...requestLimits, bytesMax: frameBytesMax }],
   [RequestType.restoreUsers, { ...requestLimits, bytesMax: frameBytesMax }],
 ]);
 
-/** Frame types of the answers to requests. */
+/** Frame types of replies. */
 export const ReplyType = { ...PackedReplyType, ...replyTable.types } as const;
 
-/** Frame types that a broker sends unasked. */
+/** Frame types of server pushes. */
 export const PushType = { deliver: 200, ...pushTable.types } as const;
 
 interface SettleRequest {
@@ -123,20 +126,20 @@ interface SettleRequest {
   readonly command: Uint8Array;
 }
 
-/** Everything a client can ask for. The commands have not been checked yet. */
+/** Any client request. Commands are not validated yet. */
 export type ClientRequest =
   | { readonly kind: "publish"; readonly command: Uint8Array }
   | SettleRequest
   | { readonly kind: "settleAndPublish"; readonly command: Uint8Array }
   | MessageOf<typeof requests>;
 
-/** Everything a broker answers. */
+/** Any broker reply. */
 export type ServerReply =
   | Published & { readonly kind: "published" }
   | Settled & { readonly kind: "settled" }
   | MessageOf<typeof replies>;
 
-/** What a broker sends unasked, but for deliveries. */
+/** Any server push except deliveries. */
 export type ServerPush = MessageOf<typeof sessionPushes>;
 
 /** One request, by its name. */
@@ -148,7 +151,7 @@ export type ReplyOf<K extends ServerReply["kind"]> = Extract<ServerReply, { kind
 /** The name of a request that is a CBOR map, or of a settle. */
 export type RequestKind = keyof typeof requests | "settle";
 
-/** One such request, as a parameter by which `K` is found out. */
+/** A request in a form that lets TypeScript infer `K`. */
 export type RequestToAsk<K extends RequestKind> =
   & Extract<MessageOf<typeof requests> | SettleRequest, { kind: K }>
   & { readonly kind: K };
@@ -163,7 +166,7 @@ export function replyKindOf(kind: RequestKind): keyof typeof replies | "settled"
   return kind === "settle" ? "settled" : requests[kind][2];
 }
 
-/** Whether a request changes nothing. */
+/** Whether a request is read-only. */
 export function isReading(kind: RequestKind): boolean {
   return (requests as Declarations)[kind]?.[3] === "reads";
 }
@@ -172,10 +175,10 @@ export function isReading(kind: RequestKind): boolean {
 export type PushOf<K extends ServerPush["kind"]> = Extract<ServerPush, { kind: K }>;
 
 /**
- * Makes the frame of a request. Publish and settle frames are better made by `PublishBatch` and `encodeSettleFrame`,
- * which lay the command out in place.
+ * Encodes a request frame. For publish and settle frames, prefer `PublishBatch` and
+ * `encodeSettleFrame`, which encode in place.
  *
- * @param shard The shard that has to answer, 0 where it does not matter.
+ * @param shard The target shard, or 0 if it does not matter.
  */
 export function encodeRequest(
   request: ClientRequest,
@@ -191,8 +194,8 @@ export function encodeRequest(
  * Reads a request.
  *
  * @returns The request, or `undefined` for a type this version does not know.
- * @throws {MalformedFrameError} when the payload is not what the type asks for; with the code `invalidArgument`
- *   when there is too much in it.
+ * @throws {MalformedFrameError} if the payload does not match the type; with the code
+ *   `invalidArgument` if it exceeds a limit.
  */
 export function decodeRequest(type: number, payload: Uint8Array): ClientRequest | undefined {
   if (type === RequestType.publish || type === publishUniqueFor) {
@@ -205,7 +208,7 @@ export function decodeRequest(type: number, payload: Uint8Array): ClientRequest 
   return requestTable.decode(type, payload, LIMITS.get(type) ?? requestLimits);
 }
 
-/** Makes the frame of a reply. */
+/** Encodes the frame of a reply. */
 export function encodeReply(reply: ServerReply, shard: number, correlationId: number): Uint8Array {
   if (reply.kind === "published") return encodePublished(reply, shard, correlationId);
   if (reply.kind === "settled") return encodeSettled(reply, shard, correlationId);
@@ -215,7 +218,7 @@ export function encodeReply(reply: ServerReply, shard: number, correlationId: nu
 /**
  * Reads any reply.
  *
- * @throws {MalformedFrameError} when the type is no reply, or the payload is not what it asks for.
+ * @throws {MalformedFrameError} if the type is not a reply, or the payload does not match it.
  */
 export function decodeReply(type: number, payload: Uint8Array): ServerReply {
   if (type === ReplyType.published) return { kind: "published", ...decodePublished(payload) };
@@ -225,19 +228,20 @@ export function decodeReply(type: number, payload: Uint8Array): ServerReply {
   throw new MalformedFrameError(`Cannot read a reply of unknown type: ${type}`);
 }
 
-/** Makes the frame of an error; its name goes with its code. A message that is too long is cut off. */
+/** Encodes an error frame. The name is derived from the code, and a long message is truncated. */
 export function encodeError(
   error: Omit<ErrorReply, "name">,
   shard: number,
   correlationId: number,
 ): Uint8Array {
   const name = errorName(error.code) ?? "internal";
-  // What it quotes may fill a frame by itself: relayed, one over the limit would end the stream of all.
+  // Quoted client input could fill a frame, and an oversized relayed frame would close the
+  // connection that all relayed clients share.
   const message = error.message.slice(0, errorMessageLengthMax).toWellFormed();
   return encodeReply({ kind: "error", name, ...error, message }, shard, correlationId);
 }
 
-/** Makes the frame of a push. */
+/** Encodes the frame of a push. */
 export function encodePush(push: ServerPush, shard: number): Uint8Array {
   return pushTable.encode(push, shard, 0);
 }
@@ -246,7 +250,7 @@ export function encodePush(push: ServerPush, shard: number): Uint8Array {
  * Reads a push that is not a delivery.
  *
  * @returns The push, or `undefined` for a type this version does not know.
- * @throws {MalformedFrameError} when the payload is not what the type asks for.
+ * @throws {MalformedFrameError} if the payload does not match the type.
  */
 export function decodePush(type: number, payload: Uint8Array): ServerPush | undefined {
   return pushTable.decode(type, payload);

@@ -1,5 +1,5 @@
 /**
- * Who is there: the first words on a connection, the nodes and shards of the cluster, and how they are.
+ * The connection handshake, cluster metadata and node status.
  *
  * @module
  */
@@ -17,41 +17,41 @@ import {
   uint,
 } from "../format/readers.ts";
 
-/** The version of the client protocol that is spoken here. */
+/** The client protocol version that this build implements. */
 export const clientProtocolVersion = 1;
 
-/** A node of the cluster, as another one sees it. */
+/** A cluster node, as seen by the responding node. */
 export interface NodeInfo {
-  /** Its number. */
+  /** The node id. */
   readonly id: number;
-  /** Where clients reach it, as `host:port`; `null` while that is not known. */
+  /** The client address, as `host:port`; `null` if not known yet. */
   readonly address: string | null;
-  /** Whether the node that answered has a connection to it. */
+  /** Whether the responding node is connected to it. */
   readonly connected: boolean;
   /**
-   * If it has several threads, the port for clients of each. The thread of a shard is its number modulo the length of
-   * this list. 0 stands for the port of `address`, where all shards can be reached.
+   * The client port of each thread, if the node has several. A shard runs on the thread at its id
+   * modulo the length of this list. 0 means the port of `address`, which serves all shards.
    */
   readonly ports?: readonly number[];
   /** The port for HTTP, at the host of `address`. */
   readonly httpPort?: number;
 }
 
-/** A shard, as the node that answered sees it. */
+/** A shard, as seen by the responding node. */
 export interface ShardInfo {
-  /** Its number, from 0. */
+  /** The shard id, starting at 0. */
   readonly id: number;
-  /** The node that leads it, 0 while that is not known. */
+  /** The id of the leader node, or 0 if unknown. */
   readonly leader: number;
-  /** The newest term heard of. */
+  /** The highest known Raft term. */
   readonly term: number;
 }
 
-/** The map of the cluster. */
+/** The cluster topology. */
 export interface ClusterMetadata {
-  /** The same on all nodes of a cluster, for ever. */
+  /** The cluster id. It is the same on all nodes and never changes. */
   readonly clusterId: string;
-  /** The node that answered. */
+  /** The id of the responding node. */
   readonly nodeId: number;
   /** All nodes. */
   readonly nodes: readonly NodeInfo[];
@@ -61,32 +61,34 @@ export interface ClusterMetadata {
 
 /** The replica of a shard on another node, as the leader of the shard sees it. */
 export interface FollowerStatus {
-  /** The node. */
+  /** The node id. */
   readonly nodeId: number;
   /**
-   * `current`: it has the whole log, or gets it as it grows. `behind`: it answers, and is catching up. `learner`: it
-   * answers, and has no vote yet. `silent`: it does not answer the leader.
+   * `current`: has the whole log or is keeping up with it. `behind`: reachable and catching up.
+   * `learner`: reachable, but not yet a voter. `silent`: not responding to the leader.
    */
   readonly state: string;
-  /** Whether the node has a vote: of an even number of nodes above two, the newest has none. */
+  /**
+   * Whether the node is a voter. With an even number of nodes above two, the newest is a non-voter.
+   */
   readonly hasVote: boolean;
   /** The last entry that is known to be on its disk. */
   readonly durableIndex: number;
 }
 
-/** A replica of a shard on the node that answered. */
+/** A shard replica on the responding node. */
 export interface ShardStatus {
-  /** The shard. */
+  /** The shard id. */
   readonly id: number;
   /** `leader`, `follower`, `candidate`, `preCandidate` or `learner`; `starting` while it is not open yet. */
   readonly role: string;
-  /** The leader it knows, or 0. */
+  /** The id of the leader node, or 0 if unknown. */
   readonly leader: number;
-  /** Its term. */
+  /** The current Raft term. */
   readonly term: number;
-  /** Entries up to here are committed. */
+  /** The index of the last committed entry. */
   readonly commitIndex: number;
-  /** Entries up to here are applied. */
+  /** The index of the last applied entry. */
   readonly appliedIndex: number;
   /** The last entry of its log. */
   readonly lastIndex: number;
@@ -94,78 +96,83 @@ export interface ShardStatus {
   readonly durableIndex: number;
   /** Bytes of its log on disk. */
   readonly logBytes: number;
-  /** Sessions of the shard. */
+  /** The number of sessions in the shard. */
   readonly sessions: number;
-  /** Its feature level, as far as this node has applied the log. Versions 0.1.0 and 0.2.0 do not tell. */
+  /**
+   * The shard's feature level, as applied on this node. Not reported by versions 0.1.0 and 0.2.0.
+   */
   readonly featureLevel?: number;
   /**
    * The nodes that vote in it. There are two sets during a membership change, each of which needs a majority, and none
    * on an empty replica. Since 0.4.0.
    */
   readonly voterSets?: readonly (readonly number[])[];
-  /** Only the leader tells: the replicas on the other nodes. Versions 0.1.0 and 0.2.0 do not. */
+  /**
+   * The replicas on other nodes. Reported only by the leader, and not by versions 0.1.0 and 0.2.0.
+   */
   readonly followers?: readonly FollowerStatus[];
 }
 
-/** Another node, as far as the node that answered has to do with it. */
+/** The responding node's connection to another node. */
 export interface PeerStatus {
-  /** Its number. */
+  /** The node id. */
   readonly nodeId: number;
-  /** Where clients reach it, as `host:port`; `null` while that is not known. */
+  /** The client address, as `host:port`; `null` if not known yet. */
   readonly address: string | null;
-  /** Whether both can send to each other. */
+  /** Whether the connection works in both directions. */
   readonly isConnected: boolean;
-  /** Why they cannot, where that is known: a sentence for people. */
+  /** A human-readable connection error, if known. */
   readonly obstacle?: string;
 }
 
-/** A node, as it sees itself. */
+/** The status that a node reports about itself. */
 export interface NodeStatus {
-  /** Its number. */
+  /** The node id. */
   readonly nodeId: number;
-  /** Of the software. */
+  /** The FlowMQ version. */
   readonly version: string;
-  /** Where it takes clients. */
+  /** The address for client connections. */
   readonly address: string;
-  /** Where it takes other nodes. */
+  /** The address for connections from other nodes. */
   readonly peerAddress: string;
-  /** Since it was started. */
+  /** The time since the node started. */
   readonly uptimeMs: number;
-  /** What the process takes of the machine's memory. */
+  /** The memory usage of the process. */
   readonly memoryBytes: number;
-  /** How many more bytes there is room for on its disk, `null` where it does not know. */
+  /** Free disk space, or `null` if unknown. */
   readonly diskFreeBytes: number | null;
-  /** Its disk is nearly full. */
+  /** Whether the disk is nearly full. */
   readonly isDiskLow: boolean;
   /**
-   * How far its clock is ahead of the calendar of the cluster, in milliseconds; negative where it is behind. Nodes of
-   * version 0.1.0 do not tell.
+   * How far the node's clock is ahead of the cluster clock, in milliseconds; negative if it is
+   * behind. Not reported by version 0.1.0.
    */
   readonly clockAheadMs?: number;
   /**
-   * Whether clients on other machines can do everything without a login. Nodes of version 0.1.0 do not tell.
+   * Whether remote clients have full access without authentication. Not reported by version 0.1.0.
    */
   readonly isExposed?: boolean;
-  /** How many logins it has refused since it was started. Nodes of version 0.1.0 do not tell. */
+  /** Failed authentication attempts since the node started. Not reported by version 0.1.0. */
   readonly failedLogins?: number;
   /**
-   * When the first of its certificates ends, in milliseconds since 1970; absent where it has none, and from nodes of
-   * version 0.1.0.
+   * The earliest expiry time of the node's certificates, in milliseconds since 1970. Absent without
+   * certificates, and in version 0.1.0.
    */
   readonly certificateEndsAtMs?: number;
   /**
-   * While it starts and does not serve yet: the nodes that it waits for. A new cluster begins when all of its nodes
-   * are there.
+   * During startup, the nodes that this node is waiting for before it serves requests. A new
+   * cluster starts once all its nodes are up.
    */
   readonly waitsFor?: readonly number[];
   /**
-   * Whether it takes part in every shard, as far as it knows: it leads, or follows closely, has a vote, and is connected
-   * to the leader. The last word is the leaders': see `followers` of a shard. Versions 0.1.0 and 0.2.0 do not tell.
+   * Whether the node considers itself active in every shard: it is the leader, or an up-to-date
+   * voter connected to the leader. The leaders' view in `followers` is authoritative. Not reported
+   * by versions 0.1.0 and 0.2.0.
    */
   readonly takesPart?: boolean;
-  /** The highest feature level that its version understands. Versions 0.1.0 and 0.2.0 do not tell. */
+  /** The highest feature level that the node supports. Not reported by versions 0.1.0 and 0.2.0. */
   readonly featureLevelMax?: number;
-  /** It was started with `--hold-upgrade`, and holds off the newest feature level. */
+  /** Whether the node was started with `--hold-upgrade` and defers the newest feature level. */
   readonly holdsUpgrade?: boolean;
   /** Distinguishes clusters with the same id, such as the two sides of a recovery. Since 0.4.0. */
   readonly clusterUid?: string;
@@ -178,9 +185,9 @@ export interface NodeStatus {
     /** Whether the other side was recovered too, so that neither is the original. */
     readonly areBothRecovered?: boolean;
   };
-  /** The other nodes. Versions 0.1.0 and 0.2.0 do not tell. */
+  /** The other nodes. Not reported by versions 0.1.0 and 0.2.0. */
   readonly peers?: readonly PeerStatus[];
-  /** Its replicas. */
+  /** The node's shard replicas. */
   readonly shards: readonly ShardStatus[];
 }
 
@@ -261,31 +268,34 @@ const welcome = {
   nodeId: uint,
   limits: { frameBytesMax: uint, messageBytesMax: uint, batchCountMax: uint },
   shardCount: uint,
-  /** The node has no data yet: other nodes may tell it that it belongs to another cluster. */
+  /**
+   * The node has no data yet, so it may still learn from other nodes that it belongs to another
+   * cluster.
+   */
   "isNew?": boolean,
-  /** Who the client is now; absent in an open cluster. */
+  /** The authenticated user; absent in an open cluster. */
   "user?": text,
 } as const;
 
 const error = {
   /** See `ErrorCode`. */
   code: uint,
-  /** The name of the code, for people. */
+  /** The human-readable name of the code. */
   name: text,
-  /** What happened, for people. */
+  /** A human-readable description. */
   message: text,
-  /** Whether the request may have been carried out all the same. */
+  /** Whether the request may have been applied despite the error. */
   maybeApplied: boolean,
-  /** With `notLeader`: the node to ask, where it is known. */
+  /** With `notLeader`: the leader, if known. */
   "leader?": uint,
-  /** With `messageTooLarge`: how many bytes key, headers and body may have. */
+  /** With `messageTooLarge`: the size limit for key, headers and body. */
   "bytesMax?": uint,
 } as const;
 
-/** What a node says to a client that it takes. */
+/** A node's response to an accepted hello. */
 export type Welcome = TypeOf<typeof welcome>;
 
-/** Why a request was not, or perhaps not, carried out. */
+/** Why a request failed, or may have failed. */
 export type ErrorReply = TypeOf<typeof error>;
 
 export const clusterRequests = {
@@ -294,7 +304,7 @@ export const clusterRequests = {
     {
       protocol: uint,
       clientName: text,
-      /** By which the client logs in. An open cluster does not look at it. */
+      /** The authentication token. An open cluster ignores it. */
       "token?": text,
     },
     "welcome",
@@ -302,15 +312,21 @@ export const clusterRequests = {
   ],
   ping: [2, {}, "pong", "reads"],
   metadata: [3, {}, "metadataReply", "reads"],
-  /** Another node may be asked through this one: who cannot reach it learns how it is all the same. */
+  /**
+   * With `nodeId`, the request is forwarded, so a client can get the status of a node that it
+   * cannot reach.
+   */
   nodeStatus: [4, { "nodeId?": uint }, "nodeStatusReply", "reads"],
-  /** Answered by the node itself, once it has applied the entry that a `markState` makes. */
+  /** Handled by the receiving node once it has applied the `markState` entry. */
   stateHash: [5, { mark: uint }, "stateHashReply", "reads"],
-  /** Puts a mark into the log of the shard: a node that was asked for a hash of the state takes it there. */
+  /**
+   * Appends a mark to the shard's log. A node with a pending `stateHash` request hashes its state
+   * at the mark.
+   */
   markState: [6, { mark: uint }, "done"],
-  /** Gives the cluster more shards, if there are not so many yet. Answered when they work. */
+  /** Raises the shard count to `shards`. Responds once the new shards are available. */
   editCluster: [7, { shards: uint }, "done"],
-  /** Switches on what all nodes understand, also if some hold it off. */
+  /** Finalizes an upgrade: enables the features that all nodes support, even if some defer them. */
   finishUpgrade: [8, { "lost?": [uint] }, "done", { needs: "members" }],
 } as const;
 

@@ -1,5 +1,5 @@
 /**
- * The `deliver` push: messages on their way to one consumer of one partition.
+ * The `deliver` push: messages from one partition for one consumer.
  *
  * ```text
  *  0 u32 consumerId | 4 u32 partitionId | 8 u32 count | 12 u32 term of the leader, its lower half
@@ -8,8 +8,8 @@
  * 32 u64 publishedAtMs | 40 the message record, as in publish_batch.ts
  * ```
  *
- * The term shows a consumer that a frame comes from a leader that was deposed and does not know it yet. The new leader
- * may already have the ack of the same message.
+ * The term lets a consumer detect frames from a stale leader. The new leader may already have the
+ * ack for the same message.
  *
  * @module
  */
@@ -34,9 +34,8 @@ export interface DeliverTarget {
   readonly shard: number;
   /** The term of the leader that sends it. */
   readonly term: number;
-  /** The consumer, as its client calls it. */
+  /** The client-assigned consumer id. */
   readonly consumerId: number;
-  /** The partition. */
   readonly partitionId: number;
 }
 
@@ -57,7 +56,7 @@ export class DeliverBuilder {
   readonly #target: DeliverTarget;
   readonly #countLikely: number;
   #frame: Uint8Array;
-  /** A view of the frame: it writes the head of a delivery faster than single bytes do. */
+  /** A `DataView` writes a delivery header faster than byte stores do. */
   #view: DataView;
   #length = frameHeaderBytes + deliverHeadBytes;
   #count = 0;
@@ -65,8 +64,8 @@ export class DeliverBuilder {
   /**
    * Begins a frame.
    *
-   * @param countLikely How many messages will follow: there is room for them at once, if they are as long
-   *   as the first, and less than a megabyte.
+   * @param countLikely The expected message count. Space is reserved up front, assuming that all
+   *   are as long as the first, up to a megabyte.
    * @param memory Where to build the frame, as long as it fits. Each byte of the frame is written, so this need not be empty.
    */
   constructor(target: DeliverTarget, countLikely = 1, memory?: Uint8Array) {
@@ -86,12 +85,7 @@ export class DeliverBuilder {
     return this.#length;
   }
 
-  /**
-   * Adds the message whose record is `source[start..end)`.
-   *
-   * @param start Where the record begins.
-   * @param end Where it ends.
-   */
+  /** Adds the message whose record is `source[start..end)`. */
   add(
     offset: number,
     deliveryCount: number,
@@ -116,7 +110,7 @@ export class DeliverBuilder {
     this.#count++;
   }
 
-  /** Completes the frame; the builder is used up. */
+  /** Completes the frame. The builder cannot be reused. */
   finish(): Uint8Array {
     if (this.#length > this.#frame.length) this.#grow(0);
     const frame = this.#frame;
@@ -178,12 +172,12 @@ export function deliverConsumerId(payload: Uint8Array): number {
   return readU32(payload, 0);
 }
 
-/** Whether the leader that sent a deliver frame is of an earlier term than this. */
+/** Whether a deliver frame comes from a leader with a term before `term`. */
 export function isFromFormerLeader(payload: Uint8Array, term: number): boolean {
   return readU32(payload, 12) < term % two32;
 }
 
-/** Has a deliver frame come from a leader of another term. */
+/** Overwrites the leader term of a deliver frame. */
 export function setDeliverTerm(payload: Uint8Array, term: number): void {
   writeU32(payload, 12, term % two32);
 }
@@ -205,10 +199,10 @@ function checkHead(payload: Uint8Array): void {
 }
 
 /**
- * Goes through the deliveries of a frame, without an object for any of them.
+ * Iterates over the deliveries of a frame without allocating an object for each.
  *
  * @param visit Called for each delivery, in order.
- * @throws {MalformedFrameError} when a delivery is cut off, or something is behind the last one.
+ * @throws {MalformedFrameError} if a delivery is truncated, or the frame has trailing bytes.
  */
 export function visitDeliveries(payload: Uint8Array, visit: DeliveryVisitor): void {
   const count = deliverCount(payload);

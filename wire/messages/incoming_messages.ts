@@ -1,6 +1,6 @@
 /**
- * Messages on their way to a queue: dead letters, messages that were published with an ack, and such as are replayed.
- * Until they arrive they are in the outbox of the shard that they come from.
+ * Messages in transit to a queue: dead letters, messages published with an ack, and replayed
+ * messages. They stay in the source shard's outbox until they arrive.
  *
  * @module
  */
@@ -8,28 +8,28 @@
 import { bytes, type Reader, record, text, type TypeOf, uint } from "../format/readers.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
 
-/** Where a message is that has left its queue and has not arrived in another one. */
+/** A message that has left its queue and is in transit to another. */
 export interface Departure {
-  /** The queue that it goes to. */
+  /** The destination queue. */
   readonly queue: string;
-  /** Why it died. */
+  /** Why the message was dead-lettered. */
   readonly reason: DeathReason;
-  /** What its consumer said about it last. */
+  /** The last failure reason from its consumer. */
   readonly detail?: string;
-  /** What kept the last attempt from bringing it there; absent where nothing did. */
+  /** Why the last transfer attempt failed, if it did. */
   readonly obstacle?: string;
 }
 
 export const departure: Reader<Departure> = record({
   queue: text,
-  // A later broker may know other reasons: they are for people.
+  // A newer broker may send other reasons. They are for display only.
   reason: text as Reader<DeathReason>,
   "detail?": text,
   "obstacle?": text,
 });
 
 const incomingRecord = {
-  /** Counts up in the shard that it comes from. */
+  /** Increases within the source shard. */
   id: uint,
   /** The number of the partition that it goes to. */
   partition: uint,
@@ -38,17 +38,17 @@ const incomingRecord = {
 } as const;
 
 export const incomingRequests = {
-  /** Shows what is on its way from a shard to a queue. */
+  /** Lists the messages in transit from a shard to a queue. */
   incoming: [
     56,
     {
       /** The queue that the messages go to. */
       queue: text,
-      /** Messages with lower numbers are passed over. */
+      /** Messages with lower ids are skipped. */
       fromId: uint,
-      /** The most messages to answer with: there may be fewer, and more to come. 0 for their number only. */
+      /** The page size limit; a shorter page may not be the last. 0 returns only the total. */
       count: uint,
-      /** Only dead letters that died in this queue. */
+      /** Only dead letters from this source queue. */
       "diedIn?": text,
     },
     "incomingReply",
@@ -60,17 +60,17 @@ export const incomingReplies = {
   incomingReply: [184, {
     /** How many messages in all. */
     total: uint,
-    /** What kept the last attempt from bringing some of them there; absent where nothing did. */
+    /** Why the last transfer attempt failed, if it did. */
     "obstacle?": text,
     /** In the order in which they were sent. */
     messages: [incomingRecord],
-    /** Where to go on; absent when there is nothing more. */
+    /** The cursor for the next page; absent on the last page. */
     "nextId?": uint,
   }],
 } as const;
 
-/** Asks a shard what is on its way from it to a queue. */
+/** A query for the messages in transit from a shard to a queue. */
 export type IncomingQuery = TypeOf<(typeof incomingRequests)["incoming"][1]>;
 
-/** What is on its way from a shard to a queue. */
+/** A page of messages in transit from a shard to a queue. */
 export type IncomingPage = TypeOf<(typeof incomingReplies)["incomingReply"][1]>;

@@ -1,5 +1,5 @@
 /**
- * Looking into a queue, and at single messages. Nothing is changed by it.
+ * Read-only requests that inspect queues and messages.
  *
  * @module
  */
@@ -35,50 +35,52 @@ import {
 export interface ConsumerReport {
   /** The session of its client. */
   readonly sessionId: number;
-  /** Its number in that session. */
+  /** The consumer id within the session. */
   readonly consumerId: number;
-  /** What its client calls itself. */
+  /** The name that the client reported. */
   readonly clientName: string;
   /**
-   * Where its client is connected, perhaps by way of another node; `null` while it is not connected to
-   * the leader of the shard.
+   * The client's address, possibly relayed by another node; `null` while the client is not
+   * connected to the shard leader.
    */
   readonly address: string | null;
-  /** Whether deliveries go to it: it and its session are attached. */
+  /** Whether the consumer can receive deliveries: both it and its session are attached. */
   readonly receiving: boolean;
-  /** How many messages it may hold. */
+  /** The maximum number of messages that it can lease. */
   readonly prefetch: number;
-  /** How many it does. */
+  /** The number of messages that it has leased. */
   readonly held: number;
-  /** Since when it has held the one it has held longest: its lease began or was extended last. */
+  /** When the lease on its longest-held message began or was last extended. */
   readonly heldSinceMs?: number;
-  /** Of a client that is not connected: when its session ends, and what it holds is given back. */
+  /** For a disconnected client: when its session expires and its leases are released. */
   readonly sessionEndsAtMs?: number;
 }
 
-/** How a message is leased. */
+/** The lease on a message. */
 export interface LeaseReport {
-  /** Who holds it. */
+  /** The lease holder. */
   readonly consumer: ConsumerReport;
   /** When the lease began or was extended last. A new leader extends all of them. */
   readonly sinceMs: number;
-  /** When it ends unless it is extended. */
+  /** When the lease expires unless it is extended. */
   readonly endsAtMs: number;
 }
 
-/** What a ready message waits for, besides a consumer. */
+/** What blocks a ready message, other than the lack of a consumer. */
 export type KeyBlockReport =
   | KeyWait
-  /** A consumer has a message of its key; of several, this one for the longest time. */
+  /**
+   * A message with the same key is leased. If there are several, this one has been leased longest.
+   */
   | { readonly by: "leased"; readonly offset: number; readonly lease: LeaseReport };
 
-/** A message as a node looks at it. */
+/** A peeked message. */
 export interface PeekedRecord {
-  /** Its place in the partition. */
+  /** The offset in the partition. */
   readonly offset: number;
-  /** What has become of it. */
+  /** The message state. */
   readonly state: SeenState;
-  /** How often it was delivered, the delivery under way included. */
+  /** The delivery count, including the current delivery. */
   readonly deliveryCount: number;
   /** Term of the log entry that holds it. */
   readonly term: number;
@@ -86,23 +88,32 @@ export interface PeekedRecord {
   readonly index: number;
   /** When it was published, by the clock of the leader, in milliseconds since 1970. */
   readonly publishedAtMs: number;
-  /** Who holds it, if it is leased. */
+  /** The lease, if the message is leased. */
   readonly lease?: LeaseReport;
   /** When it is due, if it is delayed. */
   readonly dueAtMs?: number;
   /** When its TTL expires, if it has one. Nodes before 0.4.0 do not report it. */
   readonly expiresAtMs?: number;
-  /** What it waits for, if it is ready but others of its key, or a rate, hold it back. */
+  /** Set if the message is ready but blocked by other messages with its key or by a rate limit. */
   readonly block?: KeyBlockReport;
-  /** Of a message with a unique text: whether that still counts, and for how long. Older nodes do not say. */
+  /**
+   * For a message with a deduplication key: whether the key is still active, and for how long. Not
+   * reported by older nodes.
+   */
   readonly uniqueTime?: {
-    /** Whether another message with the text would be a repeat of this one. */
+    /** Whether a new message with the same key would be a duplicate of this one. */
     readonly counts: boolean;
-    /** So much longer, whatever becomes of the message. */
+    /** The remaining deduplication window, regardless of what happens to the message. */
     readonly uniqueForMs?: number;
-    /** Until it is first delivered. Without both, it is as long as the message waits or is leased. */
+    /**
+     * The key is active until the first delivery. If neither field is set, it is active while the
+     * message is waiting or leased.
+     */
     readonly uniqueUntil?: "delivery";
-    /** With `uniqueForMs`: another message with the text is a repeat only if it has the same digest. */
+    /**
+     * With `uniqueForMs`: a message with the same key is a duplicate only if its digest also
+     * matches.
+     */
     readonly uniqueDigest?: string;
   };
   /** The message itself: key, headers, options and body. */
@@ -110,53 +121,56 @@ export interface PeekedRecord {
 }
 
 /**
- * One message: `acked` is what was acked and is kept by the history of its queue, `gone` what was acked or
- * came to another end, `unpublished` what is still to come.
+ * The result of a message lookup. `acked`: acked and retained in the queue's history. `gone`: acked
+ * or otherwise removed. `unpublished`: the offset is not assigned yet.
  */
 export interface FoundMessage {
   /** The leader's time. */
   readonly nowMs: number;
-  /** What has become of it. */
+  /** The message state. */
   readonly state: SeenState | "gone" | "unpublished";
   /** The offset that the next published message gets. */
   readonly nextOffset: number;
-  /** The message, unless it is gone or still to come. */
+  /** The message, unless the state is `gone` or `unpublished`. */
   readonly message?: PeekedRecord;
-  /** Of a message that died, and has not arrived in the dead-letter queue yet. */
+  /** Set for a dead-lettered message that has not reached the dead-letter queue yet. */
   readonly departure?: Departure;
 }
 
-/** How fast messages go through a partition: an average over the last few seconds. */
+/** The throughput of a partition, averaged over the last few seconds. */
 export interface FlowRates {
-  /** Messages published a second. */
+  /** Messages published per second. */
   readonly published: number;
-  /** Deliveries a second. */
+  /** Deliveries per second. */
   readonly delivered: number;
-  /** Messages acked a second. */
+  /** Messages acked per second. */
   readonly acked: number;
-  /** The time that was measured. */
+  /** The length of the measurement window. */
   readonly windowMs: number;
 }
 
-/** What goes on in a partition. */
+/** The current activity of a partition. */
 export interface PartitionInspection {
   /** The id of the partition. */
   readonly partitionId: number;
   /** Whether its queue is paused: nothing is delivered. */
   readonly paused: boolean;
-  /** When the oldest message that is not gone was published; absent when there is none. */
+  /** When the oldest remaining message was published; absent if there is none. */
   readonly oldestAtMs?: number;
-  /** How fast messages go through. */
+  /** The throughput. */
   readonly rates: FlowRates;
-  /** Where keys take turns: what there is of them. */
+  /** Key counts, if the queue schedules deliveries by key. */
   readonly keys?: KeyCounts;
   /** How many consumers it has. */
   readonly consumerCount: number;
   /** Its sessionless receivers, as in `PartitionCounts`. */
   readonly receivers?: number;
-  /** The first consumers, in the order in which they attached; a thousand at most, fewer of many partitions. */
+  /**
+   * The first consumers, in attach order. At most 1,000, and fewer when many partitions are
+   * inspected.
+   */
   readonly consumers: readonly ConsumerReport[];
-  /** Where the queue keeps one. */
+  /** Present if the queue keeps a history. */
   readonly history?: HistoryReport;
 }
 
@@ -236,7 +250,7 @@ const foundMessage: Reader<FoundMessage> = record({
 });
 
 export const happening: Reader<MessageHappening> = record({
-  // A later broker may know of more that can happen: that is for people, and shown as it is.
+  // A newer broker may send other event types. They are displayed as they are.
   what: text as Reader<MessageHappening["what"]>,
   atMs: uint,
   index: uint,
@@ -271,14 +285,14 @@ export const partitionInspection: Reader<PartitionInspection> = record({
 });
 
 export const lookRequests = {
-  /** Shows messages of a partition that are not gone, in the order of their offsets. */
+  /** Lists the remaining messages of a partition in offset order. */
   peek: [
     50,
     {
       partitionId: u32,
-      /** Messages below are passed over. */
+      /** Lower offsets are skipped. */
       fromOffset: uint,
-      /** The most messages to answer with: there may be fewer, and more to come. */
+      /** The page size limit. A shorter page may not be the last. */
       count: u32,
       /** Only messages in this state. */
       "state?": liveState,
@@ -294,9 +308,9 @@ export const lookRequests = {
   ],
   /** Shows one message. */
   findMessage: [51, { partitionId: u32, offset: uint }, "findMessageReply", "reads"],
-  /** Shows what goes on in partitions: their consumers, and how fast messages go through. */
+  /** Reports the consumers and throughput of partitions. */
   inspect: [52, { partitionIds: [uint] }, "inspectReply", "reads"],
-  /** Shows what happened to one message, as far as that is remembered. */
+  /** Returns the retained history events of a message. */
   messageHistory: [54, { partitionId: u32, offset: uint }, "messageHistoryReply", "reads"],
 } as const;
 
@@ -305,14 +319,14 @@ export const lookReplies = {
     /** The leader's time. */
     nowMs: uint,
     messages: [peekedRecord],
-    /** Where to go on; absent when there is nothing more. */
+    /** The cursor for the next page; absent on the last page. */
     "nextOffset?": uint,
   }],
   findMessageReply: [179, foundMessage],
   inspectReply: [180, {
     /** The leader's time. */
     nowMs: uint,
-    /** All up to this entry of the log is in the answer. An older broker says 0. */
+    /** The response reflects the log up to this index. Older brokers report 0. */
     index: uintOr0,
     partitions: [partitionInspection],
   }],
@@ -322,19 +336,19 @@ export const lookReplies = {
     state: foundState,
     /** The offset that the next published message gets. */
     nextOffset: uint,
-    /** For how long the queue remembers; 0 for not at all. */
+    /** The history retention; 0 if history is disabled. */
     historyMs: uint,
-    /** Nothing is known of what happened before. */
+    /** No events before this time are retained. */
     sinceMs: uint,
     /** Oldest first. */
     happenings: [happening],
   }],
 } as const;
 
-/** Everything there is to ask. */
+/** Any inspection request. */
 export type LookRequest = MessageOf<typeof lookRequests>;
 
-/** Everything there is to answer. */
+/** Any inspection reply. */
 export type LookReply = MessageOf<typeof lookReplies>;
 
 /** Which messages to show. */
@@ -343,7 +357,7 @@ export type PeekQuery = TypeOf<(typeof lookRequests)["peek"][1]>;
 /** Some messages of a partition. */
 export type PeekedPage = TypeOf<(typeof lookReplies)["peekReply"][1]>;
 
-/** What happened to one message. */
+/** The history of one message. */
 export type FoundHistory = TypeOf<(typeof lookReplies)["messageHistoryReply"][1]>;
 
 export type { HistoryReport, KeyCounts, LiveState, MessageHappening, SeenState };

@@ -1,5 +1,5 @@
 /**
- * The nodes of the cluster: those that join, and those that leave.
+ * Membership changes: adding, removing and draining nodes.
  *
  * @module
  */
@@ -9,13 +9,13 @@ import { boolean, text, uint } from "../format/readers.ts";
 
 export const memberRequests = {
   /**
-   * A node with an empty directory wants to belong to the cluster, and gets a number. It is known by its directory, and
-   * may ask again.
+   * A node with an empty data directory joins the cluster and is assigned an id. Its directory
+   * identifies it, so the request is safe to retry.
    */
   joinCluster: [80, { peerAddress: text, incarnation: text }, "joinReply", { needs: "members" }],
-  /** Answered when it is on record: the shards let the node go one after the other. */
+  /** Responds once the removal is recorded. The shards then remove the node one at a time. */
   removeNode: [81, { node: uint }, "done", { needs: "members" }],
-  /** The same: the node hands over what it leads. */
+  /** Responds once the drain is recorded. The node then transfers its leaderships. */
   drainNode: [82, { node: uint, isDrained: boolean }, "done", { needs: "members" }],
   listMembers: [83, {}, "memberListReply", "reads", { needs: "members" }],
 } as const;
@@ -24,16 +24,16 @@ export const memberReplies = {
   joinReply: [
     163,
     {
-      /** The number that the node has from now on. */
+      /** The assigned node id. */
       node: uint,
       clusterId: text,
       /** How many shards the cluster began with. */
       firstShards: uint,
-      /** How many there are by now. */
+      /** The current shard count. */
       shardCount: uint,
       members: memberList,
     },
   ],
-  /** There is no list before all nodes understand it. */
+  /** Absent until all nodes support the membership list. */
   memberListReply: [164, { "members?": memberList }],
 } as const;

@@ -6,7 +6,7 @@
  * type QueueRequest = MessageOf<typeof queueRequests>; // { kind: "findQueue"; name: string }
  * ```
  *
- * The payload of such a message is a CBOR map of its fields, without `kind`, which goes by its number.
+ * The payload is a CBOR map of the fields, without `kind`, which the frame type encodes.
  *
  * @module
  */
@@ -18,9 +18,9 @@ import type { PayloadLimits } from "../format/limits.ts";
 import { type Plain, type Reader, readerOf, type Shape, type TypeOf } from "../format/readers.ts";
 
 /**
- * The number of the frames of a message, which is never used again for another one, and its fields. A request also names
- * its reply, and says if it only reads: then surely nothing has happened when no reply comes. Its last note
- * names the feature that it needs, if any.
+ * A message's frame type, which is never reused, and its fields. A request also names its reply and
+ * whether it is read-only, in which case a missing reply cannot hide a change. The last element
+ * names the required feature, if any.
  */
 export type Declaration = readonly [
   type: number,
@@ -32,20 +32,19 @@ export type Declaration = readonly [
 /** Messages by their names. */
 export type Declarations = { readonly [kind: string]: Declaration };
 
-/** Every message that was declared: a union, told apart by `kind`. */
+/** The union of the declared messages, discriminated by `kind`. */
 export type MessageOf<D extends Declarations> = {
   [K in keyof D]: Plain<{ readonly kind: K } & TypeOf<D[K][1]>>;
 }[keyof D];
 
-/** The numbers of messages by their names. */
+/** Frame types by message name. */
 export type TypesOf<D extends Declarations> = { readonly [K in keyof D]: D[K][0] };
 
-/** The messages that go one way. */
+/** The codec for the messages of one direction. */
 export class MessageTable<const D extends Declarations> {
   readonly types: TypesOf<D>;
   readonly #readers = new Map<number, { readonly kind: string; readonly read: Reader<unknown> }>();
 
-  /** Joins what was declared. */
   constructor(declarations: D) {
     const all = Object.entries(declarations);
     this.types = Object.fromEntries(all.map(([kind, [type]]) => [kind, type])) as TypesOf<D>;
@@ -54,7 +53,7 @@ export class MessageTable<const D extends Declarations> {
     }
   }
 
-  /** Makes the frame of a message. */
+  /** Encodes the frame of a message. */
   encode(message: MessageOf<D>, shard: number, correlationId: number): Uint8Array {
     const { kind, ...fields } = message as { readonly kind: string };
     return encodeFrame(this.types[kind]!, shard, correlationId, encodeCbor(fields));
@@ -64,7 +63,7 @@ export class MessageTable<const D extends Declarations> {
    * Reads the payload of a frame.
    *
    * @returns The message, or `undefined` for a type that is not in the table.
-   * @throws {MalformedFrameError} when the payload is not what its type asks for, or is over its limits.
+   * @throws {MalformedFrameError} if the payload does not match its type or exceeds its limits.
    */
   decode(type: number, payload: Uint8Array, limits?: PayloadLimits): MessageOf<D> | undefined {
     const reader = this.#readers.get(type);

@@ -1,5 +1,5 @@
 /**
- * The answers to publish and settle requests. They are packed, as there is one for every batch:
+ * The replies to publish and settle requests. They are packed because every batch has one:
  *
  * ```text
  * published   0 u32 partitionId | 4 u32 count | 8 u64 firstOffset | 16 u64 term | 24 u64 index
@@ -17,46 +17,46 @@ import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
 import { newBytes } from "../format/new_bytes.ts";
 import { detailOfRepeat, type Repeat, repeatDetails } from "../../queue/format/replies.ts";
 
-/** The numbers of their frames. */
+/** Frame types of the packed replies. */
 export const PackedReplyType = { published: 148, settled: 149 } as const;
 
 const publishedBytes = 48;
 const repeatBytes = 32;
 const settledHeadBytes = 24;
 
-/** What became of a publish command. */
+/** The result of a publish command. */
 export interface Published {
-  /** Where the messages are. */
   readonly partitionId: number;
-  /** How many. */
   readonly count: number;
-  /** They have consecutive offsets from here. */
+  /** The messages have consecutive offsets starting here. */
   readonly firstOffset: number;
-  /** Of the entry that holds them. */
+  /** The term of the log entry that holds the messages. */
   readonly term: number;
-  /** Of the entry that holds them. */
+  /** The index of that entry. */
   readonly index: number;
-  /** The command had been carried out before: this is the first result. */
+  /** The command was a retry, and this is the original result. */
   readonly duplicate: boolean;
-  /** The leader's time when it took them in. */
+  /** The leader's time when it accepted the messages. */
   readonly publishedAtMs: number;
-  /** Messages that were not stored, as one with the same unique text counts; absent for none. */
+  /**
+   * Messages that were not stored because their deduplication key was active; absent if there are
+   * none.
+   */
   readonly repeats?: readonly Repeat[] | undefined;
 }
 
-/** What became of a settle command. */
+/** The result of a settle command. */
 export interface Settled {
-  /** Where the messages are. */
   readonly partitionId: number;
-  /** Of the entry that holds the command. */
+  /** The term of the log entry that holds the command. */
   readonly term: number;
-  /** Of the entry that holds the command. */
+  /** The index of that entry. */
   readonly index: number;
   /** A `SettleStatus` for each offset, in the order of the command. */
   readonly statuses: Uint8Array;
 }
 
-/** Makes the frame that answers a publish request. */
+/** Encodes the reply to a publish request. */
 export function encodePublished(
   published: Published,
   shard: number,
@@ -77,7 +77,7 @@ export function encodePublished(
   return frame;
 }
 
-/** Makes the frame that answers a settle request. */
+/** Encodes the reply to a settle request. */
 export function encodeSettled(settled: Settled, shard: number, correlationId: number): Uint8Array {
   const count = settled.statuses.length;
   const frame = newBytes(frameHeaderBytes + settledHeadBytes + count);
@@ -100,7 +100,7 @@ export function encodeSettled(settled: Settled, shard: number, correlationId: nu
 /**
  * Reads the reply to a publish request.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodePublished(payload: Uint8Array): Published {
   const isLong = payload.length > publishedBytes;
@@ -153,7 +153,7 @@ function readRepeats(payload: Uint8Array): Repeat[] {
 /**
  * Reads the reply to a settle request; the statuses are a view of the payload.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeSettled(payload: Uint8Array): Settled {
   if (

@@ -1,5 +1,5 @@
 /**
- * Queues: making, changing, emptying and deleting them, and what they hold.
+ * Requests that create, edit, purge and delete queues, and report their statistics.
  *
  * @module
  */
@@ -26,21 +26,21 @@ import {
   word,
 } from "../format/readers.ts";
 
-/** How far a partition is on its way to another shard. */
+/** The progress of a partition's move to another shard. */
 export interface MoveProgress {
-  /** Where it will live. */
+  /** The destination shard. */
   readonly shard: number;
-  /** How many of its messages are there already, in percent. */
+  /** The percentage of messages copied so far. */
   readonly percent: number;
-  /** Why it does not get on, if the last attempt has failed. */
+  /** Why the last attempt failed, if it did. */
   readonly obstacle?: string;
 }
 
 /** The counts of a partition, and its move, if it is moving. */
 export interface PartitionCounts extends PartitionStats {
-  /** How far it is on its way to another shard; absent when it stays where it is. */
+  /** The progress of a move to another shard; absent if the partition is not moving. */
   readonly moving?: MoveProgress;
-  /** When its oldest message was published that is ready, leased or delayed; only if that was asked for. */
+  /** When the oldest ready, leased or delayed message was published. Present only if requested. */
   readonly oldestAtMs?: number;
   /**
    * With `oldestAtMs`, if messages are ready: when one was last acked or dead-lettered, or when the backlog or work on it
@@ -54,27 +54,29 @@ export interface PartitionCounts extends PartitionStats {
   readonly receivers?: number;
 }
 
-/** What a partition holds on the disk of the node that leads its shard. */
+/** The disk usage of a partition on its shard's leader. */
 export interface PartitionStorage {
-  /** The partition. */
+  /** The partition id. */
   readonly partitionId: number;
   /** Records of the log with a message that is not acked, or is kept by the history. */
   readonly records: number;
-  /** About how many bytes those records have. */
+  /** The approximate size of those records. */
   readonly bytes: number;
-  /** Files of the log that stay because of such a record, be it of others, too. */
+  /**
+   * Log segments that those records keep on disk. They may also hold records of other partitions.
+   */
   readonly segments: number;
-  /** The bytes of those files. */
+  /** The total size of those segments. */
   readonly segmentBytes: number;
   /** When the oldest message that is not acked, or is kept by the history, was published; 0 for none. */
   readonly oldestAtMs: number;
-  /** Those of the records that only the history of the queue keeps. An older broker says 0. */
+  /** The records that are retained only for the queue's history. Older brokers report 0. */
   readonly historyRecords: number;
-  /** About how many bytes those have. */
+  /** The approximate size of the history records. */
   readonly historyBytes: number;
 }
 
-/** Some settings of a queue. The machine checks their ranges, and refuses names that it does not know. */
+/** Partial queue settings. The state machine validates ranges and rejects unknown names. */
 export const someSettings: Reader<GivenSettings> = (value, field) => {
   const values = map(value, field);
   const { changeTags } = values;
@@ -93,12 +95,12 @@ export const someSettings: Reader<GivenSettings> = (value, field) => {
   return given;
 };
 
-/** All settings of a queue: those that a version did not know when it wrote them have their defaults. */
+/** Complete queue settings. Those unknown to the version that wrote them get their defaults. */
 export const allSettings: Reader<QueueSettings> = (value, field) => {
   return queueSettings(someSettings(value, field));
 };
 
-/** What a client asks for. The broker looks at every name and value in it, and says what is wrong. */
+/** Settings requested by a client. The broker validates every name and value and reports errors. */
 const wantedSettings = map as Reader<GivenSettings>;
 
 const queue: Reader<QueueInfo> = record({
@@ -165,7 +167,7 @@ export const queueRequests = {
   ],
   deleteQueue: [31, { name: text }, "done"],
   findQueue: [32, { name: text }, "queueReply", "reads"],
-  /** With `after`, in pages: those behind that name, or from the first on if it is empty. */
+  /** With `after`, returns the page after that name, or the first page if it is empty. */
   listQueues: [33, { "after?": text }, "queueList", "reads"],
   queueStats: [
     34,
@@ -173,7 +175,7 @@ export const queueRequests = {
       partitionIds: [uint],
       /** Counts that are 0 may be left out. */
       "brief?": boolean,
-      /** Whether to tell when the oldest message was published. */
+      /** Whether to report when the oldest message was published. */
       "oldest?": boolean,
       /** Partitions may be left out that have not changed after this entry of the log. */
       "changedAfter?": uint,
@@ -184,34 +186,34 @@ export const queueRequests = {
   queueStorage: [35, { partitionIds: [uint] }, "queueStorageReply", "reads"],
   /** Settings that are missing stay as they are. */
   editQueue: [36, { name: text, settings: wantedSettings, "paused?": boolean }, "queueReply"],
-  /** Without `shards`, to those where the fewest partitions live. */
+  /** Without `shards`, moves to the shards with the fewest partitions. */
   moveQueue: [38, { name: text, "shards?": [uint] }, "queueReply"],
-  /** What was not handed over yet stays. */
+  /** Partitions that were not handed over yet stay in place. */
   cancelMove: [39, { name: text }, "queueReply"],
   purgePartition: [37, { partitionId: u32 }, "purged"],
-  /** The same with messages that somebody holds. */
+  /** Like `purgePartition`, but includes leased messages. */
   emptyPartition: [43, { partitionId: u32 }, "purged", { needs: "leasedPurges" }],
   removeMessage: [53, { partitionId: u32, offset: uint }, "done"],
   promoteMessage: [57, { partitionId: u32, offset: uint }, "done", { needs: "promotions" }],
-  /** Brings acked messages back. */
+  /** Replays acked messages. */
   replay: [55, {
     partitionId: u32,
-    /** Only messages that were acked at this time or later, by the time of the log. */
+    /** Only messages acked at or after this log time. */
     sinceMs: uint,
-    /** Only those whose acks are in this entry of the log, or in one before. */
+    /** Only messages acked at or before this log index. */
     untilIndex: uint,
   }, "replayed"],
 } as const;
 
 export const queueReplies = {
   queueReply: [158, { queue, created: boolean }],
-  /** Where there are more: `next` is the `after` of the next page. */
+  /** If there are more queues, `next` is the `after` of the next page. */
   queueList: [159, { queues: [queue], "next?": text }],
-  /** With `changedAfter`: all that has changed up to the entry `index` is in the answer. */
+  /** With `changedAfter`: the response includes all changes up to log index `index`. */
   queueStatsReply: [160, { partitions: [partitionCounts], "index?": uint }],
   queueStorageReply: [161, { nodeId: uint, partitions: [partitionStorage] }],
-  /** `count` messages are gone. */
+  /** `count` messages were purged. */
   purged: [162, { count: uint, term: uint, index: uint }],
-  /** `count` messages come back. */
+  /** `count` messages are replayed. */
   replayed: [183, { count: uint, term: uint, index: uint }],
 } as const;

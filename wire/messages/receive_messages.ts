@@ -12,13 +12,16 @@ export const receiveRequests = {
     26,
     {
       partitionId: u32,
-      /** The most messages: there may be fewer, or none. */
+      /** The maximum number of messages. The reply may have fewer, or none. */
       countMax: uint,
-      /** For how long; 0 for as long as the queue says. */
+      /** The lease duration; 0 uses the queue's setting. */
       leaseMs: uint,
-      /** Whether the leases belong to everybody who receives the messages in this way. */
+      /** Whether the leases are shared among all receivers that set this flag. */
       "shared?": boolean,
-      /** Whether several messages of a key may come together, in their order, where the queue is in order by key. */
+      /**
+       * In a queue ordered by key, whether to return several messages of one key together, in
+       * order.
+       */
       "keyRuns?": boolean,
     },
     "received",
@@ -28,29 +31,29 @@ export const receiveRequests = {
   awaitMessages: [
     27,
     {
-      /** Chosen by the client, for `endWait`; no other wait of its connection has it. */
+      /** Chosen by the client, for `endWait`. Must be unique among the connection's waits. */
       waitId: u32,
       partitions: [u32],
-      /** How long at most. The answer may come earlier all the same, with nothing. */
+      /** The maximum wait. An empty reply may arrive earlier. */
       waitMs: uint,
     },
     "messagesAwaited",
     "reads",
     { needs: "sessionlessLeases" },
   ],
-  /** Has a wait answered at once. Its client wants nothing any more. */
+  /** Cancels a wait, which then returns immediately. */
   endWait: [28, { waitId: u32 }, "messagesAwaited", "reads", { needs: "sessionlessLeases" }],
 } as const;
 
 export const receiveReplies = {
   received: [154, {
-    /** When the leases end. */
+    /** When the leases expire. */
     endsAtMs: uint,
     /** The messages, as in the payload of a `deliver` push to consumer 0. */
     deliveries: bytes,
-    /** Without messages: how long who has not said it waits for some, if the queue says that. */
+    /** In an empty reply: the queue's default long-poll time, if it has one. */
     "waitMs?": uint,
   }],
-  /** The partitions that have messages, the one that was waited for longest first; none when time was over. */
+  /** The partitions that have messages, longest-awaited first; empty on timeout. */
   messagesAwaited: [155, { partitions: [uint] }],
 } as const;

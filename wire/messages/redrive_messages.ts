@@ -48,9 +48,9 @@ const name = { partitionId: u32, id: text };
 
 const start = {
   ...name,
-  /** Where all letters go. */
+  /** The destination queue for all dead letters. */
   "to?": text,
-  /** Only those that died in this queue. */
+  /** Only dead letters from this source queue. */
   "diedIn?": text,
   "ratePerSecond?": uint,
 };

@@ -1,5 +1,5 @@
 /**
- * By these, `flowmq restore` brings back what is in a backup (`docs/design/backups.md`).
+ * The requests that `flowmq restore` uses (`docs/design/backups.md`).
  *
  * @module
  */
@@ -15,7 +15,7 @@ export const RESTORE_LEASE_MS = 15_000;
 export const RESTORE_NAMES_MAX = 100;
 
 export const restoreRequests = {
-  /** Makes a queue that nobody can use before `endRestoration`. Its partitions are still to arrive. */
+  /** Creates a queue that is unavailable until `endRestoration`. Its partitions arrive later. */
   restoreQueue: [
     95,
     {
@@ -23,13 +23,13 @@ export const restoreRequests = {
       settings: allSettings,
       paused: boolean,
       "growingFrom?": uint,
-      /** A random text, the same for all queues that come back together. */
+      /** A random id shared by all queues of one restore. */
       restoration: text,
     },
     "queueReply",
     { needs: "restores" },
   ],
-  /** Brings something of a partition. A repeat changes nothing. */
+  /** Sends data for a partition. Idempotent. */
   restorePartition: [
     96,
     {
@@ -39,7 +39,7 @@ export const restoreRequests = {
     "arrivingReply",
     { needs: "restores" },
   ],
-  /** Lets the queues of a restoration be used. */
+  /** Makes the queues of a restore available. */
   endRestoration: [97, { restoration: text }, "done", { needs: "restores" }],
   /** Like `restoreQueue`, with a lease. With `replace`, a queue of this name stays in use until the commit. */
   stageQueue: [
@@ -72,7 +72,7 @@ export const restoreRequests = {
   renewRestoration: [124, { restoration: text }, "done", { needs: "atomicRestores" }],
   /** Lists the restores that are neither committed nor aborted. */
   listRestorations: [125, {}, "restorationList", "reads", { needs: "atomicRestores" }],
-  /** Adds users that are not there. */
+  /** Adds the users that do not exist yet. */
   restoreUsers: [98, { users: [storedUser] }, "done", { needs: "restores" }],
 } as const;
 
@@ -89,11 +89,11 @@ export const restoreReplies = {
     }],
   }],
   arrivingReply: [172, {
-    /** All messages below that are needed are there. */
+    /** All required messages below this offset have arrived. */
     copiedTo: uint,
-    /** So many parts of the state are there. */
+    /** The number of state parts received. */
     parts: uint,
-    /** The partition lives there: nothing more is to come. */
+    /** The partition has arrived completely. */
     isThere: boolean,
   }],
 } as const;

@@ -34,7 +34,7 @@ export const scheduleTiming: Reader<ScheduleTiming> = (value, field) => {
 export const scheduledMessage: Reader<ScheduledMessage> = record({
   "key?": text,
   headers: mapOf(text),
-  // A copy: it is in the state for longer than the entry that it came in is in memory.
+  // Copied, because the state outlives the in-memory log entry.
   body: (value, field) => bytes(value, field).slice(),
   "ttlMs?": uint,
   "priority?": uint,
@@ -67,7 +67,10 @@ export const scheduleRequests = {
     { ...name, timing: scheduleTiming, message: scheduledMessage },
     "scheduleReply",
   ],
-  /** The same, for what older nodes would leave out: `replace`, and all that a message can ask for. */
+  /**
+   * Like `addSchedule`, with what older nodes would ignore: `replace` and the full set of message
+   * options.
+   */
   ensureSchedule: [
     65,
     { ...name, timing: scheduleTiming, message: scheduledMessage, replace: boolean },
@@ -84,7 +87,7 @@ export const scheduleReplies = {
   scheduleReply: [188, {
     schedule: scheduleInfo,
     created: boolean,
-    /** The id of another schedule that does just the same. */
+    /** The id of an otherwise identical schedule. */
     "sameAs?": text,
   }],
   scheduleList: [192, {

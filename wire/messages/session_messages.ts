@@ -1,5 +1,5 @@
 /**
- * Sessions, their consumers, and what a client is told about them unasked.
+ * Requests and server pushes for sessions and their consumers.
  *
  * @module
  */
@@ -12,7 +12,7 @@ export const sessionRequests = {
   openSession: [10, {
     timeoutMs: uint,
     clientName: text,
-    /** Under which name it publishes; absent for none. */
+    /** The producer name, if any. */
     "producer?": text,
   }, "sessionOpened"],
   attachSession: [11, { sessionId: uint }, "done"],
@@ -23,9 +23,12 @@ export const sessionRequests = {
     partitionId: u32,
     prefetch: u32,
     drain: boolean,
-    /** How long it holds a message; absent or 0: as long as the queue's settings say. */
+    /** The lease duration. If absent or 0, the queue's setting applies. */
     "leaseMs?": uint,
-    /** How many partitions the client takes the queue to have; absent where it does not want to know. */
+    /**
+     * The partition count that the client knows; absent if it does not need notice of new
+     * partitions.
+     */
     "partitionCount?": uint,
     /** The deliveries of the partition that it still holds. */
     held: [heldDelivery],
@@ -36,36 +39,36 @@ export const sessionRequests = {
 export const sessionReplies = {
   sessionOpened: [138, {
     sessionId: uint,
-    /** Of a named producer: how far it is in each partition. */
+    /** For a named producer: its next sequence number in each partition. */
     "producers?": [{ partitionId: uint, nextSequence: uint }],
     term: uint,
     index: uint,
   }],
-  /** The request was carried out by this entry of the log. */
+  /** The log entry that applied the request. */
   done: [140, { term: uint, index: uint }],
 } as const;
 
 export const sessionPushes = {
-  /** A consumer that asked to drain has got all there was. */
+  /** A draining consumer has received all available messages. */
   drained: [201, {
-    /** The term of the leader that says so. */
+    /** The term of the sending leader. */
     term: uint,
     consumerId: uint,
     partitionId: uint,
   }],
-  /** A session is over, or has to be attached again. */
+  /** The session ended or must be reattached. */
   sessionEnded: [202, {
     sessionId: uint,
     /** `timedOut`, `leaderChanged`, `attachedElsewhere` or `partitionMoved`. */
     reason: text,
   }],
-  /** A consumer has been ended by the cluster. */
+  /** The cluster stopped a consumer. */
   consumerEnded: [203, {
     consumerId: uint,
     partitionId: uint,
     /** `queueDeleted`. */
     reason: text,
   }],
-  /** The queue of a consumer has got more partitions than its client may know of. */
+  /** The consumer's queue has gained partitions that its client may not know about. */
   queueGrown: [204, { consumerId: uint, partitionId: uint, partitionCount: uint }],
 } as const;

@@ -1,26 +1,26 @@
 /**
- * How queues fared in the last hour.
+ * Per-minute queue statistics for the last hour.
  *
  * @module
  */
 
 import { type Reader, record, uint } from "../format/readers.ts";
 
-/** How a queue, or several, fared in a minute. */
+/** The statistics of one or more queues for one minute. */
 export interface TrendMinute {
-  /** When it began, in milliseconds since 1970. */
+  /** The start of the minute, in milliseconds since 1970. */
   readonly atMs: number;
-  /** Messages that waited for a consumer at its end. */
+  /** Ready messages at the end of the minute. */
   readonly ready: number;
-  /** Messages that consumers held at its end. */
+  /** Leased messages at the end of the minute. */
   readonly leased: number;
-  /** Messages that waited for a time at its end. */
+  /** Delayed messages at the end of the minute. */
   readonly delayed: number;
-  /** Messages that had been moved to the dead-letter queue by its end. */
+  /** Messages dead-lettered up to the end of the minute. */
   readonly dead: number;
-  /** Messages that were published in it. */
+  /** Messages published during the minute. */
   readonly published: number;
-  /** Messages that were acked in it. */
+  /** Messages acked during the minute. */
   readonly acked: number;
 }
 
@@ -35,11 +35,11 @@ export const trendMinute: Reader<TrendMinute> = record({
 });
 
 export const trendRequests = {
-  /** About some partitions together, or all that the client may see. */
+  /** Sums the given partitions, or all that the client has permission to see. */
   trend: [111, { "partitions?": [uint] }, "trendReply", "reads"],
 } as const;
 
 export const trendReplies = {
-  /** Oldest first. Minutes are left out that the leader has not seen from beginning to end. */
+  /** Oldest first. Minutes that the leader did not observe in full are omitted. */
   trendReply: [186, { minutes: [trendMinute] }],
 } as const;

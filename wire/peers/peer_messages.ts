@@ -1,15 +1,17 @@
 /**
- * What brokers say to each other. The frame is that of `frame.ts`, with a little more room: a relayed
- * client frame has to fit in. Every type has correlation id 0; nothing is answered by its number.
+ * The peer protocol between brokers. It uses the frames of `frame.ts` with a slightly higher size
+ * limit, so that a relayed client frame fits. The correlation id is always 0.
  *
- * Two nodes have two connections, one dialled by each. A connection carries frames from the node that has dialled it,
- * and back only what answers them at once: pong, taking and obstacle. A malformed frame ends it, and it is dialled again.
+ * Each pair of nodes has two connections, one dialed by each. A connection carries frames from the
+ * dialing node; only immediate responses go back: `pong`, `taking` and `obstacle`. A malformed
+ * frame closes the connection, which is then redialed.
  *
- * A connection begins with a hello and a standing, two CBOR maps. Everything else is packed: the messages of Raft
- * (`raft_messages.ts`), snapshots (`snapshot_messages.ts`), the frames of relayed clients (`relay_messages.ts`), and
- * what replicas are told of themselves. A join or stale frame is the u64 id of a replica; a forgot frame is that and a
- * u64 term. A ping is a u64 of the sender's choice, which the pong begins with; then come two u64 dates: what the clock
- * says, and the calendar, or 0. Versions before 0.3.0 leave both frames empty.
+ * A connection begins with two CBOR maps, `hello` and `standing` (the node state). Everything else
+ * is packed: Raft messages (`raft_messages.ts`), snapshots (`snapshot_messages.ts`), relayed client
+ * frames (`relay_messages.ts`) and replica notices. A `join` or `stale` frame holds a u64 replica
+ * id; a `forgot` frame adds a u64 term. A ping holds a u64 chosen by the sender. The pong echoes
+ * it, followed by two u64 times: the node's clock and the cluster clock (or 0). Versions before
+ * 0.3.0 leave both frames empty.
  *
  * @module
  */
@@ -21,47 +23,52 @@ import { encodeFrame } from "../format/frame.ts";
 import { memberList } from "../format/member_list.ts";
 import { boolean, bytes, readerOf, text, type TypeOf, uint, uintOr0 } from "../format/readers.ts";
 
-/** The version of the peer protocol that is spoken here. */
+/** The peer protocol version that this build implements. */
 export const peerProtocolVersion = 1;
 
 /** Frame types between brokers. */
 export const PeerFrameType = {
-  /** The first frame: which node this is. */
+  /** The first frame, which identifies the node. */
   hello: 1,
   /** A Raft message of a shard (`raft_messages.ts`). */
   raft: 2,
   /** A frame of, or for, a relayed client (`relay_messages.ts`). */
   relayFrame: 4,
-  /** A relayed client has gone, or is no longer served. */
+  /** A relayed client disconnected or is no longer served. */
   relayClose: 5,
-  /** Answered by a pong on the same connection, which tells the time. */
+  /** The response is a pong with the current time, on the same connection. */
   ping: 6,
   pong: 7,
-  /** A snapshot is on offer, with the log that it needs (`snapshot_messages.ts`). */
+  /** Offers a snapshot and the log entries that it needs (`snapshot_messages.ts`). */
   snapshotBegin: 8,
-  /** A piece of it. */
+  /** A chunk of the snapshot. */
   snapshotChunk: 9,
-  /** How much of it has arrived. */
+  /** Acknowledges the snapshot up to a position. */
   snapshotAck: 10,
-  /** It is not wanted. */
+  /** Declines the snapshot. */
   snapshotAbort: 11,
-  /** How far the sender has come: right behind the hello, and again when it changes. */
+  /** The sender's node state, sent right after the hello and on every change. */
   standing: 12,
-  /** A replica of the sender's asks for a vote in the shard. */
+  /** A replica on the sender requests to become a voter in the shard. */
   join: 13,
-  /** A replica of the receiver's has been replaced by a later one. */
+  /** A replica on the receiver has been replaced by a newer one. */
   stale: 14,
-  /** A replica of the receiver's once knew of a later term than it does now. */
+  /** A replica on the receiver has regressed to an earlier term. */
   forgot: 15,
-  /** A long frame is coming in, on the connection that this one goes back on. */
+  /** Sent back on a connection while a long frame is arriving on it. */
   taking: 16,
-  /** By which token a relayed client has logged in; comes before its first frame. */
+  /** The token that authenticated a relayed client. Precedes the client's first frame. */
   relayLogin: 17,
-  /** Shows that the sender is the node that it says it is (`peer_proof.ts` in `broker/`). */
+  /** Authenticates the sender (`peer_proof.ts` in `broker/`). */
   proof: 18,
-  /** Whether a relayed client has taken enough to get more deliveries; nodes of level 0 do not know this. */
+  /**
+   * Backpressure: whether a relayed client can accept more deliveries. Unknown to nodes at level 0.
+   */
   relayRoom: 19,
-  /** Why the sender has no connection to the receiver, or takes none from it; goes back like a pong. */
+  /**
+   * Why the sender cannot connect to the receiver, or rejects its connection. Sent back like a
+   * pong.
+   */
   obstacle: 20,
   /** The u64 process id of the node that has accepted a hello; goes back like a pong, only to senders of such an id. */
   welcome: 21,
@@ -70,28 +77,30 @@ export const PeerFrameType = {
 const hello = {
   /** The version of the peer protocol. */
   protocol: uint,
-  /** The cluster it belongs to. */
   clusterId: text,
-  /** Its number. */
   nodeId: uint,
-  /** The node that it looks for at this address; versions 0.1.0 and 0.2.0 do not tell. */
+  /** The node expected at this address. Not sent by versions 0.1.0 and 0.2.0. */
   "to?": uint,
-  /** Where clients reach it. */
   clientAddress: text,
-  /** Which of its threads this is, and is meant at the other end: 0 if absent. */
+  /** The thread at both ends of the connection; 0 if absent. */
   "thread?": uint,
-  /** How many shards that cluster began with. */
+  /** The cluster's initial shard count. */
   shardCount: uint,
-  /** It does not know that yet, and takes the number of the others. */
+  /** The sender does not know the shard count yet and adopts that of the other nodes. */
   "isNew?": boolean,
-  /** What the receiver is to prove itself with; absent where nodes need no proof. */
+  /** The authentication challenge for the receiver; absent if peer authentication is off. */
   "challenge?": bytes,
-  /** Tells the cluster from every other one, once it has a list of its nodes. */
+  /** The globally unique cluster id, once the cluster has a membership list. */
   "uid?": text,
-  /** Where other nodes reach it, and the seal on that where nodes have a secret (`peer_proof.ts` in `broker/`). */
+  /**
+   * The sender's peer address, and its seal if the nodes share a secret (`peer_proof.ts` in
+   * `broker/`).
+   */
   "peerAddress?": text,
   "seal?": bytes,
-  /** Since 0.4.0: random, and new at every start. It tells a node from a copy of its disk. */
+  /**
+   * Since 0.4.0: a random id, new at every start. It distinguishes a node from a copy of its disk.
+   */
   "process?": uint,
   /** Since 0.4.0: this node only checks whether the receiver is running (`copy_check.ts` in `broker/`). */
   "probeOf?": uint,
@@ -106,32 +115,41 @@ const replicaTerm = { replica: uint, term: uint } as const;
 export type ReplicaTerm = TypeOf<typeof replicaTerm>;
 
 const standing = {
-  /** Its directory's incarnation: another one after every wipe. */
+  /** The incarnation of the data directory, which changes with every wipe. */
   incarnation: text,
-  /** Its directory has never held anything. */
+  /** The data directory has never held data. */
   isBlank: boolean,
-  /** It has lost its data, and does not know which nodes the cluster began with. */
+  /** The node has lost its data and does not know the initial members. */
   isLost: boolean,
   /** Its disk is nearly full. */
   isDiskLow: boolean,
-  /** How much it can write before that; absent if its system does not say. Version 0.1.0 does not tell. */
+  /**
+   * How much the node can write before its disk is nearly full. Absent if the OS does not report
+   * it, and in version 0.1.0.
+   */
   "diskRoomBytes?": uint,
-  /** The highest feature level that it takes (`queue/format/feature_level.ts`); version 0.1.0 does not tell. */
+  /**
+   * The highest feature level that the node accepts (`queue/format/feature_level.ts`). Not sent by
+   * version 0.1.0.
+   */
   level: uintOr0,
-  /** The highest one that it understands, while it holds that off (`--hold-upgrade`); otherwise absent. */
+  /** The highest supported level while `--hold-upgrade` defers it; otherwise absent. */
   "understands?": uint,
-  /** What its clock says, in milliseconds since 1970, for nodes of 0.2.0; version 0.1.0 does not tell. */
+  /** The node's clock in milliseconds since 1970, for 0.2.0 nodes. Not sent by version 0.1.0. */
   "clockMs?": uint,
-  /** Another number after every start; 0 until its replicas run. */
+  /** Identifies this run of the process; 0 until its replicas are running. */
   life: uint,
-  /** Its replicas, shard by shard, each with the term that it began this life with; empty until they run. */
+  /**
+   * The replicas by shard, each with its term at the start of this run; empty until they are
+   * running.
+   */
   replicas: [replicaTerm],
-  /** With several threads: where each takes clients and nodes, besides the addresses of the node; 0 for nowhere. */
+  /** With several threads: the additional client and peer ports of each thread; 0 for none. */
   "clientPorts?": [uint],
   "peerPorts?": [uint],
-  /** Where it takes HTTP, at the host where it takes clients. */
+  /** The HTTP port, on the host of the client address. */
   "httpPort?": uint,
-  /** The newest list of nodes that it knows; absent as long as there is none. */
+  /** The newest membership list that the node knows, if any. */
   "members?": memberList,
   /** Since 0.4.0: the addresses at which it currently reaches other nodes. */
   "reached?": [{ node: uint, address: text }],
@@ -139,16 +157,16 @@ const standing = {
   "activeAtMs?": uint,
 } as const;
 
-/** How far a broker has come (`formation.ts` in `broker/`). */
+/** The state that a node announces (`formation.ts` in `broker/`). */
 export type PeerStanding = TypeOf<typeof standing> & {
-  /** The nodes that the cluster began with, each with its incarnation then, where that is known. */
+  /** The initial members and their incarnations at bootstrap, if known. */
   readonly founders?: Readonly<Record<number, string>>;
 };
 
 const readHello = readerOf(hello);
 const readStanding = readerOf({ ...standing, founders: [{ node: uint, incarnation: text }] });
 
-/** Makes the frame of a hello. */
+/** Encodes the frame of a hello. */
 export function encodePeerHello(hello: PeerHello): Uint8Array {
   return encodeFrame(PeerFrameType.hello, 0, 0, encodeCbor(hello));
 }
@@ -156,7 +174,7 @@ export function encodePeerHello(hello: PeerHello): Uint8Array {
 /**
  * Reads a hello.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodePeerHello(payload: Uint8Array): PeerHello {
   return readHello(decodeCborMap(payload), "hello");
@@ -164,7 +182,10 @@ export function decodePeerHello(payload: Uint8Array): PeerHello {
 
 const obstacle = {
   reason: text,
-  /** The receiver was removed from the cluster: the seal on that, which is empty where nodes have no secret. */
+  /**
+   * The receiver was removed from the cluster. Holds the seal of that notice, empty without a
+   * secret.
+   */
   "removal?": bytes,
   /** Since 0.4.0: another process runs with the receiver's identity. The seal on that, empty without a secret. */
   "duplicate?": bytes,
@@ -176,18 +197,21 @@ const obstacle = {
   "recoveredAtMs?": uint,
 } as const;
 
-/** Why two nodes are not connected: a sentence for people, and whether the receiver was removed. */
+/** A connection error: a human-readable reason, and whether the receiver was removed. */
 export type Obstacle = TypeOf<typeof obstacle>;
 
-/** What an obstacle adds when the receiver is no longer a member of the sender's cluster. */
+/**
+ * The extra fields of a connection error when the receiver is no longer a member of the sender's
+ * cluster.
+ */
 export type RemovalNotice = Omit<Obstacle, "reason" | "duplicate" | "lastProcess">;
 
 const readObstacle = readerOf(obstacle);
 
-/** The longest sentence that nodes take from others which have not proved who they are. */
+/** The longest reason accepted from an unauthenticated peer. */
 const OBSTACLE_LENGTH_MAX = 1_000;
 
-/** Makes the frame that tells a node why the two are not connected. */
+/** Encodes a connection error. */
 export function encodeObstacle(reason: string, details?: Omit<Obstacle, "reason">): Uint8Array {
   const payload = encodeCbor({
     reason: reason.slice(0, OBSTACLE_LENGTH_MAX).toWellFormed(),
@@ -197,16 +221,16 @@ export function encodeObstacle(reason: string, details?: Omit<Obstacle, "reason"
 }
 
 /**
- * Reads why two nodes are not connected.
+ * Decodes a connection error.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeObstacle(payload: Uint8Array): Obstacle {
   const obstacle = readObstacle(decodeCborMap(payload), "obstacle");
   return { ...obstacle, reason: obstacle.reason.slice(0, OBSTACLE_LENGTH_MAX) };
 }
 
-/** Makes the frame of a standing. */
+/** Encodes a node state frame. */
 export function encodePeerStanding({ founders, ...standing }: PeerStanding): Uint8Array {
   const list = Object.entries(founders ?? {})
     .map(([node, incarnation]) => ({ node: Number(node), incarnation }));
@@ -214,9 +238,9 @@ export function encodePeerStanding({ founders, ...standing }: PeerStanding): Uin
 }
 
 /**
- * Reads a standing.
+ * Decodes a node state frame.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodePeerStanding(payload: Uint8Array): PeerStanding {
   const { founders, ...standing } = readStanding(decodeCborMap(payload), "standing");
@@ -225,22 +249,22 @@ export function decodePeerStanding(payload: Uint8Array): PeerStanding {
   return { ...standing, founders: Object.fromEntries(incarnations) };
 }
 
-/** What a node answers who asks for the time. */
+/** The times in a pong. */
 export interface PeerClock {
-  /** What its clock says, in milliseconds since 1970. */
+  /** The node's clock, in milliseconds since 1970. */
   readonly clockMs: number;
-  /** What the calendar says there; absent while the node is not sure of it. */
+  /** The cluster clock on that node; absent while the node is not sure of it. */
   readonly calendarMs?: number;
 }
 
-/** Makes a ping. `mark` comes back with the answer. */
+/** Encodes a ping. The pong echoes `mark`. */
 export function encodePing(mark: number): Uint8Array {
   const payload = new Uint8Array(8);
   writeU64(payload, 0, mark);
   return encodeFrame(PeerFrameType.ping, 0, 0, payload);
 }
 
-/** Makes the frame that accepts a hello. */
+/** Encodes the frame that accepts a hello. */
 export function encodeWelcome(process: number): Uint8Array {
   const payload = new Uint8Array(8);
   writeU64(payload, 0, process);
@@ -250,7 +274,7 @@ export function encodeWelcome(process: number): Uint8Array {
 /**
  * Reads the process id of a welcome.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeWelcome(payload: Uint8Array): number {
   if (payload.length !== 8) {
@@ -259,7 +283,7 @@ export function decodeWelcome(payload: Uint8Array): number {
   return readU64(payload, 0);
 }
 
-/** Answers a ping. */
+/** Encodes the response to a ping. */
 export function encodePong(ping: Uint8Array, clock: PeerClock | undefined): Uint8Array {
   if (ping.length !== 8 || clock === undefined) return encodeFrame(PeerFrameType.pong, 0, 0);
   const payload = new Uint8Array(24);
@@ -269,7 +293,7 @@ export function encodePong(ping: Uint8Array, clock: PeerClock | undefined): Uint
   return encodeFrame(PeerFrameType.pong, 0, 0, payload);
 }
 
-/** Reads the answer to a ping: its mark and the time, if the other node tells it. */
+/** Decodes a pong. Returns `undefined` if the peer did not send its time. */
 export function decodePong(
   payload: Uint8Array,
 ): { readonly mark: number; readonly clock: PeerClock } | undefined {
@@ -279,7 +303,7 @@ export function decodePong(
   return { mark: readU64(payload, 0), clock };
 }
 
-/** Makes the frame that tells a replica of a term that it has forgotten. */
+/** Encodes the frame that tells a replica of a term that it has forgotten. */
 export function encodeForgot(shard: number, { replica, term }: ReplicaTerm): Uint8Array {
   const payload = new Uint8Array(16);
   writeU64(payload, 0, replica);
@@ -290,7 +314,7 @@ export function encodeForgot(shard: number, { replica, term }: ReplicaTerm): Uin
 /**
  * Reads which term a replica has forgotten.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeForgot(payload: Uint8Array): ReplicaTerm {
   if (payload.length !== 16) {
@@ -299,9 +323,7 @@ export function decodeForgot(payload: Uint8Array): ReplicaTerm {
   return { replica: readU64(payload, 0), term: readU64(payload, 8) };
 }
 
-/**
- * Makes the frame in which a replica asks for a vote, or is told that a later one has its place.
- */
+/** Encodes a replica's request to become a voter, or the notice that it was replaced. */
 export function encodeReplicaFrame(
   type: "join" | "stale",
   shard: number,
@@ -315,7 +337,7 @@ export function encodeReplicaFrame(
 /**
  * Reads which replica a join or stale frame is about.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeReplicaFrame(payload: Uint8Array): number {
   if (payload.length !== 8) {

@@ -19,11 +19,11 @@
  *  10 timeoutNow
  * ```
  *
- * Kinds 11 to 14 are ignored. Version 0.1.0 may send 11 and 13 right after it has lost the lead, and waits
- * for no answer.
+ * Kinds 11 to 14 are ignored. Version 0.1.0 may send 11 and 13 right after losing leadership, and
+ * expects no response.
  *
- * The log records of an append request are the very bytes on the leader's disk; their layout is the
- * business of `storage/`, so they come in and go out as opaque blocks.
+ * The log records of an append request are the exact bytes on the leader's disk. `storage/` owns
+ * their layout, so they are opaque here.
  *
  * @module
  */
@@ -40,7 +40,7 @@ import { boolean, type Reader, record, uint } from "../format/readers.ts";
 
 /** A Raft message as it came in. */
 export interface ReceivedRaftMessage {
-  /** Complete but for the `entries` of an append request, which are empty. */
+  /** The message. The `entries` of an append request are left empty. */
   readonly message: Message;
   /** The log records of an append request; empty for any other. */
   readonly records: Uint8Array;
@@ -73,10 +73,10 @@ const RaftKindCode = {
 const oldKindMax = 14;
 
 /**
- * Makes the frame of a Raft message, without the log records of an append request: the caller sends
- * those right behind it.
+ * Encodes a Raft message without the log records of an append request, which the caller sends right
+ * after it.
  *
- * @param message The `entries` of an append request are not looked at.
+ * @param message The `entries` of an append request are ignored.
  */
 export function encodeRaftMessage(shard: number, message: Message, recordsBytes = 0): Uint8Array {
   const tail = encodeTail(message);
@@ -147,7 +147,7 @@ function encodeTail(message: Message): Uint8Array | undefined {
 /**
  * Reads a Raft message; `undefined` for one that is to be ignored.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeRaftMessage(payload: Uint8Array): ReceivedRaftMessage | undefined {
   if (payload.length < headBytes) {

@@ -1,5 +1,5 @@
 /**
- * Frames that carry a client connection of one broker to another, one frame of it at a time:
+ * Frames that relay a client connection from one broker to another, one client frame at a time:
  *
  * ```text
  *  0 u64 connectionId | 8 u8 direction (0 to the leader, 1 back) | 9 u8 1 if the client is a node | 10 u8 × 6 reserved, 0
@@ -22,15 +22,14 @@ export interface RelayAddress {
   readonly connectionId: number;
   /** `true` from the node that has the client, `false` back to it. */
   readonly toLeader: boolean;
-  /** Whether the client is the node itself. Version 0.1.0 does not tell. */
+  /** Whether the client is the node itself. Not sent by version 0.1.0. */
   readonly isNode?: boolean;
 }
 
 const headBytes = 16;
 
 /**
- * Makes the head of the frame that carries one frame of a relayed client; that frame is sent right
- * behind it.
+ * Encodes the header of a relay frame. The client's frame is sent right after it.
  *
  * @param clientFrameBytes How long the client's frame is, header included.
  */
@@ -38,21 +37,21 @@ export function encodeRelayHead(relay: RelayAddress, clientFrameBytes: number): 
   return encodeRelay(PeerFrameType.relayFrame, relay, clientFrameBytes);
 }
 
-/** Makes the frame that says by which token a relayed client has logged in. */
+/** Encodes the token hash of a relayed client. */
 export function encodeRelayLogin(connectionId: number, tokenHash: string): Uint8Array {
   const hash = new TextEncoder().encode(tokenHash);
   const address = { connectionId, toLeader: true };
   return concatBytes([encodeRelay(PeerFrameType.relayLogin, address, hash.length), hash]);
 }
 
-/** Makes the frame that says whether a relayed client can take more deliveries. */
+/** Encodes whether a relayed client can accept more deliveries. */
 export function encodeRelayRoom(connectionId: number, hasRoom: boolean): Uint8Array {
   const address = { connectionId, toLeader: true };
   const room = Uint8Array.of(hasRoom ? 1 : 0);
   return concatBytes([encodeRelay(PeerFrameType.relayRoom, address, room.length), room]);
 }
 
-/** Makes the frame that ends the relay of a client's connection. */
+/** Encodes the frame that ends the relay of a client's connection. */
 export function encodeRelayClose(relay: RelayAddress): Uint8Array {
   return encodeRelay(PeerFrameType.relayClose, relay, 0);
 }
@@ -69,7 +68,7 @@ function encodeRelay(type: number, relay: RelayAddress, following: number): Uint
 /**
  * Reads which client a relay frame is about, and which way it goes.
  *
- * @throws {MalformedFrameError} when the payload is something else.
+ * @throws {MalformedFrameError} if the payload is malformed.
  */
 export function decodeRelayAddress(payload: Uint8Array): RelayAddress {
   if (payload.length < headBytes || payload[8]! > 1) {
@@ -82,7 +81,7 @@ export function decodeRelayAddress(payload: Uint8Array): RelayAddress {
 /**
  * The client's frame in a relayFrame, header included: a view for `decodeFrame` or to be sent on.
  *
- * @param payload Of a relayFrame, looked at by {@linkcode decodeRelayAddress} before.
+ * @param payload A relayFrame payload, already validated by {@linkcode decodeRelayAddress}.
  */
 export function relayedFrame(payload: Uint8Array): Uint8Array {
   return payload.subarray(headBytes);
@@ -91,16 +90,16 @@ export function relayedFrame(payload: Uint8Array): Uint8Array {
 /**
  * Whether a relayed client can take more deliveries.
  *
- * @param payload Of a relayRoom, looked at by {@linkcode decodeRelayAddress} before.
+ * @param payload A relayRoom payload, already validated by {@linkcode decodeRelayAddress}.
  */
 export function relayedRoom(payload: Uint8Array): boolean {
   return payload[headBytes] === 1;
 }
 
 /**
- * The hash of the token by which a relayed client has logged in.
+ * The hash of the token that authenticated a relayed client.
  *
- * @param payload Of a relayLogin, looked at by {@linkcode decodeRelayAddress} before.
+ * @param payload A relayLogin payload, already validated by {@linkcode decodeRelayAddress}.
  */
 export function relayedLogin(payload: Uint8Array): string {
   return new TextDecoder().decode(payload.subarray(headBytes));

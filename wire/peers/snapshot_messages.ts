@@ -1,6 +1,6 @@
 /**
- * How a snapshot, with the log that it needs, goes from one broker to another: as a stream of chunks
- * beside everything else, of which only a few are on their way at a time.
+ * Snapshot transfer between brokers. The snapshot and the log entries that it needs are streamed in
+ * chunks alongside other traffic, with only a few chunks in flight:
  *
  * ```text
  * snapshotBegin    0 u64 transfer | 8 u64 neededIndex | 16 u64 entries | 24 u64 stateBytes
@@ -16,8 +16,9 @@
  * bytes of the state and then the entries: with a state of 1,000 bytes, position 1,002 is that of the
  * third entry that is sent. A chunk lies on one side only.
  *
- * The receiver answers a begin with the position that it wants first. This is not 0 if it still has a part of the
- * same stream. It acks every chunk with the position behind it, or aborts the transfer.
+ * The receiver responds to a begin with the position to start from, which is nonzero if it still
+ * has part of the same stream. It acks each chunk with the position after it, or aborts the
+ * transfer.
  *
  * The shard is in the frame's header. The sender chooses the number of a transfer.
  *
@@ -34,9 +35,9 @@ import { decodeRaftMessage, encodeRaftMessage } from "./raft_messages.ts";
 /** The first frame of a transfer. */
 export interface SnapshotBegin {
   readonly transfer: number;
-  /** The first entry that comes with the snapshot; one behind its index where none does. */
+  /** The first entry sent with the snapshot; the snapshot index plus one if there is none. */
   readonly neededIndex: number;
-  /** How many entries come. */
+  /** The number of entries sent. */
   readonly entries: number;
   /** How long the state is. */
   readonly stateBytes: number;
@@ -54,7 +55,7 @@ export interface SnapshotChunk {
   readonly bytes: Uint8Array;
 }
 
-/** How far a transfer has got. */
+/** The progress of a transfer. */
 export interface SnapshotAck {
   readonly transfer: number;
   readonly position: number;
@@ -63,7 +64,7 @@ export interface SnapshotAck {
 const beginHeadBytes = 40;
 const chunkHeadBytes = 16;
 
-/** Makes the frame that begins a transfer. */
+/** Encodes the frame that begins a transfer. */
 export function encodeSnapshotBegin(shard: number, begin: SnapshotBegin): Uint8Array {
   const head = new Uint8Array(beginHeadBytes);
   writeU64(head, 0, begin.transfer);
@@ -78,7 +79,7 @@ export function encodeSnapshotBegin(shard: number, begin: SnapshotBegin): Uint8A
 /**
  * Reads the beginning of a transfer.
  *
- * @throws {MalformedFrameError} when it is something else, or is of no use.
+ * @throws {MalformedFrameError} if the payload is malformed or inconsistent.
  */
 export function decodeSnapshotBegin(payload: Uint8Array): SnapshotBegin {
   checkLength(payload, beginHeadBytes);
@@ -109,7 +110,7 @@ export function decodeSnapshotBegin(payload: Uint8Array): SnapshotBegin {
 }
 
 /**
- * Makes the head of the frame of a chunk; its bytes are sent right behind it.
+ * Encodes the header of a chunk frame. The chunk's bytes are sent right after it.
  *
  * @param at Which transfer, and where in it.
  */
@@ -134,7 +135,7 @@ export function decodeSnapshotChunk(payload: Uint8Array): SnapshotChunk {
   return { ...decodeSnapshotAck(payload), bytes: payload.subarray(chunkHeadBytes) };
 }
 
-/** Makes the frame that says how far a transfer has got. */
+/** Encodes a snapshot ack. */
 export function encodeSnapshotAck(shard: number, ack: SnapshotAck): Uint8Array {
   const payload = new Uint8Array(chunkHeadBytes);
   writeU64(payload, 0, ack.transfer);
@@ -143,7 +144,7 @@ export function encodeSnapshotAck(shard: number, ack: SnapshotAck): Uint8Array {
 }
 
 /**
- * Reads how far a transfer has got.
+ * Decodes a snapshot ack.
  *
  * @throws {MalformedFrameError} when it is too short.
  */
@@ -152,7 +153,7 @@ export function decodeSnapshotAck(payload: Uint8Array): SnapshotAck {
   return { transfer: readU64(payload, 0), position: readU64(payload, 8) };
 }
 
-/** Makes the frame of a receiver that wants no more of a transfer. */
+/** Encodes the receiver's abort of a transfer. */
 export function encodeSnapshotAbort(shard: number, transfer: number): Uint8Array {
   const payload = new Uint8Array(8);
   writeU64(payload, 0, transfer);
@@ -160,7 +161,7 @@ export function encodeSnapshotAbort(shard: number, transfer: number): Uint8Array
 }
 
 /**
- * Reads which transfer is not wanted.
+ * Decodes the id of an aborted transfer.
  *
  * @throws {MalformedFrameError} when it is too short.
  */
