@@ -1,6 +1,6 @@
 /**
- * The nodes of a simulated cluster: real brokers on simulated machines. They can be killed, paused, lose
- * their power and their disks.
+ * The nodes of a simulated cluster: real brokers on simulated machines. They can be killed or
+ * paused, and can lose power or disks.
  *
  * @module
  */
@@ -37,38 +37,38 @@ import { TimeChecker } from "./checkers/time_checker.ts";
 import { startThread } from "./world/threads.ts";
 import { Machine, type Process, type World } from "./world/world.ts";
 
-/** What a cluster is made of. */
+/** The configuration of a simulated cluster. */
 export interface ClusterSettings {
   readonly nodes: number;
-  /** How many the cluster begins with. */
+  /** The initial number of shards. */
   readonly shards: number;
-  /** How many it gets. @default {no more} */
+  /** The final number of shards. @default {no more} */
   readonly shardsLater?: number;
-  /** Of each node. @default {1} */
+  /** Threads per node. @default {1} */
   readonly threads?: number;
   readonly storage: StorageLimits;
   readonly raft: Partial<RaftTimings>;
   readonly limits: Partial<ShardLimits>;
-  /** What is kept free on disks. @default {a few messages} */
+  /** Disk space kept free. @default {a few messages} */
   readonly diskReserveBytes?: number;
-  /** Whether clients have to log in, and nodes to prove who they are. @default {false} */
+  /** Whether clients and nodes must authenticate. @default {false} */
   readonly isSecured?: boolean;
 }
 
-/** The token of the first admin, where the cluster has users. */
+/** The token of the first admin in a secured cluster. */
 export const ADMIN_TOKEN = "admin";
 
-/** No cluster gets more shards than so many. */
+/** Maximum number of shards per cluster. */
 export const SHARDS_MAX = 6;
 
 const CLIENT_PORT = 7400;
 const PEER_PORT = 7402;
-/** The room that nodes keep free on their disks: enough for a few of their messages. */
+/** Disk space that nodes keep free: enough for a few messages. */
 const DISK_RESERVE_BYTES = 3_000;
 
 const DATA_DIRECTORY = "data";
 
-/** Tells their chance apart from everything else that the seed decides. */
+/** The random stream of nodes that are added later. */
 const LATER_NODES = 1;
 
 /** A machine with a disk that runs a broker, most of the time. */
@@ -80,21 +80,21 @@ export class SimulatedNode {
   #lives = 0;
   /** Its disk has been damaged, or was replaced. */
   isForgetful = false;
-  /** Its disk was set back to an older state. */
+  /** Its disk was rolled back to an older state. */
   isRolledBack = false;
-  /** Somebody has asked the cluster to let it go. */
+  /** Its removal has been requested. */
   isLeaving = false;
-  /** It has ended, as the cluster has let it go. */
+  /** It has exited because it was removed from the cluster. */
   isGone = false;
   /** It will never start again. */
   isDead = false;
-  /** Whether it was there when the cluster began. */
+  /** Whether it is an initial member. */
   readonly #isFounder: boolean;
-  /** The broker has been up: it is a member of its cluster. */
+  /** The broker has started at least once, so it is a cluster member. */
   hasRun = false;
-  /** Somebody has left the hash of a new token for an admin on the machine. */
+  /** The hash of a new admin token that an operator has placed on the machine. */
   newAdminHash: string | undefined;
-  /** How many syncs had failed, and writes been refused, when this life began. */
+  /** The counts of failed syncs and rejected writes when this incarnation started. */
   #failedSyncs = 0;
   #refusedWrites = 0;
   #process: Process | undefined;
@@ -115,7 +115,9 @@ export class SimulatedNode {
 
   /** Whether it is started with `--hold-upgrade`. */
   holdsUpgrade = false;
-  /** Whether it is started with the founders in `--cluster` even after a new disk. */
+  /**
+   * Whether it is started with the initial members in `--cluster` even after a disk replacement.
+   */
   keepsFirstCluster = false;
   /** How long it waits for an existing cluster when its disk is empty, in milliseconds. */
   bootstrapDelayMs = 0;
@@ -135,15 +137,16 @@ export class SimulatedNode {
     });
   }
 
-  /** Whether the cluster has to do without it for ever. */
+  /** Whether it has left the cluster permanently. */
   get hasLeft(): boolean {
     return this.isGone || this.isDead;
   }
 
-  /** Whether all nodes that it knows have left: then nobody tells it what has become of the cluster. */
+  /** Whether all nodes that it knows have left, so that it cannot learn the cluster's state. */
   get isForgotten(): boolean {
     const { nodes } = this.#cluster;
-    // Only founders recognize a removed node with an empty disk, because it is in their --cluster.
+    // Only initial members recognize a removed node with an empty disk, because it is in their
+    // --cluster.
     const known = this.meta?.members?.nodes ?? this.#told.filter((node) => node.#isFounder);
     return known.every(({ id }) => id === this.id || nodes[id - 1]!.hasLeft);
   }
@@ -165,7 +168,7 @@ export class SimulatedNode {
   /**
    * Starts the broker.
    *
-   * @param shards How many shards it is told that there are, which counts only for a new cluster.
+   * @param shards The configured number of shards, which matters only for a new cluster.
    */
   start(shards?: number): void {
     if (this.#process !== undefined || this.isDead || this.isRecovered) return;
@@ -238,7 +241,7 @@ export class SimulatedNode {
     });
   }
 
-  /** What its disk says that it belongs to; `undefined` if that is damaged, or not there. */
+  /** The metadata of its data directory, or `undefined` if that is damaged or missing. */
   get meta(): DataDirectoryMeta | undefined {
     if (!this.disk.exists(DATA_DIRECTORY)) return undefined;
     try {
@@ -249,12 +252,15 @@ export class SimulatedNode {
     }
   }
 
-  /** Whether its disk belongs to no cluster, or does not say to which. */
+  /** Whether its disk has no readable cluster id. */
   get #isBlank(): boolean {
     return (this.meta?.clusterId ?? null) === null;
   }
 
-  /** The nodes that it is told of when it starts: with a new disk, those that are there by now. */
+  /**
+   * The nodes that it is configured with at startup. With a new disk, these are the current
+   * members.
+   */
   get #told(): SimulatedNode[] {
     const { nodes } = this.#cluster;
     if (!this.#isFounder) return [this];
@@ -264,7 +270,7 @@ export class SimulatedNode {
     return nodes.filter((node) => node === this || node.hasRun && !node.hasLeft);
   }
 
-  /** Gets a number from the cluster, unless it has one. */
+  /** Obtains a node id from the cluster, unless it has one. */
   async #join(runtime: NodeRuntime): Promise<void> {
     const { world, nodes, settings } = this.#cluster;
     if (!this.#isBlank) return;
@@ -283,7 +289,6 @@ export class SimulatedNode {
     world.counters.add("members: nodes joined");
   }
 
-  /** Where the other nodes reach it. */
   get peerAddress(): Address {
     return { hostname: this.machine.name, port: PEER_PORT };
   }
@@ -300,28 +305,28 @@ export class SimulatedNode {
     };
   }
 
-  /** How many journals there are: one for each thread whose shards have shared syncs. */
+  /** Number of journals: one for each thread whose shards have shared syncs. */
   get journalCount(): number {
     if (!this.disk.exists(DATA_DIRECTORY)) return 0;
     return this.disk.list(DATA_DIRECTORY).filter(({ name }) => isJournal(name)).length;
   }
 
-  /** Mostly the same as other nodes have. */
+  /** Draws a thread count, usually the same as on the other nodes. */
   #threads(random: Random): number {
     const { threads = 1, shards } = this.#cluster.settings;
     return threads > 1 && random.chance(0.2) ? random.integer(1, shards + 1) : threads;
   }
 
-  /** People may say anything once a node of the cluster has run. */
+  /** Once any node has run, the configured number of shards may be anything. */
   #shardsSaid(random: Random): number {
     const { nodes, settings: { shards } } = this.#cluster;
     const isNew = nodes.every(({ hasRun }) => !hasRun);
     return isNew || random.chance(0.7) ? shards : random.integer(1, SHARDS_MAX);
   }
 
-  /** Ends the process at once; the machine goes on. */
+  /** Kills the process. The machine keeps running. */
   kill(): void {
-    // After a failed sync the page cache shows what the disk does not have: the machine starts anew.
+    // After a failed sync, the page cache has data that the disk lacks, so the machine reboots.
     if (this.disk.counts.failedSyncs > this.#failedSyncs) return this.losePower();
     this.#end("killed");
     this.disk = this.disk.kill();
@@ -334,7 +339,7 @@ export class SimulatedNode {
     this.disk = this.disk.crash();
   }
 
-  /** The machine burns, with all that was on it. */
+  /** Destroys the machine and its data permanently. */
   destroy(): void {
     if (this.alive) this.losePower();
     this.isDead = true;
@@ -348,7 +353,7 @@ export class SimulatedNode {
     this.isForgetful = true;
   }
 
-  /** Damages one bit of what was synced, and says where; `undefined` where there is nothing yet. */
+  /** Flips one synced bit and returns its location, or `undefined` if nothing is synced yet. */
   rot(random: Random): string | undefined {
     const place = pickDurableByte(this.disk, DATA_DIRECTORY, this.id % 2 === 0 ? "b" : "a", random);
     if (place === undefined) return undefined;
@@ -357,7 +362,7 @@ export class SimulatedNode {
     return `${place.path} at ${place.offset}`;
   }
 
-  /** Stops the broker in an orderly way. */
+  /** Stops the broker gracefully. */
   stop(): void {
     const process = this.#process;
     const running = this.#running;
@@ -384,7 +389,7 @@ export class SimulatedNode {
     this.isStopping = false;
   }
 
-  /** The broker ended itself, as a real process exits. It may do so only when its disk has failed. */
+  /** Handles a broker that exited by itself, which is allowed only after a disk failure. */
   #failed(process: Process, error: Error): void {
     if (this.#process !== process) return;
     const { world } = this.#cluster;
@@ -429,7 +434,7 @@ export class SimulatedCluster {
   readonly timeChecker: TimeChecker;
   /** Whether a mistaken recovery has happened. */
   wasSplit = false;
-  /** For nodes that come later. */
+  /** For nodes that are added later. */
   readonly #random: Random;
 
   constructor(world: World, settings: ClusterSettings, random: Random) {
@@ -453,19 +458,19 @@ export class SimulatedCluster {
     return node;
   }
 
-  /** Where clients find the nodes. */
+  /** The addresses that clients connect to. */
   get servers(): string[] {
     return this.nodes.filter(({ id, hasRun, hasLeft }) =>
       !hasLeft && (hasRun || id <= this.settings.nodes)
     ).map(({ machine }) => `${machine.name}:${CLIENT_PORT}`);
   }
 
-  /** The nodes that lead a shard as far as they know. */
+  /** The nodes that consider themselves the leader of a shard. */
   get leaders(): SimulatedNode[] {
     return this.nodes.filter(({ id, alive }) => alive && this.raftChecker.leads(id));
   }
 
-  /** Tells the checkers what a node does, from its next start on. */
+  /** Returns an observer that reports a node's actions to the checkers, from its next start on. */
   observer(node: number): ShardObserver {
     const { raftChecker, queueChecker, boundsChecker, timeChecker, world, nodes } = this;
     const trace = world.raftTrace && new RaftTrace(() => world.nowMs, world.raftTrace);
@@ -507,7 +512,7 @@ export class SimulatedCluster {
     };
   }
 
-  /** Whether every node has applied all that was ever applied. */
+  /** Whether every node has applied every entry that any node has applied. */
   get converged(): boolean {
     for (let shard = 0; shard < this.raftChecker.shardCount; shard++) {
       const last = this.raftChecker.lastApplied(shard);
@@ -520,7 +525,7 @@ export class SimulatedCluster {
     return true;
   }
 
-  /** Whether all replicas have given up the log that they need no more. */
+  /** Whether all replicas have discarded the log entries that they no longer need. */
   get logsAreShort(): boolean {
     const { raftChecker, boundsChecker, nodes } = this;
     return Array.from({ length: raftChecker.shardCount }, (_, id) => {
@@ -528,7 +533,7 @@ export class SimulatedCluster {
     }).every((shards) => boundsChecker.logsAreShort(shards));
   }
 
-  /** Adds what the disks counted. */
+  /** Adds the disk counters to those of the run. */
   countDisks(): void {
     const names: [string, keyof DiskCounts][] = [
       ["disk: syncs", "syncs"],
@@ -547,7 +552,7 @@ export class SimulatedCluster {
   }
 }
 
-/** What nodes say that is worth counting. */
+/** Log messages that are counted. */
 const COUNTED_MESSAGES = new Map([
   ["Sending a snapshot", "snapshot: transfers begun"],
   ["A snapshot goes on", "snapshot: transfers resumed"],

@@ -1,10 +1,11 @@
 /**
- * The faults of a run. The seed decides which kinds happen, how often and for how long. Some seeds get
- * one kind at full force, and some get everything: a mix of all faults all the time would hide bugs that
- * need one fault and nothing else (swarm testing).
+ * The faults of a run. The seed decides which kinds occur, how often and for how long. Some seeds
+ * get one kind at full intensity and some get all kinds, because a constant mix would hide bugs
+ * that need one fault in isolation (swarm testing).
  *
- * A cluster gets only the faults that it promises to survive: see `mod.ts`. All nodes may stop, lose power or
- * be cut off, as all of that ends. Only a minority of the disks may lose what they had synced.
+ * Only faults that a cluster promises to survive are injected: see `mod.ts`. All nodes may stop,
+ * lose power or be partitioned, because these faults are temporary. Only a minority of the disks
+ * may lose synced data.
  *
  * @module
  */
@@ -16,7 +17,7 @@ import { CALM_NETWORK } from "./world/network.ts";
 import type { Random } from "./world/random.ts";
 import type { Machine } from "./world/world.ts";
 
-/** A kind of fault. It does harm, and plans when that is mended. */
+/** Injects one kind of fault and schedules its repair. */
 type Fault = (nemesis: Nemesis) => void;
 
 const FAULTS: Record<string, Fault> = {
@@ -40,7 +41,8 @@ const FAULTS: Record<string, Fault> = {
     const all = nemesis.random.chance(0.15);
     const nodes = all ? nemesis.cluster.nodes : [nemesis.pickNode()];
     for (const node of nodes) {
-      // A founder that has not written its first replicas yet would lose its vote, as by the loss of its disk.
+      // An initial member that has not written its first replicas would lose its vote, as if it had
+      // lost its disk.
       if (!node.alive || !node.hasRun && !nemesis.unreliable.includes(node)) continue;
       nemesis.note(`cut power of node ${node.id}`, "fault: power cuts");
       node.losePower();
@@ -97,7 +99,7 @@ const FAULTS: Record<string, Fault> = {
     const [leader] = random.shuffle(cluster.leaders);
     if (leader === undefined) return;
     nemesis.note(`cut off leader ${leader.id}`, "fault: leaders cut off");
-    // From everybody, or from the nodes alone: then it goes on talking to clients.
+    // Isolate it from all machines, or only from the other nodes so that it keeps serving clients.
     const others: Machine[] = random.chance(0.5)
       ? cluster.nodes.map(({ machine }) => machine)
       : nemesis.machines;
@@ -194,24 +196,24 @@ const FAULTS: Record<string, Fault> = {
   ...IDENTITY_FAULTS,
 };
 
-/** What the nemesis may do to clients. */
+/** The clients that the nemesis injects faults into. */
 export interface Victims {
   /** The machines that clients run on. */
   readonly machines: Machine[];
-  /** Kills one client, which comes back as a new one. */
+  /** Kills one client, which restarts as a new one. */
   crashOne(): void;
 }
 
-/** Chooses the faults of a run and lets them happen. */
+/** Chooses and injects the faults of a run. */
 export class Nemesis {
   readonly cluster: SimulatedCluster;
   readonly random: Random;
   readonly #victims: Victims;
   readonly #kinds: { readonly fault: Fault; readonly meanMs: number }[] = [];
   readonly #outageMsMax: number;
-  /** The nodes whose disks may break promises: a minority. */
+  /** The minority of nodes whose disks may lose synced data. */
   readonly unreliable: readonly SimulatedNode[];
-  /** The nodes whose clocks may be set to anything: a minority, too, but other ones. */
+  /** A different minority of nodes, whose clocks may be set to any time. */
   readonly badClocks: readonly SimulatedNode[];
   #active = true;
 
@@ -241,13 +243,12 @@ export class Nemesis {
       };
     }
     if (random.chance(0.5)) network.lateBytesChance = random.next();
-    // A node that is alone asks nobody what it may write. Old ones could not join it.
+    // A single node picks its format without consulting peers, so old nodes could not join it.
     if (random.chance(0.15) && cluster.nodes.length > 1) {
       network.frameFaults = { ...network.frameFaults, areOld: true };
     }
   }
 
-  /** Begins. */
   start(): void {
     for (const kind of this.#kinds) this.#plan(kind.fault, kind.meanMs);
     if (this.cluster.network.frameFaults.areOld) {
@@ -255,11 +256,11 @@ export class Nemesis {
     }
   }
 
-  /** Starts one node after the other anew. When all are new, they tell each other. */
+  /** Performs a rolling upgrade. Nodes announce the new feature level once all are upgraded. */
   #upgrade([node, ...others]: SimulatedNode[]): void {
     const { network, nodes, world } = this.cluster;
     if (node === undefined) {
-      // A node may still go back to its old version, which knows no journal.
+      // A node may still be rolled back to its old version, which has no journal.
       if (nodes.length > 1 && nodes.some(({ journalCount }) => journalCount > 0)) {
         world.violated("journals wait for the last new node", "there is one");
       }
@@ -272,7 +273,7 @@ export class Nemesis {
     this.later(this.random.magnitude(50, 2_000), () => this.#upgrade(others));
   }
 
-  /** Ends the faults and mends everything, except for the nodes in `broken`: they stay broken. */
+  /** Stops injecting faults and repairs everything except the nodes in `broken`. */
   stop(broken: readonly SimulatedNode[] = []): void {
     this.#active = false;
     const { network, nodes } = this.cluster;
@@ -293,7 +294,7 @@ export class Nemesis {
     this.noteRoom();
   }
 
-  /** All machines there are. */
+  /** The machines of all nodes and clients. */
   get machines(): Machine[] {
     return [...nodeMachines(this.cluster), ...this.#victims.machines];
   }
@@ -302,17 +303,17 @@ export class Nemesis {
     return this.random.pick(this.cluster.nodes);
   }
 
-  /** A node whose disk may break promises. */
+  /** Picks a node whose disk may lose synced data. */
   unreliableNode(): SimulatedNode | undefined {
     return this.unreliable.length === 0 ? undefined : this.random.pick(this.unreliable);
   }
 
-  /** A node whose clock may be wrong. */
+  /** Picks a node whose clock may be wrong. */
   badClock(): SimulatedNode {
     return this.badClocks.length === 0 ? this.pickNode() : this.random.pick(this.badClocks);
   }
 
-  /** By how much: days, or some seconds only where there is no majority with right clocks. */
+  /** The largest clock jump: days, or only seconds if no majority has correct clocks. */
   get jumpMsMax(): number {
     return this.badClocks.length === 0 ? 20_000 : 3 * 86_400_000;
   }
@@ -335,14 +336,16 @@ export class Nemesis {
     this.cluster.world.counters.add(counter, by);
   }
 
-  /** Mends something later, unless the faults have ended by then and everything is mended already. */
+  /**
+   * Schedules a repair. It is skipped if the faults have ended by then, which repairs everything.
+   */
   later(ms: number, mend: () => void): void {
     this.cluster.world.timeline.after(ms, () => {
       if (this.#active) mend();
     });
   }
 
-  /** Tells the world whether there is room on all disks. */
+  /** Records in the world whether all disks have free space. */
   noteRoom(): void {
     const { world, nodes } = this.cluster;
     const hasRoom = nodes.every(({ disk }) => disk.capacityBytes === Infinity);
@@ -350,7 +353,7 @@ export class Nemesis {
     else if (world.roomSinceMs === Infinity) world.roomSinceMs = world.nowMs;
   }
 
-  /** Leaves a node broken in one of four ways. The others must do without it. */
+  /** Leaves a node broken in one of four ways. The others must recover without it. */
   #break(node: SimulatedNode): void {
     const { machine } = node;
     switch (this.random.below(4)) {
@@ -363,7 +366,7 @@ export class Nemesis {
       case 2:
         return node.pause();
       default:
-        // The others hear it, but it does not hear them.
+        // It can send to the other nodes but cannot receive from them.
         for (const { machine: other } of this.cluster.nodes) {
           if (other !== machine) this.cluster.network.block(other, machine);
         }

@@ -1,5 +1,6 @@
 /**
- * Operator mistakes that confuse the identity of nodes: cloned disks, wiped founders and swapped addresses.
+ * Operator mistakes that confuse the identity of nodes: cloned disks, wiped initial members and
+ * swapped addresses.
  *
  * @module
  */
@@ -20,7 +21,7 @@ import { Machine, type Process } from "./world/world.ts";
 export class Clone {
   readonly machine: Machine;
   disk: SimulatedDisk;
-  /** Why its last process has ended. */
+  /** The error that ended its last process. */
   failure: Error | undefined;
   node: RunningNode | undefined;
   readonly #cluster: SimulatedCluster;
@@ -131,7 +132,8 @@ export const IDENTITY_FAULTS: Record<string, (nemesis: Nemesis) => void> = {
     const { cluster, random } = nemesis;
     const { world } = cluster;
     if (cluster.nodes.length < 2 || !cluster.nodes.every(isAtListedAddress)) return;
-    // A copy cannot be told from a move while its original is unreachable, so the copies end with the next fault.
+    // A copy is indistinguishable from a moved node while its original is unreachable, so the
+    // copies stop at the next fault.
     const faultsSoFar = (): number => world.counters.get("fault: connections reset");
     const [lives, faults] = [cluster.nodes.map(({ running }) => running), faultsSoFar()];
     const areOriginalsUp = (): boolean =>

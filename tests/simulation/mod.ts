@@ -1,58 +1,59 @@
 /**
- * The simulator: whole FlowMQ clusters and their clients in one process. The code is the product's own.
- * Only the world around it is simulated: clocks, network, disks and chance. One number, the seed, decides
- * all of it, so a seed and a commit always tell the same story.
+ * The simulator runs whole FlowMQ clusters and their clients in one process. It runs the production
+ * code and simulates only the environment: clocks, network, disks and randomness. The seed
+ * determines all of these, so the same seed and commit always produce the same run.
  *
- * A run has two parts. First there are faults, for some seconds of virtual time. Then they end, and the
- * cluster must come right: `simulation.ts`.
+ * A run has two phases: several seconds of virtual time with faults, then a fault-free phase in
+ * which the cluster must recover. See `simulation.ts`.
  *
- * ## What may break
+ * ## Faults
  *
- * - **Processes** are killed, stopped or paused: nodes and clients.
- * - **Machines** lose their power, one or all at once. A power cut may lose any part of what was written
- *   and not synced, sector by sector, and names of files too.
- * - **The network** delays, loses and cuts: between any groups of machines, and in one direction only.
- *   Connections break in the middle of a message. Messages of Raft may come twice, or late.
- * - **Disks** are slow or full, write less than they were asked to, fail a sync, change a bit, or come
- *   back empty.
- * - **Clocks** run up to one percent too fast or too slow, and are set to another time.
+ * - **Processes** of nodes and clients are killed, stopped or paused.
+ * - **Machines** lose power, one or all at once. A power cut may lose any unsynced sector or
+ *   directory entry.
+ * - **The network** delays and drops packets, and partitions any groups of machines, possibly in
+ *   one direction only. Connections break mid-message. Raft messages may be duplicated or
+ *   reordered.
+ * - **Disks** are slow or full, make short writes, fail a sync, flip a bit, or come back empty.
+ * - **Clocks** run up to one percent fast or slow, and jump.
  *
- * Some clusters are upgraded meanwhile, as far as nodes can tell, and some get more shards. Some have an operator, who
- * adds, removes, replaces and drains nodes. In a few, a node is recovered by mistake (`mistaken_recovery.ts`).
+ * Some clusters go through a simulated rolling upgrade, and some get more shards. Some have an
+ * operator who adds, removes, replaces and drains nodes. In a few, a node is recovered by mistake
+ * (`mistaken_recovery.ts`).
  *
- * ## How much of it FlowMQ survives
+ * ## Fault tolerance
  *
- * | fault                                           | nodes      | what is promised                             |
+ * | fault                                           | nodes      | guarantee                                    |
  * | ----------------------------------------------- | ---------- | -------------------------------------------- |
- * | killed, stopped, paused, cut off, without power | all        | nothing is lost, and work goes on afterwards |
+ * | killed, stopped, paused, cut off, without power | all        | no data loss, and service resumes afterward  |
  * | a disk loses or damages what it had synced      | a minority | the node gets its data from the others       |
  * | a clock is days off                             | a minority | no lease and no delay ends early             |
  *
- * When the faults end, a minority may stay broken for good: the others must do without it.
+ * When the faults end, a minority may stay broken permanently. The others must recover without it.
  *
  * ## What is checked
  *
- * Everything in `checkers/`, after every step: the rules of Raft, every reply and every delivery, what
- * clients are told, reads, the time, and that nothing grows without limit. The files in `model/` say what
- * a queue must do. They are simple and slow, and know nothing of the queue machine's tables. In the end
- * no message is left, and all replicas have the same state.
+ * The checkers in `checkers/` run after every step. They cover the Raft invariants, every response
+ * and delivery, what clients observe, reads, time, and bounded growth. The models in `model/`
+ * specify how a queue must behave. They are simple and slow, and independent of the queue machine's
+ * tables. At the end, no message may remain and all replicas must have the same state.
  *
  * ## What is not checked
  *
- * Speed, memory, real system calls and real signals (`tests/process/`, `tests/faults/`), clusters of
- * mixed versions (`tests/released/`), and nodes that lie.
+ * Performance, memory, real system calls and signals (`tests/process/`, `tests/faults/`),
+ * mixed-version clusters (`tests/released/`), and Byzantine nodes.
  *
- * ## Where things are
+ * ## Layout
  *
- * | folder          | what is in it                                                              |
+ * | folder          | contents                                                                   |
  * | --------------- | -------------------------------------------------------------------------- |
  * | `faults.ts`     | each kind of fault                                                         |
- * | `operator.ts`   | somebody who changes the nodes meanwhile                                   |
- * | `world/`        | clocks, network, disks, chance                                             |
- * | `applications/` | the clients: they publish, consume, read and manage, as careless as people |
- * | `checkers/`     | what must hold, each file with what it does not look at                    |
- * | `model/`        | the queues as they must be                                                 |
- * | `stories/`      | directed tests: one fault, told step by step                               |
+ * | `operator.ts`   | membership changes during a run                                            |
+ * | `world/`        | clocks, network, disks, randomness                                         |
+ * | `applications/` | misbehaving clients that publish, consume, read and manage queues          |
+ * | `checkers/`     | the invariants; each file lists what it does not check                     |
+ * | `model/`        | reference models of the queues                                             |
+ * | `stories/`      | scenario tests: one scripted fault each                                    |
  * | `raft_core/`    | a smaller simulator, of Raft alone                                         |
  *
  * @module

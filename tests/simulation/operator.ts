@@ -1,9 +1,10 @@
 /**
- * Somebody who changes the nodes of a cluster while everything else happens: adds some, lets some go, replaces dead ones
- * and drains others. Some joins fail: the node gets its number and never comes up. Only some seeds have an operator.
+ * A simulated operator who changes the membership during a run: adds, removes and drains nodes, and
+ * replaces dead ones. Some joins fail: the node gets its id and never starts. Only some seeds have
+ * an operator.
  *
- * The operator is careless about time, and careful about what a cluster cannot survive: of the nodes that stay, only a
- * minority may have disks that forget, or clocks that are wrong.
+ * The operator acts at any time, but stays within what a cluster can survive: only a minority of
+ * the remaining nodes may have unreliable disks or wrong clocks.
  *
  * @module
  */
@@ -17,28 +18,27 @@ import type { EncodableCommand } from "../../wire/mod.ts";
 import type { SimulatedCluster, SimulatedNode } from "./cluster.ts";
 import type { Random } from "./world/random.ts";
 
-/** No cluster has more nodes at a time. */
+/** Maximum number of nodes at a time. */
 const NODES_MAX = 7;
 
 /** Failed joins count toward `NODES_MAX`, and must leave room for real ones. */
 const FAILED_JOINS_MAX = 2;
 
-/** What the operator has to know of the faults. */
+/** The fault plan that the operator must respect. */
 interface Dangers {
-  /** The nodes whose disks may forget. */
+  /** The nodes whose disks may lose synced data. */
   readonly unreliable: readonly SimulatedNode[];
   /** The nodes whose clocks may be wrong. */
   readonly badClocks: readonly SimulatedNode[];
 }
 
-/** See the module comment. */
 export class Operator {
   readonly #cluster: SimulatedCluster;
   readonly #dangers: Dangers;
   readonly #random: Random;
   readonly #pauseMs: number;
   #isActive = true;
-  /** Machines that ask for a number and never start. */
+  /** Machines that request a node id and never start. */
   readonly #failedJoins: SimulatedNode[] = [];
 
   constructor(cluster: SimulatedCluster, dangers: Dangers, random: Random) {
@@ -48,7 +48,6 @@ export class Operator {
     this.#pauseMs = random.magnitude(100, 5_000);
   }
 
-  /** Begins to change nodes. */
   start(): void {
     this.#cluster.world.timeline.after(this.#random.wait(this.#pauseMs), () => {
       if (!this.#isActive) return;
@@ -57,12 +56,14 @@ export class Operator {
     });
   }
 
-  /** Changes nothing any more. What was begun has to come to its end. */
+  /** Starts no more changes. Changes in progress must still complete. */
   stop(): void {
     this.#isActive = false;
   }
 
-  /** Asks again for what may not have been heard, and ends nodes that nobody can tell that they were removed. */
+  /**
+   * Retries requests that may have been lost, and stops nodes that cannot learn of their removal.
+   */
   insist(): void {
     const list = this.#list;
     if (list === undefined) return;
@@ -80,7 +81,10 @@ export class Operator {
     for (const node of this.#failedJoins) node.isLeaving = true;
   }
 
-  /** Whether the cluster has done all that was asked for, and the right nodes vote. A failed join must not delay that. */
+  /**
+   * Whether all requested changes are complete and the right nodes are voters. A failed join must
+   * not delay that.
+   */
   get isDone(): boolean {
     const list = this.#list;
     if (list === undefined) return false;
@@ -114,13 +118,13 @@ export class Operator {
       Math.max(...counts) - Math.min(...counts) <= 1;
   }
 
-  /** The leader of each shard; 0 where there is none. */
+  /** The leader of each shard, or 0 if it has none. */
   get #leaders(): number[] {
     const { shardCount } = this.#cluster.raftChecker;
     return Array.from({ length: shardCount }, (_, id) => this.#leaderOf(id)?.leader ?? 0);
   }
 
-  /** What is not done yet. */
+  /** Describes the pending changes. */
   describe(): string {
     const { raftChecker } = this.#cluster;
     const groups = Array.from({ length: raftChecker.shardCount }, (_, id) => {
@@ -160,14 +164,17 @@ export class Operator {
     if (!this.#mayGo(node, staying, list)) return;
     if (kind === "replace") {
       this.#add(list);
-      // Only such a node may be lost for ever that may lose its disk.
+      // Only a node that may lose its disk may be destroyed.
       if (this.#dangers.unreliable.includes(node)) node.destroy();
     }
     node.isLeaving = true;
     this.#ask("removeNode", { kind: "removeNode", node: node.id });
   }
 
-  /** Whether the others go on without a node. One change after the other, as each needs a majority that can be trusted. */
+  /**
+   * Whether the cluster survives without a node. Changes run one at a time, because each needs a
+   * reliable majority.
+   */
   #mayGo(node: SimulatedNode, staying: readonly SimulatedNode[], list: MemberList): boolean {
     const isChanging = list.nodes.some(({ id, change }) =>
       change !== undefined && !this.#failedJoins.some((one) => one.id === id)
@@ -181,7 +188,7 @@ export class Operator {
     });
   }
 
-  /** A node gets its number when it joins: so they do that one after the other. */
+  /** Nodes join one at a time, because ids are assigned in join order. */
   #mayAdd(list: MemberList): boolean {
     return list.nodes.length < NODES_MAX && this.#cluster.nodes.length <= list.lastId;
   }
@@ -202,7 +209,7 @@ export class Operator {
     this.#numberFailedJoin(list);
   }
 
-  /** Requests the number of the latest failed join, until the cluster has assigned it. */
+  /** Requests the id of the latest failed join until the cluster has assigned it. */
   #numberFailedJoin({ lastId }: MemberList): void {
     const node = this.#failedJoins.find(({ id }) => id > lastId);
     if (node === undefined) return;

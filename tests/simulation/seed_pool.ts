@@ -1,13 +1,13 @@
 /**
- * Runs seeds on several threads. A seed has the same result on any thread. Results come in the order of
- * the seeds.
+ * Runs seeds on several threads. A seed has the same result on any thread. Results are returned in
+ * seed order.
  *
  * @module
  */
 
 import type { SeedReport } from "./simulation.ts";
 
-/** A seed that takes longer than this has got stuck, in real milliseconds. */
+/** A seed that runs longer than this, in real milliseconds, is considered stuck. */
 const SEED_MS_MAX = 300_000;
 
 /** A thread, and the seed that it runs. */
@@ -35,7 +35,10 @@ class SeedThread {
   }
 }
 
-/** Runs seeds, and yields their reports in order. When the caller stops, no more seeds are begun. */
+/**
+ * Runs seeds and yields their reports in order. No new seed starts after the caller stops
+ * iterating.
+ */
 export async function* runSeeds(
   seeds: Iterable<number>,
   threads: number,
@@ -60,7 +63,7 @@ export async function* runSeeds(
   try {
     let hasMore = true;
     for (;;) {
-      // A seed that takes long does not keep the other threads waiting, but for a bounded lead.
+      // Other threads run ahead of a slow seed, up to a limit.
       while (hasMore && free.length > 0 && running.length < threads * LEAD) hasMore = start();
       const first = running[0];
       if (first === undefined) return;
@@ -76,5 +79,5 @@ export async function* runSeeds(
   }
 }
 
-/** How many results for each thread may wait for that of an earlier seed. */
+/** How many results per thread may wait for the result of an earlier seed. */
 const LEAD = 16;

@@ -1,12 +1,12 @@
 /**
- * A thread that runs one seed after the other, as it is told. See `seed_pool.ts`.
+ * A worker thread that runs seeds on request, one at a time. See `seed_pool.ts`.
  *
  * @module
  */
 
 import { reportSeed, type SeedReport } from "./simulation.ts";
 
-/** What a thread has of its global scope. */
+/** The part of the worker's global scope that is used here. */
 const scope = globalThis as unknown as {
   onmessage: (event: MessageEvent<number>) => void;
   postMessage(report: SeedReport): void;

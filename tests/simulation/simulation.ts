@@ -1,6 +1,6 @@
 /**
- * One run. The seed decides what the cluster is like, what its clients do, and which faults happen. After the
- * faults everything must come right in time.
+ * One simulation run. The seed determines the cluster, the workload and the faults. After the
+ * faults end, the cluster must recover within a deadline.
  *
  * @module
  */
@@ -16,21 +16,21 @@ import { World } from "./world/world.ts";
 import { Workload } from "./applications/workload.ts";
 import { drawWorkload } from "./applications/workload_settings.ts";
 
-/** What a run is made of besides its seed. */
+/** The inputs of a run other than its seed. */
 export interface RunOptions {
-  /** How long faults go on, in virtual milliseconds. */
+  /** Duration of the fault phase, in virtual milliseconds. */
   readonly faultsMs?: number;
-  /** Told what happens, line by line. */
+  /** Receives the trace, line by line. */
   readonly trace?: (line: string) => void;
-  /** Given every step of Raft on every node, as JSON. */
+  /** Receives every Raft step on every node, as JSON. */
   readonly raftTrace?: WriteLine;
-  /** Whether somebody changes the nodes meanwhile. @default {the seed decides} */
+  /** Whether an operator changes the membership during the run. @default {the seed decides} */
   readonly hasOperator?: boolean;
   /** Whether nodes are recovered by mistake. @default {the seed decides} */
   readonly hasMistakenRecovery?: boolean;
 }
 
-/** What came out. */
+/** The result of a run. */
 export interface RunResult {
   readonly seed: number;
   /** Digest of everything that happened. */
@@ -38,15 +38,15 @@ export interface RunResult {
   readonly virtualMs: number;
   readonly events: number;
   readonly counters: Counters;
-  /** What broke, or `undefined`. */
+  /** The violated invariant, or `undefined`. */
   readonly violation: Error | undefined;
 }
 
 /** How long each step of the recovery may take, in virtual milliseconds. */
 const RECOVERY_MS = {
-  /** Requests under way are answered: time-outs included. */
+  /** In-flight requests complete or time out. */
   publishing: 60_000,
-  /** Everything is acked: leases and sessions of the dead included. */
+  /** All messages are acked, including those leased by dead clients. */
   draining: 150_000,
   /** Clients are closed. */
   closing: 30_000,
@@ -56,12 +56,12 @@ const RECOVERY_MS = {
   converging: 20_000,
 };
 
-/** Tells the chance of operators apart from everything else that the seed decides. */
+/** The random stream of the operator. */
 const OPERATOR = 2;
 /** The random stream of mistaken recoveries. */
 const MISTAKEN_RECOVERY = 3;
 
-/** Runs one seed. Never rejects: what breaks is part of the result. */
+/** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
   const world = new World(seed, options.trace);
   world.raftTrace = options.raftTrace;
@@ -90,14 +90,16 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<R
   };
 }
 
-/** What came of a seed, in a form that passes from thread to thread. */
+/** A seed's result, in a form that can be posted between threads. */
 export interface SeedReport extends Omit<RunResult, "counters" | "violation"> {
   readonly counts: readonly (readonly [string, number])[];
-  /** What broke, if anything did. */
+  /** The violation, if any. */
   readonly violation?: { readonly name: string; readonly message: string; readonly stack: string };
 }
 
-/** Runs one seed as {@linkcode runSeed} does, for another thread or for a person. */
+/**
+ * Runs one seed like {@linkcode runSeed}, and returns a report for another thread or for display.
+ */
 export async function reportSeed(seed: number, options?: RunOptions): Promise<SeedReport> {
   const { violation, counters, ...result } = await runSeed(seed, options);
   const { name = "", message = "", stack = "" } = violation ?? {};
@@ -125,7 +127,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
 
   for (const node of cluster.nodes) node.start();
   workload.start();
-  // Most runs begin on a cluster that is up; some do not.
+  // In most runs, the cluster is up before the faults begin.
   if (random.chance(0.8)) await timeline.pass(2_000);
   nemesis.start();
   operator?.start();
@@ -134,17 +136,17 @@ async function play(world: World, options: RunOptions): Promise<void> {
   operator?.stop();
   mistake?.repair();
 
-  // A majority must be able to recover alone, so a minority may stay broken. If a disk has lost data,
-  // only nodes with such disks may. A cluster that has never begun needs all of its nodes.
+  // A majority must recover on its own, so a minority may stay broken. If a disk has lost data,
+  // only nodes with such disks may. A cluster that has not bootstrapped needs all of its nodes.
   const minority = Math.floor((nodes - 1) / 2);
   const isWhole = cluster.nodes.every(({ isForgetful }) => !isForgetful);
   const breakable = isWhole ? cluster.nodes : nemesis.unreliable;
   const hasBegun = cluster.nodes.every(({ hasRun }) => hasRun);
-  // The same is true until there was a leader. If a disk loses the list of nodes before that, no message
-  // is lost, but a person must start the cluster anew.
+  // That holds until the first leader is elected. If a disk loses the member list before then, no
+  // message is lost, but an operator must bootstrap the cluster again.
   if (!isWhole && !cluster.raftChecker.hasBegun) return world.counters.add("cluster: never began");
   const areSome = hasBegun && random.chance(0.3);
-  // An operator looks after the nodes: changes end only when all are there.
+  // With an operator, no node stays broken: membership changes complete only when all nodes are up.
   const broken = areSome && operator === undefined
     ? random.shuffle(breakable).slice(0, minority)
     : [];
@@ -198,12 +200,12 @@ async function play(world: World, options: RunOptions): Promise<void> {
   });
   cluster.raftChecker.compareFinalStates();
   queueChecker.checkEnd();
-  // Let the last checks end the run, if they found something.
+  // Let a violation from the final checks end the run.
   await timeline.pass(1);
   cluster.countDisks();
 }
 
-/** Publishes once more, and breaks all connections meanwhile. These messages must arrive. */
+/** Publishes final messages while breaking all connections. These messages must be stored. */
 async function sayLastWords(
   world: World,
   cluster: SimulatedCluster,
@@ -222,7 +224,7 @@ async function sayLastWords(
   }
 }
 
-/** Lets time pass until something holds, which must be soon. */
+/** Advances time until a condition holds, and fails at the deadline. */
 async function within(
   world: World,
   ms: number,
@@ -245,7 +247,7 @@ async function within(
   world.note(`liveness: ${what}`);
 }
 
-/** Some clusters have somebody who changes their nodes. To draw that changes nothing for the others. */
+/** Draws an operator for some clusters. The draw does not affect runs without one. */
 function drawOperator(
   cluster: SimulatedCluster,
   nemesis: Nemesis,
@@ -269,7 +271,7 @@ function drawMistakenRecovery(
 
 function drawCluster(random: Random): ClusterSettings {
   const small = random.chance(0.7);
-  // With a log this short, whoever is away for a moment comes back to a snapshot.
+  // With a log this short, a node that is briefly down needs a snapshot to catch up.
   const shortLog = small && random.chance(0.6);
   const tickMs = random.pick([10, 20, 20, 50]);
   const settings = {

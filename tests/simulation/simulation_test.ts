@@ -2,17 +2,17 @@ import { assert, assertEquals } from "@std/assert";
 import { runSeeds } from "./seed_pool.ts";
 import { runSeed } from "./simulation.ts";
 
-/** Long enough for elections, restarts and redeliveries, short enough for every day. */
+/** Long enough for elections, restarts and redeliveries, and short enough for routine test runs. */
 const faultsMs = 8_000;
 
-Deno.test("a seed tells the same story every time", async () => {
+Deno.test("a seed produces the same run every time", async () => {
   const first = await runSeed(4, { faultsMs });
   const second = await runSeed(4, { faultsMs });
   assertEquals(first.violation, undefined);
   assertEquals([second.hash, second.events], [first.hash, first.events]);
 });
 
-Deno.test("a trace does not change what happens", async () => {
+Deno.test("tracing does not change a run", async () => {
   const lines: string[] = [];
   const traced = await runSeed(5, { faultsMs, trace: (line) => lines.push(line) });
   const plain = await runSeed(5, { faultsMs });
@@ -20,7 +20,7 @@ Deno.test("a trace does not change what happens", async () => {
   assert(lines.length > 100);
 });
 
-Deno.test("simulated clusters keep their promises, whatever their seeds do to them", async (t) => {
+Deno.test("simulated clusters keep their invariants under random faults", async (t) => {
   let acks = 0;
   for (const seed of [11, 12, 13, 14, 15, 16, 17, 18]) {
     await t.step(`seed ${seed}`, async () => {
@@ -29,11 +29,11 @@ Deno.test("simulated clusters keep their promises, whatever their seeds do to th
       acks += counters.get("client: acks confirmed");
     });
   }
-  // A seed may be so harsh that nothing gets through while it lasts, but not all of them.
+  // A single seed may be so harsh that nothing gets through during its faults, but not all seeds.
   assert(acks > 1_000, `${acks} acks were confirmed`);
 });
 
-Deno.test("simulated clusters keep their promises while nodes come and go", async (t) => {
+Deno.test("simulated clusters keep their invariants during membership changes", async (t) => {
   let gone = 0;
   for (const seed of [1, 2, 3, 4]) {
     await t.step(`seed ${seed}`, async () => {
@@ -52,7 +52,7 @@ Deno.test("the original cluster loses nothing when nodes are recovered by mistak
   assert(counters.get("client: acks confirmed") > 0);
 });
 
-Deno.test("threads tell the same stories, in the order of the seeds", async () => {
+Deno.test("worker threads produce the same runs, in seed order", async () => {
   const seeds = [21, 22, 23];
   const threaded: string[] = [];
   for await (const { seed, hash } of runSeeds(seeds, 2)) threaded.push(`${seed} ${hash}`);

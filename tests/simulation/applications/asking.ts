@@ -1,5 +1,5 @@
 /**
- * The applications of a simulation that make requests, and those that answer them.
+ * Simulated request/reply applications: requesters and responders.
  *
  * @module
  */
@@ -13,13 +13,13 @@ import {
 import { deadLetterQueueOf } from "../../../queue/mod.ts";
 import type { Application } from "./workload.ts";
 
-/** Nothing else is published to it. */
+/** Used only for requests. */
 const QUEUE = "requests";
 
-/** How long a request may take when all is well again: sessions of workers that have died last for half a minute. */
+/** Timeout of the request made after the faults end. Sessions of dead workers last 30 seconds. */
 const LAST_REQUEST_MS = 100_000;
 
-/** Makes requests until told to stop. Then there is one more, which has to be answered. */
+/** Sends requests until the workload winds down, then sends one more, which must get a reply. */
 export async function makeRequests(application: Application, client: Client): Promise<void> {
   const { random, workload, world } = application;
   const underWayMax = random.pick([1, 10, 100]);
@@ -51,13 +51,13 @@ export async function makeRequests(application: Application, client: Client): Pr
     await application.sleep(random.wait(pauseMs));
   }
   const error = await ask(LAST_REQUEST_MS);
-  // Before all nodes have met, nobody can ask.
+  // Requests are unavailable until all nodes have connected to each other.
   if (error instanceof RequestTimeoutError && error.maybeApplied) {
     world.violated("a request to workers that are well is answered", error.message);
   }
 }
 
-/** Answers requests, and is as careless as other consumers. */
+/** Replies to requests, and misbehaves like the other consumers. */
 export async function answerRequests(application: Application, client: Client): Promise<void> {
   await Promise.all([
     take(application, client, QUEUE, (delivery) => answer(application, delivery)),

@@ -1,5 +1,5 @@
 /**
- * The applications of a simulation that consume: one message after the other, or several at once.
+ * Simulated consumers, which handle messages one at a time or in batches.
  *
  * @module
  */
@@ -18,7 +18,7 @@ import { type Application, ask } from "./workload.ts";
 import { SHARED_DEAD_QUEUE } from "./workload_settings.ts";
 import { nameInBody } from "../model/message_name.ts";
 
-/** Consumes from one queue after the other. */
+/** Consumes from a changing selection of queues. */
 export async function consume(application: Application, client: Client): Promise<void> {
   const { random, workload } = application;
   const { settings } = workload;
@@ -29,7 +29,7 @@ export async function consume(application: Application, client: Client): Promise
     const all = workload.diligent || settings.deadLettersAreConsumed
       ? [...names, ...names.map((name) => deadLetterQueueOf(name)), SHARED_DEAD_QUEUE]
       : names;
-    // In the end every queue has somebody who takes care of it.
+    // During wind-down, every queue gets a consumer.
     const queues = workload.diligent
       ? [...new Set([...all, ...fed])]
       : random.shuffle(all).slice(0, random.integer(1, all.length));
@@ -52,16 +52,16 @@ async function consumeFrom(
   const consumer = client.queue(queue).consume({
     prefetch: random.integer(1, settings.prefetchMax),
     drain,
-    // The first one is always there.
+    // Partition 0 always exists.
     ...(!workload.diligent && random.chance(0.05) ? { partitions: [0] } : {}),
-    // Without extensions by the client, an application that takes long loses its leases.
+    // Without automatic extension, a slow application loses its leases.
     ...(random.chance(0.5) ? { extendForMs: 0 } : {}),
     ...(random.chance(settings.ownLeaseChance)
       ? { leaseMs: Math.round(random.magnitude(500, 10_000)) }
       : {}),
   });
   const wasDiligent = workload.diligent;
-  // Consumers move on after a while, so that every queue gets some.
+  // Consumers switch queues after a while, so that every queue gets consumed.
   const lifeMs = wasDiligent ? Infinity : random.between(1_000, 30_000);
   if (!wasDiligent) {
     void application.sleep(lifeMs).then(() => consumer.close());
@@ -95,14 +95,14 @@ async function consumeFrom(
     if (!(error instanceof FlowMQError)) throw error;
     world.counters.add(`client: consume: ${error.name} ${error.code}`);
     await application.sleep(100);
-    // In the end every queue needs a consumer, even one that is only being made now.
+    // During wind-down, every queue needs a consumer, even a queue that is still being created.
     if (wasDiligent && !application.closed) {
       return consumeFrom(application, client, queue, name);
     }
   }
 }
 
-/** What an application does with a message. */
+/** Processes and settles one message. */
 async function handle(
   application: Application,
   queue: string,
@@ -154,10 +154,7 @@ async function handle(
   }
 }
 
-/**
- * What an application does with several messages at once: some are no good, the rest are settled
- * together.
- */
+/** Processes a batch: rejects a few messages and settles the rest together. */
 async function handleBatch(
   application: Application,
   queue: string,
@@ -191,7 +188,7 @@ async function handleBatch(
   }
 }
 
-/** Acks a message, and publishes others with it. */
+/** Acks a message and publishes others with the ack. */
 async function forward(
   application: Application,
   queue: string,

@@ -1,5 +1,5 @@
 /**
- * An application that moves queues from shard to shard while the others use them.
+ * An application that moves queues between shards while they are in use.
  *
  * @module
  */
@@ -7,12 +7,12 @@
 import { type Client, FlowMQError, type MovedPartition } from "../../../client/mod.ts";
 import type { Application } from "./workload.ts";
 
-/** Moves queues, and does not always wait until they are there. Some moves are cancelled on the way. */
+/** Moves queues, sometimes without waiting for completion. Cancels some moves midway. */
 export async function moveQueues(application: Application, client: Client): Promise<void> {
   const { random, workload } = application;
   const { settings, cluster } = workload;
   const { shards, shardsLater = 0 } = cluster.settings;
-  // Some may not be there yet.
+  // Some of these shards may not exist yet.
   const shardCount = Math.max(shards, shardsLater);
   const names = [...settings.queues.map(({ name }) => name), "extra-0", "extra-1"];
   while (!workload.diligent) {
@@ -30,7 +30,7 @@ export async function moveQueues(application: Application, client: Client): Prom
   }
 }
 
-/** Asks for something that takes a while, but not for ever. */
+/** Runs a move or a cancellation with a random timeout. */
 async function attempt(
   application: Application,
   what: "move" | "cancelMove",

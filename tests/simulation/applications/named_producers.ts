@@ -1,6 +1,6 @@
 /**
- * Applications that publish as named producers. After a crash, a time-out, or when another application has
- * taken their name, they go on where they were.
+ * Applications that publish as named producers. They resume from their last sequence number after a
+ * crash, a timeout or a takeover of their name.
  *
  * @module
  */
@@ -9,10 +9,10 @@ import { type Client, FlowMQError, type NamedProducer } from "../../../client/mo
 import { numberedName } from "../model/producer_model.ts";
 import { type Application, ask, follow } from "./workload.ts";
 
-/** The most messages that one has under way. */
+/** Maximum number of in-flight messages per producer. */
 const UNDER_WAY_MAX = 50;
 
-/** Opens a named producer again and again, until told to stop. */
+/** Reopens a named producer repeatedly until the workload winds down. */
 export async function publishNumbered(application: Application, client: Client): Promise<void> {
   const { random, workload, world: { counters }, name, lifeName } = application;
   const { settings } = workload;
@@ -36,7 +36,7 @@ export async function publishNumbered(application: Application, client: Client):
   }
 }
 
-/** Publishes until the producer has ended, or has been used for long enough. */
+/** Publishes until the producer fails or has been used long enough. */
 async function publishFrom(
   application: Application,
   producer: NamedProducer,
@@ -60,7 +60,7 @@ async function publishFrom(
         }
         world.counters.add("client: numbers that were stored before");
       } else {
-        // All its messages go to one partition, whatever their keys: they need none.
+        // All of the producer's messages go to one partition, so keys are unnecessary.
         const { key: _, ...asked } = ask(application);
         const record = queueChecker.publishing(queue, lifeName, sequence, id, asked);
         const options = random.chance(0.5) ? { ...asked, sequence } : asked;

@@ -1,6 +1,7 @@
 /**
- * The applications of a simulation that receive without a consumer. The leases of all of them lie in one place: each
- * settles what any of them has received, also after that one has died, through whichever node it is connected to.
+ * Simulated applications that use sessionless receives. They share one pool of leases: each settles
+ * messages that any of them received, even after the receiver has crashed, through whichever node
+ * it is connected to.
  *
  * @module
  */
@@ -16,14 +17,14 @@ import { nameOfMessage } from "../model/message_name.ts";
 import type { SeenDelivery } from "../checkers/queue_checker.ts";
 import type { Application } from "./workload.ts";
 
-/** A message that an application has received, and nobody has settled. */
+/** A message that has been received but not settled. */
 export interface OpenLease {
   readonly queue: string;
   readonly leaseId: string;
   readonly seen: SeenDelivery;
 }
 
-/** Receives from one queue after the other, and settles what is open. */
+/** Receives from random queues and settles open leases. */
 export async function receive(application: Application, client: Client): Promise<void> {
   const { random, workload } = application;
   const { settings } = workload;
@@ -39,11 +40,11 @@ export async function receive(application: Application, client: Client): Promise
         ...(random.chance(0.1) ? { signal: signalAfter(application, random.below(300)) } : {}),
       });
       for (const message of messages) workload.openLeases.push(see(application, queue, message));
-      // Nobody asks for messages without a pause: a run would consist of little else.
+      // Pause after an empty receive, or polling would dominate the run.
       if (messages.length === 0) await application.sleep(random.wait(200));
     } catch (error) {
       failed(application, "receive", error);
-      // A client that is being closed refuses at once.
+      // A closing client rejects immediately.
       await application.sleep(100);
     }
     if (!workload.diligent) await application.sleep(random.wait(settings.workMs));
@@ -51,7 +52,7 @@ export async function receive(application: Application, client: Client): Promise
   }
 }
 
-/** Mostly as the queue says, or longer; now and then for a moment. */
+/** Picks the queue's default or a custom lease duration, and occasionally 1 ms. */
 function leaseFor({ random, workload }: Application): { readonly leaseMs?: number } {
   if (!workload.diligent && random.chance(0.05)) return { leaseMs: 1 };
   return random.chance(0.5) ? { leaseMs: Math.round(random.magnitude(200, 10_000)) } : {};
@@ -65,7 +66,7 @@ function see(application: Application, queue: string, message: LeasedMessage): O
   return { queue, leaseId, seen };
 }
 
-/** Takes leases of one queue, whoever has received them, and settles most of them. */
+/** Takes leases of one queue from the shared pool and settles most of them. */
 async function settleSome(application: Application, client: Client): Promise<void> {
   const { random, workload, world: { counters } } = application;
   const { settings, openLeases, diligent, cluster: { queueChecker } } = workload;
@@ -94,7 +95,7 @@ async function settleSome(application: Application, client: Client): Promise<voi
       });
       workload.openLeases.push(lease);
     } else settles.push({ leaseId, operation: "ack" });
-    // Whoever has received it before may know nothing of that.
+    // Keep it in the pool: the original receiver may not know that it was settled.
     if (!diligent && random.chance(0.1)) workload.openLeases.push(lease);
   }
   let results: SettleResult[];
@@ -111,7 +112,7 @@ async function settleSome(application: Application, client: Client): Promise<voi
   }
 }
 
-/** Stops waiting after a while. */
+/** Returns a signal that aborts after `ms`. */
 function signalAfter(application: Application, ms: number): AbortSignal {
   const over = new AbortController();
   void application.sleep(ms).then(() => over.abort(new FlowMQError("Enough", { code: 0 })));

@@ -1,5 +1,5 @@
 /**
- * Applications that bring dead letters back to the queues in which they died.
+ * Applications that redrive dead letters to their source queues.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { type Client, FlowMQError, type Queue } from "../../../client/mod.ts";
 import type { Application } from "./workload.ts";
 
-/** Has the cluster bring dead letters back, and sometimes thinks better of it. */
+/** Starts a background redrive and sometimes cancels it. */
 async function redriveInBackground(
   { random, world: { counters } }: Application,
   queue: Queue,
@@ -20,7 +20,7 @@ async function redriveInBackground(
   counters.add(`client: redrives cancelled: ${state}`);
 }
 
-/** Brings dead letters back until told to stop: in the end consumers take them. */
+/** Redrives dead letters until the workload winds down. Consumers then drain the rest. */
 export async function redrive(application: Application, client: Client): Promise<void> {
   const { random, workload, world: { counters } } = application;
   const { queues } = workload.settings;

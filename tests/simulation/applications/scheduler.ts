@@ -7,7 +7,7 @@
 import { type Client, FlowMQError } from "../../../client/mod.ts";
 import type { Application } from "./workload.ts";
 
-/** What is done to schedules; a word that stands here more often is done more often. */
+/** Schedule operations. Repeated entries are picked more often. */
 const DEEDS = [
   "add",
   "add",
@@ -21,8 +21,8 @@ const DEEDS = [
 ] as const;
 
 /**
- * Makes and changes schedules until told to stop, then removes all of them. All such applications use the
- * same few ids, also again after a removal. Each schedule has a message of its own.
+ * Creates and edits schedules until the workload winds down, then removes them all. All schedulers
+ * share a few ids and reuse them after a removal. Each schedule has a distinct message.
  */
 export async function keepSchedules(application: Application, client: Client): Promise<void> {
   const { random, workload, world: { counters } } = application;
@@ -53,7 +53,7 @@ export async function keepSchedules(application: Application, client: Client): P
         const schedule = { body, ...timing, ...extras, ...options };
         if (what === "add") await schedules.add({ id, ...schedule });
         else await schedules.ensure(id, schedule);
-        // A new version of the program says something else at the same times.
+        // A new version of the application changes the body but not the timing.
         if (random.chance(0.5)) await schedules.ensure(id, { ...schedule, body: `new-${body}` });
       } else if (what === "remove") await schedules.remove(id, options);
       else await schedules[what](id, options);

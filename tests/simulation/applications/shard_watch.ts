@@ -1,6 +1,7 @@
 /**
- * Counts how often a client goes on by itself in the new shard of a partition that has moved. Only what it sends tells:
- * to the queues it makes no difference, as the old shard would pass on the same requests.
+ * Counts how often a client follows a moved partition to its new shard. This shows only in the
+ * frames that the client sends: the queues behave the same either way, because the old shard would
+ * forward the requests.
  *
  * @module
  */
@@ -16,7 +17,10 @@ import {
 import { readU16, readU32, readU64 } from "../../../wire/format/bytes.ts";
 import type { Counters } from "../world/counters.ts";
 
-/** Where partition and session are in a publish or a settle request, and the consumer in a settle request. */
+/**
+ * Offsets of the partition and session in publish and settle requests, and of the consumer in
+ * settle requests.
+ */
 const PARTITION_AT = frameHeaderBytes + 4;
 const SESSION_AT = frameHeaderBytes + 16;
 const CONSUMER_AT = frameHeaderBytes + 24;
@@ -25,14 +29,14 @@ const HEAD_BYTES = CONSUMER_AT + 4;
 /** Watches the publishes and settles of one client. */
 export class ShardWatch {
   readonly #counters: Counters;
-  /** By publisher or consumer: the shard that it spoke to last. */
+  /** The shard that each publisher or consumer last addressed. */
   readonly #shards = new Map<string, number>();
 
   constructor(counters: Counters) {
     this.#counters = counters;
   }
 
-  /** Makes connections that are watched. */
+  /** Wraps a dialer so that its connections are watched. */
   dialer(dialer: Dialer): Dialer {
     return {
       connect: async (address, signal) => this.#watch(await dialer.connect(address, signal)),
@@ -41,7 +45,7 @@ export class ShardWatch {
 
   #watch(stream: ByteStream): ByteStream {
     const head = new Uint8Array(HEAD_BYTES);
-    /** How much of the present frame was sent. */
+    /** Bytes of the current frame sent so far. */
     let sent = 0;
     const take = (bytes: Uint8Array) => {
       for (let at = 0; at < bytes.length;) {
@@ -79,7 +83,7 @@ export class ShardWatch {
     const before = this.#shards.get(key) ?? shard;
     this.#shards.set(key, shard);
     if (before === shard) return;
-    // Of publishers, only those with a name take their session along.
+    // Among publishers, only named producers keep their session across a move.
     const isNamed = isForeign(readU64(head, SESSION_AT));
     const who = consumer !== undefined ? "consumers" : isNamed ? "named producers" : "publishers";
     this.#counters.add(`client: ${who} that followed a partition`);

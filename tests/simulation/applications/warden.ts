@@ -1,5 +1,5 @@
 /**
- * Changes users, their permissions and their tokens while others work as these users.
+ * Changes users, permissions and tokens while other applications are authenticated as those users.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { hashToken } from "../../../wire/mod.ts";
 import { ADMIN_TOKEN } from "../cluster.ts";
 import type { Application } from "./workload.ts";
 
-/** Goes on until all is closed. In the end every guest may do all that it wants to. */
+/** Runs until the application closes. In the end, every guest has all the permissions it needs. */
 export async function keepUsers(application: Application, client: Client): Promise<void> {
   const { random, workload, world } = application;
   const guests = workload.applications.filter(({ user }) => user !== undefined);
@@ -33,13 +33,13 @@ export async function keepUsers(application: Application, client: Client): Promi
         await client.users.edit(user, allow);
         world.counters.add("client: permissions changed");
       } else {
-        // An attempt before may have worked, though nobody was told so.
+        // An earlier attempt may have succeeded even though its response was lost.
         if ((await client.users.list()).some(({ name }) => name === user)) {
           await client.users.remove(user);
         }
         guest.token = undefined;
         ({ token: guest.token } = await client.users.add(user, allow));
-        // A service gets its new token by a new start.
+        // A service picks up its new token by restarting.
         guest.crash();
         guest.start();
         world.counters.add("client: users made");
@@ -54,8 +54,8 @@ export async function keepUsers(application: Application, client: Client): Promi
 }
 
 /**
- * Loses the admin's token, and goes on with a new one that is left on the machine of a node. Gives that up when the
- * faults are over, as the node may be gone for good.
+ * Simulates a lost admin token and continues with a new one placed on a node's machine. Stops
+ * waiting when the faults end, because the node may be permanently gone.
  */
 async function becomeAdminAgain(application: Application): Promise<boolean> {
   const { random, workload, world } = application;

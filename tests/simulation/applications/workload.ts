@@ -1,10 +1,10 @@
 /**
- * The applications of a simulation: they publish and consume through the real client, each on a machine
- * of its own.
+ * The simulated applications. Each runs on its own machine, and publishes and consumes through the
+ * real client.
  *
- * They are as careless as real ones. They ack late, twice or never, give messages back, close consumers
- * in the middle of their work, crash, and start again as new clients. They tell the checkers what they
- * asked for and what they were told, and judge nothing themselves.
+ * They misbehave like real applications: they ack late, twice or never, release messages, close
+ * consumers mid-work, crash, and restart as new clients. They report their requests and the
+ * responses to the checkers, and check nothing themselves.
  *
  * @module
  */
@@ -40,7 +40,7 @@ import {
 } from "./workload_settings.ts";
 import { Machine, type Process, type World } from "../world/world.ts";
 
-/** How long a publish may take when all is well again, in virtual milliseconds. */
+/** Timeout of a publish after the faults end, in virtual milliseconds. */
 const LAST_WORDS_MS = 45_000;
 
 const encoder = new TextEncoder();
@@ -50,9 +50,9 @@ export class Workload {
   readonly cluster: SimulatedCluster;
   readonly settings: WorkloadSettings;
   readonly applications: Application[] = [];
-  /** Publishers have stopped, and consumers work as they should. */
+  /** Set during wind-down: publishers have stopped and consumers behave correctly. */
   diligent = false;
-  /** What was received without a consumer, and is to be settled by anybody. */
+  /** Sessionless leases that any application may settle. */
   openLeases: OpenLease[] = [];
   readonly requests: RequestChecker;
   readonly #random: Random;
@@ -99,7 +99,7 @@ export class Workload {
     for (const application of this.applications) application.start();
   }
 
-  /** Kills one application; another one takes its place after a while. */
+  /** Kills one application and restarts it after a delay. */
   crashOne(): void {
     const application = this.#random.pick(this.applications.slice(1));
     const { world } = this.cluster;
@@ -110,55 +110,53 @@ export class Workload {
     world.timeline.after(this.#random.magnitude(10, 5_000), () => application.start());
   }
 
-  /** Publishers end; consumers take what is left. */
+  /** Stops the publishers and lets the consumers drain the queues. */
   windDown(): void {
     this.diligent = true;
   }
 
   /**
-   * Every publisher sends one more message to every queue. By now only a minority of nodes may be broken,
-   * so the messages must arrive, even if connections break.
+   * Makes every publisher send a final message to every queue. At most a minority of nodes is
+   * broken by now, so the messages must be stored even if connections break.
    */
   lastWords(): PublishRecord[] {
     return this.applications.flatMap((application) => application.lastWords());
   }
 
-  /** Whether no publisher waits for anything any more. */
+  /** Whether no publish is in flight. */
   get published(): boolean {
     return this.applications.every(({ publishing }) => publishing === 0);
   }
 
-  /** Ends all applications in an orderly way. */
+  /** Closes all applications gracefully. */
   close(): void {
     for (const application of this.applications) application.close();
   }
 
-  /** Whether all are closed. */
   get closed(): boolean {
     return this.applications.every(({ closed }) => closed);
   }
 }
 
-/** What an application does with its client. */
+/** The main loop of an application. */
 type Role = (application: Application, client: Client) => Promise<void>;
 
-/** One application. */
 export class Application {
   readonly workload: Workload;
   readonly name: string;
   readonly machine: Machine;
   readonly random: Random;
-  /** The name of its user, if that is not the admin. */
+  /** The user name, or `undefined` for the admin. */
   readonly user: string | undefined;
-  /** By which it logs in. Guests have none until the warden has made their user. */
+  /** The authentication token. A guest has none until the warden has created its user. */
   token: string | undefined;
   readonly #run: Role;
   #lives = 0;
   #process: Process | undefined;
   #client: Client | undefined;
-  /** The servers that it was told of when it started. */
+  /** The seed servers it was started with. */
   #servers: readonly string[] = [];
-  /** Publishes that wait for their answer. */
+  /** Number of in-flight publishes. */
   publishing = 0;
   closed = false;
 
@@ -187,13 +185,13 @@ export class Application {
     return this.#process !== undefined;
   }
 
-  /** Whether no server that it was told of is there any more: people tell it of others. */
+  /** Whether all of its seed servers have left, so that an operator must reconfigure it. */
   get isOutdated(): boolean {
     const { servers } = this.workload.cluster;
     return this.#servers.length > 0 && !this.#servers.some((server) => servers.includes(server));
   }
 
-  /** The name of this life. */
+  /** The name of the current incarnation. */
   get lifeName(): string {
     return `${this.name}.${this.#lives}`;
   }
@@ -211,7 +209,7 @@ export class Application {
     this.#process?.die("killed");
     this.#process = undefined;
     this.#client = undefined;
-    // It will never know whether these were stored.
+    // The outcome of its in-flight publishes stays unknown.
     for (const record of this.workload.cluster.queueChecker.publishes) {
       if (record.state === "underWay" && record.publisher === this.lifeName) {
         record.state = "maybeApplied";
@@ -245,12 +243,12 @@ export class Application {
     });
   }
 
-  /** The time on the clock of its machine. */
+  /** The wall-clock time on its machine. */
   get nowMs(): number {
     return this.#process!.clock.now();
   }
 
-  /** Lets time pass for this application. */
+  /** Sleeps on this application's clock. */
   sleep(ms: number): Promise<void> {
     const { clock } = this.#process!;
     return new Promise((resolve) => clock.setTimeout(resolve, ms));
@@ -269,7 +267,7 @@ export class Application {
     for (;;) {
       try {
         const servers = this.random.shuffle(cluster.servers);
-        // A majority of them, so that at least one of them works in the end.
+        // Use a majority, so that at least one server works after the faults end.
         const majority = Math.floor(servers.length / 2) + 1;
         const count = this.random.integer(majority, servers.length);
         this.#servers = servers.slice(0, count);
@@ -292,12 +290,12 @@ export class Application {
   }
 }
 
-/** Makes the queues, and goes on making and listing some. */
+/** Creates the workload's queues, then keeps creating and deleting extra ones. */
 async function createQueues(application: Application, client: Client): Promise<void> {
   const { reads } = application.workload.cluster.queueChecker;
   for (const { name, ...plan } of application.workload.settings.queues) {
     const queue = await client.createQueue(name, plan).catch((error) => {
-      // A publisher was faster, and its first message made the queue with the usual settings.
+      // A publisher won the race and auto-created the queue with default settings.
       if (error instanceof FlowMQError && error.code === ErrorCode.queueExists) return undefined;
       throw error;
     });
@@ -323,7 +321,7 @@ async function createQueues(application: Application, client: Client): Promise<v
   }
 }
 
-/** Gives the cluster more shards, some at a time. */
+/** Adds shards to the cluster in several steps. */
 async function addShards(application: Application, client: Client): Promise<void> {
   const { random, world, workload: { cluster: { settings: { shardsLater = 0 } } } } = application;
   while (!application.closed) {
@@ -340,13 +338,15 @@ async function addShards(application: Application, client: Client): Promise<void
   }
 }
 
-/** No queue gets more partitions than so many. */
+/** Maximum number of partitions per queue. */
 const PARTITIONS_MAX = 8;
 
-/** How often acked messages are replayed in a run: each time there are more of them. */
+/** Maximum number of replays per run, because each replay multiplies the acked messages. */
 const REPLAYS_MAX = 6;
 
-/** Changes, pauses, resumes and purges queues, and removes messages. In the end none stays paused. */
+/**
+ * Edits, pauses, resumes and purges queues, and removes messages. No queue stays paused in the end.
+ */
 async function manageQueues(application: Application, client: Client): Promise<void> {
   const { random, workload, world } = application;
   const { settings, cluster: { queueChecker } } = workload;
@@ -360,7 +360,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
   ];
   let replays = 0;
   while (!application.closed) {
-    // Resume them again and again: an old request to pause a queue may come late.
+    // Resume repeatedly, because an old pause request may arrive late.
     const what = workload.diligent ? "resume" : random.pick([
       "edit",
       "pause",
@@ -428,7 +428,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
   }
 }
 
-/** Removes a message that somebody has a receipt of, most often one of the newest. */
+/** Removes a confirmed message, usually a recent one. */
 async function removeOne({ random, workload, world }: Application, client: Client): Promise<void> {
   const { queueChecker } = workload.cluster;
   const confirmed = queueChecker.publishes.filter(({ place }) => place !== undefined);
@@ -440,7 +440,7 @@ async function removeOne({ random, workload, world }: Application, client: Clien
   world.counters.add(`client: messages removed: ${removal}`);
 }
 
-/** Promotes some of the delayed messages of a queue, in any order. Some are due by then. */
+/** Promotes some delayed messages of a queue in random order. Some are already due by then. */
 async function promoteSome(
   { random, world }: Application,
   client: Client,
@@ -456,7 +456,7 @@ async function promoteSome(
   }
 }
 
-/** Reads how many messages there are, and which queues. */
+/** Reads message counts and the queue list. */
 async function read(application: Application, client: Client): Promise<void> {
   const { random, workload, world } = application;
   const { settings, cluster: { queueChecker: { reads } } } = workload;
@@ -476,7 +476,7 @@ async function read(application: Application, client: Client): Promise<void> {
   }
 }
 
-/** Publishes until told to stop. */
+/** Publishes until the workload winds down. */
 async function publish(application: Application, client: Client): Promise<void> {
   const { random, workload } = application;
   const { settings } = workload;
@@ -519,11 +519,11 @@ async function publish(application: Application, client: Client): Promise<void> 
   }
 }
 
-/** Decides what a message is published with. */
+/** Draws the publish options of a message. */
 export function ask({ random, workload, machine }: Application): MessageProperties {
   const { asks } = workload.settings;
   const delayMs = random.chance(asks.delay) ? Math.round(random.magnitude(1, asks.delayMsMax)) : 0;
-  // Nothing may expire before it is due.
+  // A message must not expire before it is due.
   const ttlMs = random.chance(asks.ttl)
     ? delayMs + Math.round(random.between(1, asks.ttlMsMax))
     : 0;
@@ -537,7 +537,9 @@ export function ask({ random, workload, machine }: Application): MessageProperti
   };
 }
 
-/** Most unique messages are so for a moment, for longer than a run lasts, or until they are delivered. */
+/**
+ * Gives most deduplication keys a window: a short one, one longer than the run, or until delivery.
+ */
 function withTime(asked: MessageProperties, random: Random, feedsOnly: boolean): MessageProperties {
   if (asked.unique === undefined) return asked;
   // With `feedsOnly`, the client warns about a deduplication key without a window.
@@ -546,7 +548,7 @@ function withTime(asked: MessageProperties, random: Random, feedsOnly: boolean):
   return uniqueForMs === 0 ? asked : { ...asked, uniqueForMs };
 }
 
-/** Reports what became of a publish. */
+/** Reports the outcome of a publish to the checker. */
 export async function follow(
   application: Application,
   records: readonly PublishRecord[],
@@ -563,7 +565,7 @@ export async function follow(
     if (error.code === ErrorCode.sequenceTooOld) {
       application.world.violated("a repeated batch gets the first answer", error.message);
     }
-    // Of several, some may be stored whatever the error says.
+    // Part of a batch may have been stored regardless of the error.
     const maybeApplied = error.maybeApplied || records.length > 1;
     for (const record of records) queueChecker.refused(record, maybeApplied);
   }

@@ -1,6 +1,6 @@
 /**
- * What the seed decides about the applications of a run: their queues, and how careless they are. Most
- * runs leave most things out, so that each thing has some runs in which it matters.
+ * The seed-dependent settings of a run's applications: their queues and how they misbehave. Most
+ * runs omit most features, so that each feature dominates some runs.
  *
  * @module
  */
@@ -36,7 +36,7 @@ export type QueuePlan =
     | "feedsOnly"
   >;
 
-/** Some queues have their dead letters here. */
+/** A dead-letter queue that several queues share. */
 export const SHARED_DEAD_QUEUE = "morgue";
 
 /** How the applications of a run behave. */
@@ -46,60 +46,63 @@ export interface WorkloadSettings {
   readonly consumers: number;
   readonly readers: number;
   readonly schedulers: number;
-  /** Applications that publish under a name, and go on where they were when they come back. */
+  /** Number of named producers, which resume from their last sequence number after a restart. */
   readonly producers: number;
-  /** Whether these all have the same name, and so end each other. */
+  /** Whether the producers share one name and therefore fence each other. */
   readonly producersShareName: boolean;
-  /** Applications that bring dead letters back. */
+  /** Number of applications that redrive dead letters. */
   readonly redrivers: number;
-  /** Applications that receive without a consumer. */
+  /** Number of applications that use sessionless receives. */
   readonly receivers: number;
-  /** Whether consumers take dead letters before the end, too. */
+  /** Whether consumers also consume dead letters before wind-down. */
   readonly deadLettersAreConsumed: boolean;
   /** Pause between two reads. */
   readonly readPauseMs: number;
   readonly requestTimeoutMs: number;
   readonly sessionTimeoutMs: number;
-  /** Pause between two things a publisher does. */
+  /** Pause between two rounds of a publisher. */
   readonly publishPauseMs: number;
   readonly batchMax: number;
   readonly bodyBytesMax: number;
   readonly asks: AskChances;
   readonly prefetchMax: number;
-  /** The chance that a consumer takes several messages at once. */
+  /** Probability that a consumer uses batches. */
   readonly batchChance: number;
-  /** How long an application works on a message. */
+  /** Processing time per message. */
   readonly workMs: number;
   readonly nackChance: number;
-  /** The chance that a message is given back without a failure. */
+  /** Probability that a message is released, which does not count as a failure. */
   readonly releaseChance: number;
   readonly rejectChance: number;
   readonly forgetChance: number;
-  /** The chance that something is published with an ack. */
+  /** Probability that an ack also publishes messages. */
   readonly forwardChance: number;
   readonly extendChance: number;
-  /** The chance that a consumer has leases of its own length. */
+  /** Probability that a consumer sets its own lease duration. */
   readonly ownLeaseChance: number;
-  /** The chance that a consumer is closed after a message. */
+  /** Probability that a consumer is closed after a message. */
   readonly closeChance: number;
-  /** Whether queues are changed, paused and purged. */
+  /** Whether queues are edited, paused and purged. */
   readonly managed: boolean;
-  /** Pause between two such things. */
+  /** Pause between two management operations. */
   readonly managePauseMs: number;
-  /** Whether queues move from shard to shard, and the pause between two moves. */
+  /** Whether queues move between shards, and the pause between two moves. */
   readonly moves: boolean;
   readonly movePauseMs: number;
-  /** Whether publishers make queues that are not there. */
+  /** Whether publishers create missing queues. */
   readonly create: boolean;
-  /** Publishers, and as many consumers, that are users with changing permissions, where the cluster has users. */
+  /**
+   * Number of publishers, and of consumers, that run as users with changing permissions in a
+   * secured cluster.
+   */
   readonly guests: number;
 }
 
-/** The chance that a message is published with something. */
+/** Probability of each publish option. */
 export interface AskChances {
   readonly key: number;
   readonly unique: number;
-  /** How many texts there are that messages are unique by. */
+  /** Number of distinct deduplication keys. */
   readonly uniques: number;
   readonly priority: number;
   readonly delay: number;
@@ -108,13 +111,13 @@ export interface AskChances {
   readonly ttlMsMax: number;
 }
 
-/** About how many bytes are published in a run: more find no more mistakes. */
+/** Approximate number of bytes published per run. More would find no more bugs. */
 const BYTES_MAX = 2 << 20;
 
-/** About how many reads there are at most, for the same reason. */
+/** Approximate maximum number of reads, for the same reason. */
 const READS_MAX = 300;
 
-/** Draws the behaviour of a run. */
+/** Draws the workload of a run. */
 export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings {
   const leaseMs = Math.round(random.magnitude(500, 30_000));
   const count = random.integer(1, 3);
@@ -137,7 +140,7 @@ export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings
     ...drawKeys(random),
     historyMs: random.pick([0, 0, 2_000, 60_000]),
     delayMs: random.chance(0.15) ? Math.round(random.magnitude(10, 3_000)) : 0,
-    // In the end, what is left goes within a minute or two, also if all of it is in one partition.
+    // Lets the final backlog drain within a minute or two, even if it is all in one partition.
     ratePerSecond: random.chance(0.2) ? Math.ceil(messages / 15) : 0,
     deadLetterQueue: random.chance(0.15) ? SHARED_DEAD_QUEUE : "",
     feeds: drawFeeds(random, i, count),
@@ -200,7 +203,10 @@ function drawAsks(random: Random): AskChances {
   };
 }
 
-/** A queue feeds such as come after it, so that there are no circles, and one that comes and goes. */
+/**
+ * Draws fan-out targets: later queues only, which prevents cycles, and a queue that is repeatedly
+ * created and deleted.
+ */
 export function drawFeeds(random: Random, queue: number, count: number): QueueSettings["feeds"] {
   const feeds = [
     ...(queue + 1 < count ? [{ queue: `queue-${random.integer(queue + 1, count - 1)}` }] : []),
@@ -210,7 +216,7 @@ export function drawFeeds(random: Random, queue: number, count: number): QueueSe
     .map((feed) => random.chance(0.3) ? { ...feed, key: `key-${random.below(5)}` } : feed);
 }
 
-/** Draws what keys of a queue may do: nothing special, most often. */
+/** Draws a queue's key settings, usually the defaults. */
 export function drawKeys(random: Random) {
   return {
     order: random.pick(["fifo", "fifo", "key"] as const),

@@ -1,6 +1,6 @@
 /**
- * Checks that nothing grows without limit: after every step what a leader has under way, and in the end the
- * log behind the snapshots.
+ * Checks that nothing grows without bound: a leader's in-flight data after every step, and the log
+ * after the last snapshot at the end of the run.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { Entry, RaftStatus, Ready } from "../../../raft/mod.ts";
 import type { World } from "../world/world.ts";
 
 /**
- * A snapshot is due after so many bytes of log for each byte of the state; see
+ * A snapshot is due after this many log bytes per byte of state. See
  * `broker/snapshots/snapshot_keeper.ts`.
  */
 const LOG_PER_STATE = 4;
@@ -20,9 +20,12 @@ const LOG_PER_STATE = 4;
 export class BoundsChecker {
   readonly #world: World;
   readonly #limits: ShardLimits;
-  /** The most bytes that one step has put into a log. A log with nothing uncommitted takes any step. */
+  /**
+   * The most bytes that one step has appended. A log with no uncommitted entries accepts a step of
+   * any size.
+   */
   #largestStep = 0;
-  /** By shard and index: the bytes of all entries up to there. */
+  /** Cumulative entry bytes, by shard and index. */
   readonly #bytesTo = new Map<number, number[]>();
 
   constructor(world: World, config: Pick<NodeConfig, "limits"> & { readonly shards: number }) {
@@ -30,7 +33,7 @@ export class BoundsChecker {
     this.#limits = shardLimits(config as NodeConfig, config.shards);
   }
 
-  /** Looks at a replica after a step. */
+  /** Checks a replica after a step. */
   ready(node: number, shard: Shard, { entries }: Ready): void {
     let bytes = 0;
     for (const { data } of entries) bytes += data.length;
@@ -40,14 +43,14 @@ export class BoundsChecker {
     throw this.#world.violated("windows are bounded", `node ${node}, shard ${shard.id}: ${excess}`);
   }
 
-  /** Says what a leader has too much of; `undefined` where all is well. */
+  /** Describes the limit that a leader exceeds, or returns `undefined`. */
   excess({ uncommittedBytes, progress }: RaftStatus): string | undefined {
     const { uncommittedBytesMax, inflightMessagesMax, inflightBytesMax } = this.#limits;
     if (uncommittedBytes > Math.max(uncommittedBytesMax, this.#largestStep)) {
       return `${uncommittedBytes} bytes are uncommitted`;
     }
     for (const { id, inflightMessages, inflightBytes } of progress) {
-      // The last message may go over the limit: it is as large as its largest entry, or as messages may be.
+      // The last message may exceed the limit, by its largest entry or the maximum message size.
       const last = Math.max(this.#limits.appendBytesMax, this.#largestStep);
       if (inflightMessages <= inflightMessagesMax && inflightBytes < inflightBytesMax + last) {
         continue;
@@ -57,14 +60,14 @@ export class BoundsChecker {
     return undefined;
   }
 
-  /** Notes an entry that was applied for the first time anywhere. */
+  /** Records an entry the first time any node applies it. */
   applied({ id }: Shard, { index, data }: Entry): void {
     let bytesTo = this.#bytesTo.get(id);
     if (bytesTo === undefined) this.#bytesTo.set(id, bytesTo = [0]);
     bytesTo[index] = bytesTo[index - 1]! + data.length;
   }
 
-  /** Whether each of some replicas, with all applied, has a snapshot that is new enough. */
+  /** Whether each of these fully applied replicas has a recent enough snapshot. */
   logsAreShort(shards: readonly Shard[]): boolean {
     return shards.every(({ id, store }) => {
       const bytesTo = this.#bytesTo.get(id) ?? [0];

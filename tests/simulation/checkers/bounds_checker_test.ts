@@ -24,7 +24,7 @@ function entry(index: number, bytes: number): Entry {
   return { index, term: 1, kind: 0, data: new Uint8Array(bytes) };
 }
 
-Deno.test("BoundsChecker finds a leader with too much under way, but for one large step", () => {
+Deno.test("BoundsChecker detects a leader with too much in flight, but allows one large step", () => {
   const checker = new BoundsChecker(new World(1), { limits, shards: 1 });
   const step = (shard: Shard, ...entries: Entry[]) => {
     checker.ready(1, shard, { entries } as unknown as Ready);
@@ -37,7 +37,7 @@ Deno.test("BoundsChecker finds a leader with too much under way, but for one lar
   assertThrows(() => step(shardWith(301)), Error, "301 bytes are uncommitted");
 });
 
-Deno.test("BoundsChecker knows when a snapshot is due", () => {
+Deno.test("BoundsChecker detects when a snapshot is due", () => {
   const checker = new BoundsChecker(new World(1), { limits, shards: 1 });
   const replica = (storedSnapshot?: { index: number; bytes: number }) =>
     ({ id: 0, store: { storedSnapshot } }) as unknown as Shard;

@@ -1,14 +1,13 @@
 /**
- * Checks that no message is lost or made up inside a queue: at every step, on every replica, the
- * messages ever published to a partition are those that are ready, delayed, leased, acked, dead, expired,
- * purged or dropped, or were not stored as they are unique.
+ * Checks that a queue neither loses nor invents messages. At every step and on every replica, the
+ * number of messages published to a partition equals the sum of those that are ready, delayed,
+ * leased, acked, dead-lettered, expired, purged, dropped or deduplicated.
  *
- * After each entry that any replica applies, two things are checked for all partitions of the shard: the
- * replica's counts add up, and they are the right ones for this index of the log. The right ones come from
- * the model of the shard. A ledger keeps them for every index, so replicas that lag, start again or go on
- * from a snapshot are checked too.
+ * After a replica applies an entry, the counts of every partition in the shard must add up and must
+ * match the shard model at that log index. A ledger keeps the model's counts for every index, so
+ * the check also covers replicas that lag, restart or restore a snapshot.
  *
- * Not checked: which messages are counted. The model and the state hashes do that.
+ * Not checked: which messages are counted. The model and the state hashes cover that.
  *
  * @module
  */
@@ -18,7 +17,7 @@ import { Ledger } from "./ledger.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import type { World } from "../world/world.ts";
 
-/** How many messages are where. */
+/** Message counts by state. */
 export type Counts = Pick<
   PartitionStats,
   | "published"
@@ -33,7 +32,7 @@ export type Counts = Pick<
   | "repeated"
 >;
 
-/** What is asked of a replica. */
+/** The part of a replica that the check reads. */
 export interface Replica {
   partition(id: number): { stats(): Counts } | undefined;
 }
@@ -42,7 +41,7 @@ export interface Replica {
 export class Conservation {
   readonly #shard: number;
   readonly #world: World;
-  /** By partition; `undefined` is written where one is deleted. */
+  /** By partition. A deletion is recorded as `undefined`. */
   readonly #ledgers = new Map<number, Ledger<Counts | undefined>>();
 
   constructor(shard: number, world: World) {
@@ -50,7 +49,7 @@ export class Conservation {
     this.#world = world;
   }
 
-  /** Writes down what the model has after an entry. */
+  /** Records the model's counts after an entry. */
   record(index: number, partitions: ReadonlyMap<number, ModelPartition>): void {
     for (const [id, partition] of partitions) {
       let ledger = this.#ledgers.get(id);
@@ -63,7 +62,6 @@ export class Conservation {
     }
   }
 
-  /** Checks a replica. */
   check(node: number, index: number, replica: Replica): void {
     for (const [id, ledger] of this.#ledgers) {
       const stats = replica.partition(id)?.stats();
@@ -115,7 +113,7 @@ function areSame(a: Counts | undefined, b: Counts | undefined): boolean {
   return a?.published === b?.published && STATES.every((state) => a?.[state] === b?.[state]);
 }
 
-/** Counts, for people. */
+/** Formats counts for error messages. */
 export function countsText(counts: Counts | undefined): string {
   if (counts === undefined) return "no such partition";
   const states = STATES.map((state) => `${counts[state]} ${state}`);

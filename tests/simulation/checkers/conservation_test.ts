@@ -4,8 +4,8 @@ import { partitionAlone, plainConsumer, plainMessage } from "../model/_testing.t
 import { Violation, World } from "../world/world.ts";
 
 /**
- * Entry 1 makes a partition, entry 3 publishes a message, 4 leases it, 5 acks it, 6 publishes and purges
- * another, 7 ends it all.
+ * Entry 1 creates a partition, 3 publishes a message, 4 leases it, 5 acks it, 6 publishes and
+ * purges another, and 7 deletes the partition.
  */
 function setUp(): Conservation {
   const conservation = new Conservation(0, new World(1));
@@ -35,7 +35,7 @@ function counts(published: number, ready: number, leased: number, acked: number,
 
 const NOTHING = { partition: () => undefined };
 
-Deno.test("a replica may be anywhere in the log", () => {
+Deno.test("a replica may be at any log index", () => {
   const conservation = setUp();
   conservation.check(1, 0, NOTHING);
   conservation.check(1, 1, counts(0, 0, 0, 0));
@@ -48,19 +48,19 @@ Deno.test("a replica may be anywhere in the log", () => {
   conservation.check(1, 9, NOTHING);
 });
 
-Deno.test("counts that do not add up are found", () => {
+Deno.test("detects counts that do not add up", () => {
   const conservation = setUp();
   assertThrows(() => conservation.check(1, 4, counts(1, 1, 1, 0)), Violation, "does not add up");
 });
 
-Deno.test("counts that add up, but are not those of the log, are found", () => {
+Deno.test("detects counts that add up but do not match the log", () => {
   const conservation = setUp();
   assertThrows(() => conservation.check(1, 4, counts(1, 0, 0, 1)), Violation, "should be");
   assertThrows(() => conservation.check(1, 4, counts(1, 1, 0, 0)), Violation, "should be");
   assertThrows(() => conservation.check(1, 4, counts(2, 1, 1, 0)), Violation, "should be");
 });
 
-Deno.test("a partition that is missing, or there for too long, is found", () => {
+Deno.test("detects a partition that is missing or outlives its deletion", () => {
   const conservation = setUp();
   assertThrows(() => conservation.check(1, 5, NOTHING), Violation, "no such partition");
   assertThrows(

@@ -1,6 +1,6 @@
 /**
- * Checks each delivery: the message is the one whose turn it is, its delivery count is one more than
- * before, and the consumer is attached and has credit.
+ * Checks each delivery: the message is next in order, its delivery count increases by one, and the
+ * consumer is attached and has credit.
  *
  * @module
  */
@@ -19,7 +19,7 @@ import type { ModelPartition } from "../model/partition_model.ts";
 import type { ShardHost } from "../model/shard_host.ts";
 import type { World } from "../world/world.ts";
 
-/** Which rule the delivery of a message breaks that is not ready. */
+/** The invariant violated by delivering a message in each state other than ready. */
 const UNDELIVERABLE = {
   delayed: "no delivery before its time",
   leased: "a message has one holder",
@@ -31,7 +31,7 @@ const UNDELIVERABLE = {
   repeated: "no delivery of what was not stored",
 } as const satisfies Record<Exclude<MessageState, "ready">, string>;
 
-/** Knows which sessions are attached. */
+/** Reports which sessions are attached. */
 export interface SessionKnower {
   isAttached(sessionId: number): boolean;
 }
@@ -50,14 +50,14 @@ export class DeliveryChecker {
     this.#world = world;
   }
 
-  /** Messages that were reserved for consumers which get nothing at the moment go back. */
+  /** Requeues messages reserved for consumers that currently cannot get deliveries. */
   withdraw(): void {
     for (const partition of this.#host.partitions.values()) {
       partition.withdraw((one) => partition.paused || !this.#isReceiving(one));
     }
   }
 
-  /** Checks what an entry hands out, and notes who has it. */
+  /** Checks the deliveries of an entry and records their lease holders. */
   check(entry: Entry, { deliveries, reserved }: Effects): void {
     for (let i = 0; i <= deliveries.count; i++) {
       for (const one of reserved) if (one.after === i) this.#reserve(entry, one);
@@ -96,7 +96,7 @@ export class DeliveryChecker {
     }
   }
 
-  /** Checks what somebody without a session gets. */
+  /** Checks the result of a sessionless receive. */
   received(
     entry: Entry,
     command: CommandOf<"receive">,
@@ -127,12 +127,12 @@ export class DeliveryChecker {
       messages.length,
     );
     if (lastsMs > 1) return;
-    // These leases are over with the answer.
+    // These leases expire with the response.
     for (const { offset } of messages) partition.lose(partition.messages[offset]!);
     this.#host.count("queue: messages received for a moment", messages.length);
   }
 
-  /** A message is delivered that was ready, and had its turn. */
+  /** Checks that a delivered message was ready and next in order. */
   #checkReady(
     entry: Entry,
     partition: ModelPartition,
@@ -167,7 +167,7 @@ export class DeliveryChecker {
     return message;
   }
 
-  /** It is a suspect's turn, and it is reserved until its consumer holds nothing else. */
+  /** Reserves a poison candidate that is next in order until its consumer has no other lease. */
   #reserve(entry: Entry, { sessionId, consumerId, partitionId, offset }: ReservedEffect): void {
     const partition = this.#host.partition(entry, partitionId);
     const message = partition.messages[offset]!;
@@ -182,7 +182,10 @@ export class DeliveryChecker {
     this.#host.count("queue: suspects that wait until they are alone");
   }
 
-  /** A suspect may have crashed its consumers. Its next consumer must hold nothing else meanwhile. */
+  /**
+   * A poison candidate may have crashed its consumers, so its next consumer must have no other
+   * lease.
+   */
   #checkAlone(entry: Entry, message: ModelMessage, consumer: ModelConsumer, what: string): void {
     const hasSuspect = message.isSuspect || consumer.suspect?.lease?.consumer === consumer;
     if (hasSuspect && consumer.held > 1) {
@@ -197,7 +200,10 @@ export class DeliveryChecker {
     return attached && this.#sessions.isAttached(sessionId);
   }
 
-  /** It is this message's turn. `together` has what may go with it of its key. */
+  /**
+   * Checks that the message is next in order. `together` lists the messages of its key that may
+   * accompany it.
+   */
   #checkTurn(
     entry: Entry,
     partition: ModelPartition,

@@ -1,11 +1,12 @@
 /**
- * Checks queues whose keys take turns. Each message that is delivered must be the next one of its key, and
- * within the limits of the key: how many may be in flight, and how many may go in a second.
+ * Checks queues that schedule deliveries by key. Each delivered message must be the next one of its
+ * key, and within the key's concurrency and rate limits.
  *
- * As in the queue machine, only messages that were published while keys mattered count as having one.
+ * As in the queue machine, a message counts as keyed only if it was published while a key setting
+ * was active.
  *
- * Not checked: which key has its turn (`queue/machine/model_test.ts` does that), and that no key is stuck. At the
- * end of a run no message may be left, which would show it.
+ * Not checked: which key is served next (see `queue/machine/model_test.ts`), and that no key is
+ * stuck. A stuck key would still show, because no message may remain at the end of a run.
  *
  * @module
  */
@@ -13,7 +14,7 @@
 import type { QueueSettings } from "../../../queue/mod.ts";
 import { RateChecker } from "./rate_checker.ts";
 
-/** What is looked at of a message. */
+/** The message fields that the checker reads. */
 export interface KeyedMessage {
   readonly offset: number;
   readonly key: string | undefined;
@@ -22,13 +23,13 @@ export interface KeyedMessage {
   readonly deliveryCount: number;
 }
 
-/** What a delivery breaks, and how. */
+/** A violated invariant and its details. */
 export type Broken = readonly [invariant: string, details: string];
 
 /** The keys of one partition. */
 export class KeyChecker {
   #settings: QueueSettings;
-  /** The messages of each key in the order of their offsets; some of them are gone. */
+  /** The messages of each key in offset order, including some that are no longer live. */
   readonly #messages = new Map<string, KeyedMessage[]>();
   readonly #rates = new Map<string, RateChecker>();
   readonly #keyed = new Set<number>();
@@ -37,18 +38,18 @@ export class KeyChecker {
     this.#settings = settings;
   }
 
-  /** The settings of the queue are others now. */
+  /** Applies new queue settings. */
   update(settings: QueueSettings): void {
     for (const rate of this.#rates.values()) rate.update(settings.keyRatePerSecond);
     this.#settings = settings;
   }
 
-  /** Lives in another shard from now on, where the time of the log is later. */
+  /** Adjusts for a move to a shard whose log time is `laterMs` ahead. */
   arrive(laterMs: number): void {
     for (const rate of this.#rates.values()) rate.arrive(laterMs);
   }
 
-  /** A message was published. */
+  /** Records a published message. */
   published(message: KeyedMessage): void {
     const { order, fairKeys, keyConcurrency, keyRatePerSecond } = this.#settings;
     const matters = order === "key" || fairKeys || keyConcurrency > 0 || keyRatePerSecond > 0;
@@ -59,12 +60,12 @@ export class KeyChecker {
     this.#messages.get(key)!.push(message);
   }
 
-  /** Whether a message has a key here. */
+  /** Whether a message counts as keyed. */
   has(offset: number): boolean {
     return this.#keyed.has(offset);
   }
 
-  /** Whether others of the key of a message were delivered and have not ended. */
+  /** Whether other messages with the same key have been delivered and are still live. */
   areOthersUnderWay({ offset, key }: KeyedMessage): boolean {
     if (!this.#keyed.has(offset)) return false;
     return this.#messages.get(key!)!.some((other) =>
@@ -74,8 +75,8 @@ export class KeyChecker {
   }
 
   /**
-   * A ready message with a key is about to be delivered. Returns the rule that this breaks, if any. `together` has
-   * what goes with it, where runs of a key are allowed.
+   * Checks a ready keyed message before its delivery and returns the violation, if any. `together`
+   * lists the messages delivered with it when key runs are allowed.
    */
   delivered(
     message: KeyedMessage,
@@ -89,7 +90,8 @@ export class KeyChecker {
       state === "ready" || state === "delayed" || state === "leased"
     );
     this.#messages.set(key, own);
-    // In order, what came back need not wait for those behind it, which were received with it.
+    // In an ordered queue, a requeued message need not wait for later messages that were received
+    // with it.
     const others = own.filter((other) =>
       !isInOrder || !together.includes(other) &&
         (message.deliveryCount === 0 || other.offset < message.offset)

@@ -3,8 +3,8 @@ import { type QueueSettings, queueSettings } from "../../../queue/mod.ts";
 import { KeyChecker } from "./key_checker.ts";
 
 /**
- * Delivers messages by their offsets; one behind a `!` is acked, behind a `~` ready again, behind a `?`
- * delayed. One behind a `+` goes together with the one before. Returns what is broken first.
+ * Delivers messages by offset and returns the first violation. Prefixes: `!` acks, `~` requeues,
+ * `?` delays, and `+` delivers together with the previous message.
  */
 function broken(settings: Partial<QueueSettings>, keys: string, steps: string): string | undefined {
   const checker = new KeyChecker(queueSettings(settings));
@@ -39,7 +39,7 @@ function broken(settings: Partial<QueueSettings>, keys: string, steps: string): 
   return undefined;
 }
 
-Deno.test("KeyChecker finds two of a key in flight, and one that overtakes another", () => {
+Deno.test("KeyChecker detects two in-flight messages of a key, and overtaking", () => {
   const settings = { order: "key" } as const;
   assertEquals(broken(settings, "abab", "0 1 !0 2 !1 ~2 2 3"), undefined);
   assertEquals(
@@ -52,7 +52,7 @@ Deno.test("KeyChecker finds two of a key in flight, and one that overtakes anoth
   assertEquals(broken(settings, "aa", "?0 1"), undefined, "a delay of its own holds up nobody");
 });
 
-Deno.test("KeyChecker finds what goes before a held message of a run", () => {
+Deno.test("KeyChecker detects a delivery that overtakes a leased message of a run", () => {
   const settings = { order: "key" } as const;
   assertEquals(broken(settings, "aaaab", "0 +1 +2 +4 ~0 ~2 0 ?1 !0 ~1 1 +2 +3"), undefined);
   const inFlight = "so many of a key are in flight as may be: a has";
@@ -64,7 +64,7 @@ Deno.test("KeyChecker finds what goes before a held message of a run", () => {
   );
 });
 
-Deno.test("KeyChecker finds more of a key in flight than may be, and deliveries out of order", () => {
+Deno.test("KeyChecker detects exceeded key concurrency and out-of-order deliveries", () => {
   const settings = { keyConcurrency: 2 };
   assertEquals(broken(settings, "aaab", "0 1 3 ?0 2"), undefined);
   assertEquals(
@@ -74,7 +74,7 @@ Deno.test("KeyChecker finds more of a key in flight than may be, and deliveries 
   assertEquals(broken(settings, "aaa", "0 2"), "a key goes in order: a has 1 before that");
 });
 
-Deno.test("KeyChecker finds a key that is over its rate", () => {
+Deno.test("KeyChecker detects a key that exceeds its rate limit", () => {
   const settings = { keyRatePerSecond: 2 };
   assertEquals(broken(settings, "aaaaab", "0 1 5 500ms 2 500ms 3"), undefined);
   assertEquals(
@@ -83,7 +83,7 @@ Deno.test("KeyChecker finds a key that is over its rate", () => {
   );
 });
 
-Deno.test("KeyChecker knows keys only where they matter", () => {
+Deno.test("KeyChecker tracks keys only while a key setting is active", () => {
   const checker = new KeyChecker(queueSettings());
   const message = { key: "a", priority: 0, state: "ready", deliveryCount: 0 };
   checker.published({ ...message, offset: 0 });

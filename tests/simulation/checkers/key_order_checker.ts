@@ -1,13 +1,13 @@
 /**
- * Checks the order of each key over all partitions of a queue, also when the queue gets more of them:
+ * Checks per-key order across all partitions of a queue, including while partitions are added:
  *
- * - what one publisher publishes with a key is stored in that order;
- * - a message is not delivered while an earlier one of its key is alive in another partition.
+ * - one publisher's messages with the same key are stored in publish order;
+ * - a message is not delivered while an earlier one with its key is live in another partition.
  *
- * The order within a partition is checked elsewhere (`key_checker.ts`).
+ * `key_checker.ts` checks the order within a partition.
  *
- * Messages with a delay or a priority have no place in the order of their key. Nor has one that its publisher
- * gave up, but that was stored all the same.
+ * Messages with a delay or a priority are exempt from key order. So is a message that was stored
+ * after its publisher gave up on it.
  *
  * @module
  */
@@ -16,21 +16,21 @@ import { isAlive, type ModelMessage } from "../model/message_model.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import type { PublishRecord } from "./queue_checker.ts";
 
-/** A message where it is stored. */
+/** A stored message and its partition. */
 interface Stored {
   readonly partition: ModelPartition;
   readonly message: ModelMessage;
-  /** Its number in its line, in the order of publishing. */
+  /** Its position in its line, in publish order. */
   readonly number: number;
 }
 
-/** What one publisher publishes to one queue with one key. */
+/** The messages of one publisher, queue and key. */
 interface Line {
-  /** How many were published. */
+  /** Number of messages published. */
   published: number;
-  /** Those that have a place in the order, as they were stored. */
+  /** The messages subject to key order, in storage order. */
   readonly stored: Stored[];
-  /** All stored messages before this place are gone. */
+  /** No stored message before this position is live. */
   start: number;
 }
 
@@ -44,11 +44,11 @@ interface Expected {
 /** The keys of all queues. */
 export class KeyOrderChecker {
   readonly #lines = new Map<string, Line>();
-  /** By name. */
+  /** By message name. */
   readonly #expected = new Map<string, Expected>();
   readonly #lineOf = new Map<ModelMessage, Line>();
 
-  /** A client begins to publish a message. */
+  /** Records the start of a publish. */
   publishing(record: PublishRecord): void {
     const { queue, publisher, id, asked: { key } } = record;
     if (key === undefined) return;
@@ -58,11 +58,11 @@ export class KeyOrderChecker {
     this.#expected.set(id, { record, line, number: line.published++ });
   }
 
-  /** A message is stored. Returns what is wrong with that, if anything. */
+  /** Checks a newly stored message and returns the violation, if any. */
   stored(partition: ModelPartition, message: ModelMessage): string | undefined {
     const expected = this.#expected.get(message.id);
     if (expected === undefined) return undefined;
-    // A dead letter that was brought back has its name again, and not its place.
+    // A redriven dead letter regains its name but not its position.
     this.#expected.delete(message.id);
     const { record, line, number } = expected;
     if (record.state === "maybeApplied" || !message.isInOrder) return undefined;
@@ -73,7 +73,7 @@ export class KeyOrderChecker {
     return `${message.id} is stored after ${newest.message.id}`;
   }
 
-  /** A message is delivered for the first time. Returns what is wrong with that, if anything. */
+  /** Checks a first delivery and returns the violation, if any. */
   delivered(partition: ModelPartition, message: ModelMessage): string | undefined {
     const line = this.#lineOf.get(message);
     if (line === undefined) return undefined;

@@ -6,7 +6,7 @@ import type { ModelPartition } from "../model/partition_model.ts";
 
 const nowMs = 1_000;
 
-/** Two partitions of a queue, and one publisher that has one key. */
+/** Two partitions of a queue, and one publisher with one key. */
 function setUp() {
   const checker = new KeyOrderChecker();
   const settings = { partitions: 2 };
@@ -33,7 +33,7 @@ function setUp() {
 
 const OVERTAKES = "first at queue/0/0 is ready, in another partition";
 
-Deno.test("KeyOrderChecker finds a message that overtakes one in another partition", () => {
+Deno.test("KeyOrderChecker detects a message that overtakes one in another partition", () => {
   const { checker, old, added, publish, store } = setUp();
   publish("first");
   publish("second");
@@ -44,7 +44,7 @@ Deno.test("KeyOrderChecker finds a message that overtakes one in another partiti
   assertEquals(checker.delivered(added, second), undefined);
 });
 
-Deno.test("KeyOrderChecker finds a message that is stored before an older one", () => {
+Deno.test("KeyOrderChecker detects a message that is stored before an older one", () => {
   const { old, added, publish, store } = setUp();
   publish("first");
   publish("second");
@@ -52,7 +52,7 @@ Deno.test("KeyOrderChecker finds a message that is stored before an older one", 
   assertEquals(store(old, "first").broken, "first is stored after second");
 });
 
-Deno.test("KeyOrderChecker gives a message with a date a place only where the date has passed", () => {
+Deno.test("KeyOrderChecker orders a message with a due date only if the date has passed", () => {
   const { checker, old, added, publish, store } = setUp();
   publish("first");
   publish("later", { at: nowMs + 1 });
@@ -65,7 +65,7 @@ Deno.test("KeyOrderChecker gives a message with a date a place only where the da
   assertEquals(checker.delivered(added, passed), OVERTAKES);
 });
 
-Deno.test("KeyOrderChecker gives a dead letter that comes back no place", () => {
+Deno.test("KeyOrderChecker exempts a redriven dead letter from key order", () => {
   const { checker, old, added, publish, store } = setUp();
   publish("first");
   publish("later", { at: nowMs + 1 });

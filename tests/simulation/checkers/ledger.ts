@@ -1,16 +1,16 @@
 /**
- * Remembers the value of something at each index of the log. Only changes take room.
+ * Records a value for each log index. Only changes use memory.
  *
  * @module
  */
 
 interface Line<T> {
-  /** From here on, until the next line. */
+  /** The value applies from this index until the next line. */
   readonly index: number;
   readonly value: T;
 }
 
-/** The values of one thing. Before the first one it is `undefined`. */
+/** The history of one value, which is `undefined` before the first write. */
 export class Ledger<T> {
   readonly #lines: Line<T>[] = [];
 
@@ -19,7 +19,7 @@ export class Ledger<T> {
     return this.#lines.at(-1)?.value;
   }
 
-  /** Writes the value after the entry at `index`. Indexes rise from call to call. */
+  /** Records the value after the entry at `index`. Indexes must increase. */
   write(index: number, value: T): void {
     this.#lines.push({ index, value });
   }
@@ -40,7 +40,7 @@ export class Ledger<T> {
     return undefined;
   }
 
-  /** The number of the last line up to `index`, or -1. Most often it is the last of all. */
+  /** The position of the last line at or before `index`, or -1. Usually it is the newest line. */
   #lineAt(index: number): number {
     const lines = this.#lines;
     let low = 0;

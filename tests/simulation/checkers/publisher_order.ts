@@ -1,8 +1,8 @@
 /**
- * Checks the order of publishers: in each partition, what one of them has published lies in the order of its calls.
+ * Checks publisher order: within a partition, each publisher's messages are stored in call order.
  *
- * A partition that was added later takes no unique messages at first. They may come later than others, and so may what
- * has the same key and was published behind them, and the rest of the same calls.
+ * A newly added partition initially rejects messages with a deduplication key. These may be stored
+ * late, as may later messages with the same key and the rest of the same calls.
  *
  * @module
  */
@@ -16,16 +16,16 @@ export interface Misplaced {
 }
 
 /**
- * Looks for messages in the wrong order.
+ * Finds messages that are out of order.
  *
- * @param records What was published, in the order of the calls.
+ * @param records The published messages, in call order.
  * @param cameLater Whether a partition was added later.
  */
 export function findMisplaced(
   records: readonly PublishRecord[],
   cameLater: (queue: string, partition: number) => boolean,
 ): Misplaced | undefined {
-  /** By publisher, queue and text: there are messages that may have had to wait. */
+  /** The publisher, queue and routing key combinations whose messages may have had to wait. */
   const waitingTexts = new Set<string>();
   const last = new Map<string, PublishRecord>();
   for (const call of callsOf(records)) {
@@ -54,13 +54,13 @@ export function findMisplaced(
   return undefined;
 }
 
-/** The text that decides where a message goes, with its publisher and its queue. */
+/** The key that routes a message, combined with its publisher and queue. */
 function textOf({ publisher, queue, asked: { key, unique } }: PublishRecord): string | undefined {
   const text = key ?? unique;
   return text === undefined ? undefined : JSON.stringify([publisher, queue, text]);
 }
 
-/** Groups records by call. Those of one call follow on each other. */
+/** Groups records by call. The records of one call are consecutive. */
 function callsOf(records: readonly PublishRecord[]): PublishRecord[][] {
   const calls: PublishRecord[][] = [];
   let before: number | undefined;

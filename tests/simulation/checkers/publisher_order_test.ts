@@ -3,7 +3,7 @@ import type { MessageProperties } from "../../../client/publish/message_properti
 import { findMisplaced } from "./publisher_order.ts";
 import type { PublishRecord } from "./queue_checker.ts";
 
-/** Messages of one publisher: what they ask for, their partition and offset, and their call. */
+/** A message of one publisher: its options, partition, offset and call. */
 type Row = [asked: MessageProperties, partition: number, offset: number, call?: number];
 
 /** The offsets of two messages in the wrong order; partition 1 was added later. */
@@ -22,7 +22,7 @@ function misplaced(...rows: Row[]): number[] | undefined {
   return wrong && [wrong.earlier, wrong.later].map(({ place }) => place!.offset);
 }
 
-Deno.test("findMisplaced() finds messages in the wrong order, also in a partition that was added later", () => {
+Deno.test("findMisplaced() detects out-of-order messages, including in an added partition", () => {
   for (const partition of [0, 1]) {
     assertEquals(misplaced([{ key: "a" }, partition, 7], [{ key: "b" }, partition, 9]), undefined);
     assertEquals(misplaced([{ key: "a" }, partition, 7], [{ key: "b" }, partition, 5]), [7, 5]);
@@ -31,7 +31,7 @@ Deno.test("findMisplaced() finds messages in the wrong order, also in a partitio
   assertEquals(misplaced([{}, 0, 7], [{}, 1, 5]), undefined);
 });
 
-Deno.test("findMisplaced() lets unique messages come later there, with their calls, and before what has their key", () => {
+Deno.test("findMisplaced() allows messages with a deduplication key and their calls to be late in an added partition, in key order", () => {
   const unique: Row = [{ unique: "a" }, 1, 7];
   assertEquals(misplaced(unique, [{ key: "b" }, 1, 5]), undefined);
   assertEquals(misplaced(unique, [{ key: "a" }, 1, 8], [{ key: "b" }, 1, 5]), undefined);

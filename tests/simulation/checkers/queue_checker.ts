@@ -1,10 +1,10 @@
 /**
- * Checks what clients are told against the committed log.
+ * Checks the responses that clients receive against the committed log.
  *
- * Each shard has a {@linkcode ShardModel}. It follows the log as soon as any node applies an entry. What
- * an application is told later must be true in the model: a confirmed message is stored where its receipt
- * says, a confirmed ack holds, and a delivery that arrives was made, with this count, for one application
- * only.
+ * Each shard has a {@linkcode ShardModel}, which applies an entry as soon as any node does. Every
+ * later response must agree with the model: a confirmed message is stored where its receipt says, a
+ * confirmed ack took effect, and each received delivery was made with that delivery count and to
+ * only one application.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import { findMisplaced } from "./publisher_order.ts";
 import { ReadChecker } from "./read_checker.ts";
 import type { World } from "../world/world.ts";
 
-/** Where something is, as clients are told. */
+/** A message's location, as reported to clients. */
 export interface Place {
   readonly partition: number;
   readonly offset: number;
@@ -30,7 +30,7 @@ export interface Place {
   readonly index: number;
 }
 
-/** A message as an application got it. */
+/** A delivery as an application received it. */
 export interface SeenDelivery extends Place {
   readonly id: string;
   readonly deliveryCount: number;
@@ -43,22 +43,22 @@ export interface PublishRecord {
   /** The application, and how many messages it had published to this queue before. */
   readonly publisher: string;
   readonly number: number;
-  /** The number of the call that published it, if that published several. */
+  /** Identifies the call, for a batch publish. */
   readonly call?: number | undefined;
-  /** What it is published with. */
+  /** The publish options. */
   readonly asked: MessageProperties;
   state: "underWay" | "confirmed" | "notApplied" | "maybeApplied";
   place?: Place;
 }
 
-/** All queues of a cluster, and what clients know of them. */
+/** Tracks all queues of a cluster and what clients have observed of them. */
 export class QueueChecker {
   readonly shards: ShardModel[];
   readonly publishes: PublishRecord[] = [];
   readonly #world: World;
   readonly #keyOrder = new KeyOrderChecker();
   readonly #cluster = newClusterModel(this.#keyOrder);
-  /** What clients read. */
+  /** Checks the reads of clients. */
   readonly reads: ReadChecker;
   readonly #conservation: Conservation[];
   /** By shard: the newest transfer that was seen in its outbox. */
@@ -76,7 +76,7 @@ export class QueueChecker {
     this.reads = new ReadChecker(world, this.#conservation);
   }
 
-  /** An entry was applied for the first time anywhere. */
+  /** Called the first time any node applies an entry. */
   applied({ id, machine }: Shard, entry: Entry, reply: Reply | undefined): void {
     const model = this.shards[id]!;
     model.apply(entry, reply, machine.effects, this.#sentBy(id, machine));
@@ -89,7 +89,7 @@ export class QueueChecker {
     this.reads.applied(id, entry.index, mayChangeCatalog ? machine.catalog?.list() : undefined);
   }
 
-  /** What an entry has put into the outbox. */
+  /** The transfers that an entry added to the outbox. */
   #sentBy(shard: number, machine: ShardMachine): Transfer[] {
     const before = this.#sent[shard] ?? 0;
     if (machine.outbox.newestId === before) return [];
@@ -99,17 +99,19 @@ export class QueueChecker {
       .sort((a, b) => a.id - b.id);
   }
 
-  /** A replica has the state after an entry that was applied somewhere before, or is now. */
+  /**
+   * Checks a replica's state after an entry, whether or not the replica is the first to apply it.
+   */
   stepped(node: number, { id, machine }: Shard, index: number): void {
     this.#conservation[id]!.check(node, index, machine);
   }
 
-  /** Whether a queue was made. */
+  /** Whether a queue has been created. */
   has(queue: string): boolean {
     return this.#partition(queue, 0) !== undefined;
   }
 
-  /** A client was told that a queue is changed: each partition that is still there has heard of it. */
+  /** Checks a confirmed queue edit: every remaining partition must have applied it. */
   edited({ name, revision, partitions }: QueueInfo): void {
     for (const { id, shard } of partitions) {
       const partition = this.shards[shard]!.partitions.get(id);
@@ -119,7 +121,7 @@ export class QueueChecker {
     }
   }
 
-  /** A client begins to publish a message. */
+  /** Records the start of a publish. */
   publishing(
     queue: string,
     publisher: string,
@@ -134,11 +136,11 @@ export class QueueChecker {
     return record;
   }
 
-  /** A client was told that a message is stored. */
+  /** Checks a confirmed publish. */
   confirmed(record: PublishRecord, place: Place): void {
     record.state = "confirmed";
     const message = this.#message(record.queue, place.partition, place.offset);
-    // For a repeated unique text the answer is the place of the earlier message.
+    // For a duplicate, the receipt points to the earlier message.
     const isOther = message !== undefined && message.id !== record.id;
     const { unique } = record.asked;
     const isRepeat = isOther && unique !== undefined && message.unique === unique;
@@ -152,12 +154,12 @@ export class QueueChecker {
         `${record.id} in ${record.queue} ${placeText(place)}: there is ${found}`,
       );
     }
-    // The receipt may be of the shard where the partition lived before.
+    // The receipt may come from the partition's previous shard.
     this.#told(record.queue, place, message?.storedIndex ?? 0);
     this.#world.counters.add("client: publishes confirmed");
   }
 
-  /** A client was told that a publish failed. */
+  /** Records a failed publish. */
   refused(record: PublishRecord, maybeApplied: boolean): void {
     record.state = maybeApplied ? "maybeApplied" : "notApplied";
     if (!maybeApplied && this.#cluster.places.has(record.id)) {
@@ -170,7 +172,7 @@ export class QueueChecker {
     this.#world.counters.add(`client: publishes failed ${how}`);
   }
 
-  /** An application got a message. */
+  /** Checks a delivery that an application received. */
   delivered(queue: string, consumer: string, seen: SeenDelivery): void {
     const message = this.#message(queue, seen.partition, seen.offset);
     const what = `${consumer} got ${seen.id} of ${queue} ${placeText(seen)}, ` +
@@ -198,7 +200,7 @@ export class QueueChecker {
     if (seen.deliveryCount > 1) this.#world.counters.add("client: redeliveries");
   }
 
-  /** A client was told that an ack is done. */
+  /** Checks a confirmed ack. */
   acked(queue: string, consumer: string, seen: SeenDelivery): void {
     const message = this.#message(queue, seen.partition, seen.offset);
     if (message === undefined || isAlive(message)) {
@@ -211,7 +213,7 @@ export class QueueChecker {
     this.#world.counters.add("client: acks confirmed");
   }
 
-  /** A client was told that a message is gone: removed now, or before. */
+  /** Checks a confirmed removal. The message may have been removed earlier. */
   removed(queue: string, { partition, offset, id }: Place & { readonly id: string }): void {
     const message = this.#message(queue, partition, offset);
     if (message?.id !== id || isAlive(message)) {
@@ -221,7 +223,7 @@ export class QueueChecker {
     this.#told(queue, { partition }, message?.goneIndex ?? 0);
   }
 
-  /** Gives a message an id that no other has: a consumer can get copies of one message from several queues. */
+  /** Returns a unique message id. A consumer can get copies of one message from several queues. */
   newId(wanted: string): string {
     let id = wanted;
     while (this.#ids.has(id)) id += "+";
@@ -229,7 +231,7 @@ export class QueueChecker {
     return id;
   }
 
-  /** A client was told that an ack is done, and that something was published with it. */
+  /** Checks that a message published with a confirmed ack was posted. */
   forwarded(id: string): void {
     if (!this.#wasPosted(id)) {
       this.#world.violated("what was published with a confirmed ack is on its way", id);
@@ -237,7 +239,7 @@ export class QueueChecker {
     this.#world.counters.add("client: acks that publish confirmed");
   }
 
-  /** A client was told that an ack surely failed: nothing was, or will be, published with it. */
+  /** Records an ack that definitely failed. Its messages must never be published. */
   notForwarded(id: string): void {
     this.#notForwarded.push(id);
   }
@@ -251,7 +253,7 @@ export class QueueChecker {
     return this.shards.reduce((sum, shard) => sum + shard.waiting(), 0);
   }
 
-  /** Where messages wait, for people. */
+  /** Describes the remaining messages, for error messages. */
   describeWaiting(): string {
     const places: string[] = [];
     for (const { partitions } of this.shards) {
@@ -265,12 +267,12 @@ export class QueueChecker {
     return places.join("; ");
   }
 
-  /** Publishes that nobody has answered yet. */
+  /** Number of publishes without a response. */
   underWay(): number {
     return this.publishes.filter(({ state }) => state === "underWay").length;
   }
 
-  /** Checks what must hold when everything is over. */
+  /** Checks the end-of-run invariants. */
   checkEnd(): void {
     this.#checkOrder();
     for (const id of this.#notForwarded) {
@@ -306,7 +308,7 @@ export class QueueChecker {
     );
   }
 
-  /** A client knows from now on what an entry did to a queue. */
+  /** Records that a client has observed an entry's effect on a queue. */
   #told(queue: string, { partition }: Pick<Place, "partition">, index: number): void {
     const shard = this.#partition(queue, partition)?.shard;
     if (shard !== undefined) this.reads.told(shard, index);

@@ -1,19 +1,21 @@
 /**
- * Checks consensus: what the nodes write, count and apply, against the rules of the Raft paper
- * (figure 3), over the whole history of a run, crashes included.
+ * Checks what the nodes write, commit and apply against the safety properties of the Raft paper
+ * (figure 3), over the whole history of a run, including crashes.
  *
- * Checked are:
+ * The invariants:
  *
- * - election safety: one leader a term; one vote a term; terms and votes never go back, even over a crash;
+ * - election safety: one leader and one vote per term; terms and votes never regress, even after a
+ *   crash;
  * - leader append-only, log matching, leader completeness, state-machine safety;
- * - nothing is applied anywhere before it is durable on a majority;
- * - nobody votes or acknowledges an entry before that is on its own disk;
- * - replicas at the same index have the same state, also after a snapshot;
- * - entries with a live message stay in the log as they were, however it is rewritten.
+ * - no node applies an entry before it is durable on a majority;
+ * - a node sends a vote or acknowledges an entry only after it is on the node's disk;
+ * - replicas at the same index have the same state, including after a snapshot;
+ * - entries with a live message survive every log rewrite unchanged.
  *
- * For each node the checker keeps two logs of its own: what the node was told to write, and what it knows
- * to be durable. The second one survives crashes, as the disk should: when the node starts again, both
- * are compared. A snapshot stands for all entries up to its index, so these count as written and durable.
+ * The checker keeps two logs per node: the entries that the node was told to write, and those that
+ * it knows to be durable. The second survives crashes, as the disk should, and is compared with the
+ * disk on restart. A snapshot covers all entries up to its index, so they count as written and
+ * durable.
  *
  * @module
  */
@@ -33,7 +35,7 @@ export class RaftChecker {
   readonly #shards: ShardHistory[] = [];
   readonly #firstShards: number;
 
-  /** @param firstShards How many shards the cluster begins with. */
+  /** @param firstShards The initial number of shards. */
   constructor(world: World, firstShards: number, nodes: readonly number[]) {
     this.#world = world;
     this.#nodes = [...nodes];
@@ -47,18 +49,17 @@ export class RaftChecker {
     }
   }
 
-  /** There is one more node. */
   addNode(id: number): void {
     this.#nodes.push(id);
     for (const history of this.#shards) history.addNode(id);
   }
 
-  /** How many shards there are, or are about to be. */
+  /** Number of shards, including those being added. */
   get shardCount(): number {
     return this.#shards.length;
   }
 
-  /** Whether something was committed in every shard that the cluster began with. */
+  /** Whether every initial shard has committed an entry. */
   get hasBegun(): boolean {
     return this.#shards.slice(0, this.#firstShards).every(({ applied }) => applied.length > 1);
   }
@@ -68,7 +69,7 @@ export class RaftChecker {
     this.#shards[shard.id]!.opened(node, shard, faults);
   }
 
-  /** Counts what nodes say to each other. */
+  /** Counts the Raft messages between nodes. */
   received(_node: number, shard: Shard, message: Message): void {
     const what = message.kind === "heartbeat" && message.rest ? "heartbeat to rest" : message.kind;
     this.#world.counters.add(`raft: ${what} received`);
@@ -103,27 +104,27 @@ export class RaftChecker {
     this.#shards[shard.id]!.durable(ready, node);
   }
 
-  /** @returns Whether the entry was applied for the first time anywhere. */
+  /** @returns Whether this node is the first to apply the entry. */
   applied(node: number, shard: Shard, entry: Entry): boolean {
     return this.#shards[shard.id]!.apply(node, shard, entry);
   }
 
-  /** How many entries of a shard were applied anywhere. */
+  /** The highest index of a shard that any node has applied. */
   lastApplied(shard: number): number {
     return this.#shards[shard]!.applied.length - 1;
   }
 
-  /** A node's process has ended: it leads nothing. */
+  /** Records that a node's process has exited, so it leads no shard. */
   ended(node: number): void {
     for (const history of this.#shards) history.nodes.get(node)!.role = "follower";
   }
 
-  /** Whether a node believes to lead a shard. */
+  /** Whether a node considers itself the leader of any shard. */
   leads(node: number): boolean {
     return this.#shards.some((history) => history.nodes.get(node)!.role === "leader");
   }
 
-  /** What runs a shard on the nodes. */
+  /** The replicas of a shard on all nodes. */
   shards(shard: number): Shard[] {
     return [...this.#shards[shard]!.nodes.values()].map((log) => log.shard!);
   }
@@ -133,7 +134,7 @@ export class RaftChecker {
     return this.#shards[shard]!.nodes.get(node)!.shard !== undefined;
   }
 
-  /** How far a node got with a shard. */
+  /** A node's applied index in a shard. */
   appliedBy(node: number, shard: number): number {
     return this.#shards[shard]!.nodes.get(node)!.appliedIndex;
   }
@@ -142,7 +143,7 @@ export class RaftChecker {
   compareFinalStates(): void {
     for (const history of this.#shards) {
       for (const [node, { shard, appliedIndex }] of history.nodes) {
-        // A node may leave before it has come.
+        // A node may be removed before it ever opens a replica.
         if (shard === undefined) continue;
         shard.machine.checkInvariants();
         history.compareState(node, shard, appliedIndex);

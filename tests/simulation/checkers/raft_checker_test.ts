@@ -27,7 +27,7 @@ function ready(parts: Partial<Ready>): Ready {
 
 const configuration = bootstrapConfiguration([1, 2, 3]);
 
-/** What the checker looks at of a shard. */
+/** A stub with the parts of a shard that the checker reads. */
 function shard(terms: number[] = [], term = 0, vote = 0, hash = "same"): Shard {
   return {
     id: 0,
@@ -42,12 +42,12 @@ function shard(terms: number[] = [], term = 0, vote = 0, hash = "same"): Shard {
   } as unknown as Shard;
 }
 
-/** The same, for a node that starts. */
+/** The same stub for a starting node. */
 function replicaOf(node: number, ...state: Parameters<typeof shard>): Shard {
   return { ...shard(...state), replica: node } as unknown as Shard;
 }
 
-/** Three nodes that have just started, and shorthands for what they do. */
+/** Three newly started nodes, and helpers for their actions. */
 function setUp() {
   const checker = new RaftChecker(new World(1), 1, [1, 2, 3]);
   for (const node of [1, 2, 3]) checker.opened(node, replicaOf(node));
@@ -56,7 +56,7 @@ function setUp() {
     checker.ready(node, shard(), one);
     return () => checker.durable(node, shard(), one);
   };
-  /** Begins to lead, with a vote that is on the node's own disk. */
+  /** Becomes leader, with a durable vote for itself. */
   const lead = (node: number, term: number, entries: Entry[] = []) => {
     write(node, [], { hardState: { term, vote: node, commit: 0 } })();
     return write(node, entries, { leadership: leading(term) });
@@ -71,7 +71,7 @@ function assertViolation(run: () => void, invariant: string): void {
   assertEquals(error.invariant, invariant);
 }
 
-Deno.test("RaftChecker is content with an entry that is durable on a majority before it is applied", () => {
+Deno.test("RaftChecker accepts an entry that is durable on a majority before it is applied", () => {
   const { checker, write, lead } = setUp();
   lead(1, 1, [entry(1, 1)])();
   write(2, [entry(1, 1)])();
@@ -81,7 +81,7 @@ Deno.test("RaftChecker is content with an entry that is durable on a majority be
   assertEquals(checker.leads(1), true);
 });
 
-Deno.test("RaftChecker finds an entry that was applied before a majority had synced it", () => {
+Deno.test("RaftChecker detects an entry applied before a majority synced it", () => {
   const { checker, write } = setUp();
   write(1, [entry(1, 1)])();
   write(2, [entry(1, 1)]);
@@ -91,14 +91,14 @@ Deno.test("RaftChecker finds an entry that was applied before a majority had syn
   );
 });
 
-Deno.test("RaftChecker finds two leaders of one term, even far apart", () => {
+Deno.test("RaftChecker detects two leaders in one term, even far apart in time", () => {
   const { write, lead } = setUp();
   lead(1, 4);
   write(1, [], { leadership: { role: "follower", leader: 2, term: 5 } });
   assertViolation(() => lead(2, 4), "election safety");
 });
 
-Deno.test("RaftChecker finds a leader that lacks what was applied", () => {
+Deno.test("RaftChecker detects a leader that lacks an applied entry", () => {
   const { checker, write, lead } = setUp();
   write(1, [entry(1, 1)])();
   write(2, [entry(1, 1)])();
@@ -106,7 +106,7 @@ Deno.test("RaftChecker finds a leader that lacks what was applied", () => {
   assertViolation(() => lead(3, 2), "leader completeness");
 });
 
-Deno.test("RaftChecker allows an old candidate to win late, without what came after its term", () => {
+Deno.test("RaftChecker allows an old candidate to win late without the entries of later terms", () => {
   const { checker, write, lead } = setUp();
   lead(1, 5, [entry(1, 5)])();
   write(2, [entry(1, 5)])();
@@ -114,13 +114,13 @@ Deno.test("RaftChecker allows an old candidate to win late, without what came af
   lead(3, 4);
 });
 
-Deno.test("RaftChecker finds a leader that replaces its own entries", () => {
+Deno.test("RaftChecker detects a leader that overwrites its own entries", () => {
   const { write, lead } = setUp();
   lead(1, 1, [entry(1, 1), entry(2, 1)]);
   assertViolation(() => write(1, [entry(2, 1)]), "leader append-only");
 });
 
-Deno.test("RaftChecker finds a second vote in one term", () => {
+Deno.test("RaftChecker detects a second vote in one term", () => {
   const { write } = setUp();
   write(1, [], { hardState: { term: 3, vote: 2, commit: 0 } });
   assertViolation(
@@ -129,7 +129,7 @@ Deno.test("RaftChecker finds a second vote in one term", () => {
   );
 });
 
-Deno.test("RaftChecker finds a term, a vote and an entry that did not survive a restart", () => {
+Deno.test("RaftChecker detects a term, a vote and an entry lost in a restart", () => {
   for (
     const [found, invariant] of [
       [replicaOf(1, [1], 2, 1), "term and vote never go back"],
@@ -144,7 +144,7 @@ Deno.test("RaftChecker finds a term, a vote and an entry that did not survive a 
   }
 });
 
-Deno.test("RaftChecker allows what was not known to be durable to be lost, or not", () => {
+Deno.test("RaftChecker allows unsynced writes to be either lost or kept", () => {
   for (const found of [replicaOf(1, [1], 1, 1), replicaOf(1, [1, 1], 1, 1)]) {
     const { checker, write } = setUp();
     write(1, [entry(1, 1)], { hardState: { term: 1, vote: 1, commit: 0 } })();
@@ -153,13 +153,13 @@ Deno.test("RaftChecker allows what was not known to be durable to be lost, or no
   }
 });
 
-Deno.test("RaftChecker finds two entries at one index and term", () => {
+Deno.test("RaftChecker detects different entries with the same index and term", () => {
   const { write } = setUp();
   write(1, [entry(1, 1)]);
   assertViolation(() => write(2, [entry(1, 1, "other")]), "log matching");
 });
 
-Deno.test("RaftChecker finds replicas that apply different entries, or out of order", () => {
+Deno.test("RaftChecker detects replicas that apply different entries or apply out of order", () => {
   const { checker, write } = setUp();
   for (const node of [1, 2, 3]) write(node, [entry(1, 1), entry(2, 1)])();
   checker.applied(1, shard(), entry(1, 1));
@@ -167,7 +167,7 @@ Deno.test("RaftChecker finds replicas that apply different entries, or out of or
   assertViolation(() => checker.applied(3, shard(), entry(2, 1)), "entries are applied in order");
 });
 
-Deno.test("RaftChecker finds replicas whose state differs at the same index", () => {
+Deno.test("RaftChecker detects replicas whose state differs at the same index", () => {
   const { checker, write } = setUp();
   const entries = Array.from({ length: HASH_STEP_MIN }, (_, i) => entry(i + 1, 1));
   const last = entries.at(-1)!;
@@ -180,14 +180,14 @@ Deno.test("RaftChecker finds replicas whose state differs at the same index", ()
   );
 });
 
-Deno.test("RaftChecker finds a follower that gives up what was applied", () => {
+Deno.test("RaftChecker detects a follower that discards applied entries", () => {
   const { checker, write } = setUp();
   for (const node of [1, 2]) write(node, [entry(1, 1)])();
   checker.applied(1, shard(), entry(1, 1));
   assertViolation(() => write(2, [entry(1, 2)]), "committed entries stay");
 });
 
-Deno.test("RaftChecker finds a leader whose own vote is not on its disk", () => {
+Deno.test("RaftChecker detects a leader whose own vote is not durable", () => {
   const { write } = setUp();
   assertViolation(
     () => write(1, [], { leadership: leading(1) }),
@@ -195,12 +195,12 @@ Deno.test("RaftChecker finds a leader whose own vote is not on its disk", () => 
   );
 });
 
-Deno.test("RaftChecker finds a replica that is given up by a disk that has lost nothing", () => {
+Deno.test("RaftChecker detects a replica that is discarded although its disk lost nothing", () => {
   const { checker, lead } = setUp();
   const other = replicaOf(4_098);
   const forgetful = { isForgetful: true, isRolledBack: false };
   checker.opened(2, other, forgetful);
-  // This one has never run, and so has promised nothing.
+  // This replica has never run, so it has made no promises.
   checker.opened(3, replicaOf(4_099));
   lead(1, 1)();
   assertViolation(
@@ -209,7 +209,7 @@ Deno.test("RaftChecker finds a replica that is given up by a disk that has lost 
   );
 });
 
-Deno.test("RaftChecker finds a replica that goes on under its name with an empty disk", () => {
+Deno.test("RaftChecker detects a replica that keeps its id with an empty disk", () => {
   const { checker, lead } = setUp();
   lead(1, 1, [entry(1, 1)])();
   assertViolation(
@@ -218,10 +218,10 @@ Deno.test("RaftChecker finds a replica that goes on under its name with an empty
   );
 });
 
-Deno.test("RaftChecker counts an entry for the voters only, whoever else has it", () => {
+Deno.test("RaftChecker counts only voters toward an entry's quorum", () => {
   const { checker, write, lead } = setUp();
   lead(1, 1, [entry(1, 1)])();
-  // What has taken the place of the second is a learner yet.
+  // The replacement of replica 2 is still a learner.
   checker.opened(2, replicaOf(4_098), { isForgetful: true, isRolledBack: false });
   write(2, [entry(1, 1)])();
   assertViolation(

@@ -1,35 +1,35 @@
 /**
- * Checks that no more is delivered than a rate allows: of a key, or of a partition.
+ * Checks that deliveries stay within the rate limit of a key or a partition.
  *
  * @module
  */
 
-/** Deliveries that share a rate. */
+/** Deliveries that share a rate limit. */
 export class RateChecker {
   #perSecond = 0;
-  /** When they were, since the rate was last changed. */
+  /** Delivery times since the limit last changed. */
   #times: number[] = [];
 
-  /** The rate is another now; 0 is any. */
+  /** Sets the limit. 0 means unlimited. */
   update(perSecond: number): void {
     if (perSecond === this.#perSecond) return;
     this.#perSecond = perSecond;
     this.#times = [];
   }
 
-  /** Lives in another shard from now on, where the time of the log is later. */
+  /** Adjusts for a move to a shard whose log time is `laterMs` ahead. */
   arrive(laterMs: number): void {
     this.#times = this.#times.map((ms) => ms + laterMs);
   }
 
-  /** A delivery that may be over the rate: others wait the longer. */
+  /** Records a delivery that is allowed to exceed the limit. Later deliveries wait longer. */
   exceeded(nowMs: number): void {
     if (this.#perSecond > 0) this.#times.push(nowMs);
   }
 
   /**
-   * A delivery. Returns what is too much, if anything is: a token bucket has the tokens of a second, but at least one.
-   * One more may go, as times are whole milliseconds.
+   * Checks a delivery and describes the excess, if any. The token bucket holds one second of
+   * tokens, and at least one. One extra delivery is allowed because times are whole milliseconds.
    */
   delivered(nowMs: number): string | undefined {
     const rate = this.#perSecond;

@@ -1,14 +1,16 @@
 /**
- * Checks that reads are linearizable: the answer was true at some moment between the question and the answer.
+ * Checks that reads are linearizable: the response was true at some point between request and
+ * response.
  *
- * Moments are indexes of the log. The earliest one allowed is the newest entry that any client had been told
- * about when the question was asked: by a confirmed publish or ack, or by another read. The latest one is the
- * newest entry that any node had applied when the answer came. An older state would hide something that was
- * confirmed. A state that never was would show something that nobody published.
+ * Points in time are log indexes. The lower bound is the newest entry that any client had observed
+ * when the read began, through a confirmed publish, a confirmed ack or another read. The upper
+ * bound is the newest entry that any node had applied when the response arrived. An older state
+ * would hide a confirmed write, and a state that never existed would show messages that were never
+ * published.
  *
- * Counts of partitions are compared with those that {@linkcode Conservation} keeps. The catalog is
- * compared with that of the first node to apply an entry, so only its age is checked, not whether it is
- * right.
+ * Partition counts are compared with those in {@linkcode Conservation}. The catalog is compared
+ * with that of the first node to apply each entry, so only its freshness is checked, not its
+ * correctness.
  *
  * @module
  */
@@ -19,18 +21,18 @@ import { type Conservation, countsText } from "./conservation.ts";
 import { Ledger } from "./ledger.ts";
 import type { World } from "../world/world.ts";
 
-/** By shard: the newest entry that clients had been told about when something was asked. */
+/** By shard: the newest entry that clients had observed when a request began. */
 export type Moment = readonly number[];
 
 type CatalogLine = Pick<QueueInfo, "id" | "name" | "state">;
 
-/** Follows what clients are told and what they read. */
+/** Tracks what clients have observed and checks their reads. */
 export class ReadChecker {
   readonly #world: World;
   readonly #conservation: readonly Conservation[];
-  /** By shard: the newest entry that any client was told about. */
+  /** By shard: the newest entry that any client has observed. */
   readonly #told: number[];
-  /** By shard: how far it was applied anywhere. */
+  /** By shard: the highest index that any node has applied. */
   readonly #applied: number[];
   /** The queues of the catalog, as text. */
   readonly #catalog = new Ledger<string>();
@@ -42,7 +44,10 @@ export class ReadChecker {
     this.#applied = conservation.map(() => 0);
   }
 
-  /** An entry was applied for the first time anywhere. `queues` is the catalog, if it may have changed. */
+  /**
+   * Called the first time any node applies an entry. `queues` is the catalog, if it may have
+   * changed.
+   */
   applied(shard: number, index: number, queues?: readonly CatalogLine[]): void {
     this.#applied[shard] = index;
     if (queues === undefined) return;
@@ -50,12 +55,12 @@ export class ReadChecker {
     if (text !== this.#catalog.last) this.#catalog.write(index, text);
   }
 
-  /** A client was told of something that an entry did. */
+  /** Records that a client has observed the effect of an entry. */
   told(shard: number, index: number): void {
     this.#told[shard] = Math.max(this.#told[shard]!, index);
   }
 
-  /** A client was told that a queue is there, or that it is gone: the catalog has got so far. */
+  /** Records that a client has observed the catalog state in which a queue exists or is deleted. */
   toldOfQueue(asked: Moment, name: string, isThere: boolean): void {
     const index = this.#findCatalog(asked, (text) => stateIn(text, name) === "ready" === isThere);
     const what = `${name} ${isThere ? "is ready" : "is deleted"}`;
@@ -63,12 +68,12 @@ export class ReadChecker {
     this.told(0, index);
   }
 
-  /** A client asks something now. */
+  /** Marks the start of a request. */
   ask(): Moment {
     return [...this.#told];
   }
 
-  /** A client got the counts of a queue. */
+  /** Checks the queue counts that a client received. */
   gotReport(asked: Moment, { name, id, settings, partitions }: QueueReport): void {
     const isThere = stateIn(this.#catalog.last, name, id) === "ready";
     if (isThere && partitions.length < settings.partitions) {
@@ -77,7 +82,8 @@ export class ReadChecker {
     }
     for (const report of partitions) {
       const { partitionId, shard: named } = report;
-      // It may have moved since the client learned where it is: then another shard has answered.
+      // The partition may have moved since the client located it, in which case another shard
+      // responded.
       const shard = [named, ...this.#conservation.keys()]
         .find((one) => this.#findCounts(asked, one, report) !== undefined) ?? named;
       const index = this.#findCounts(asked, shard, report);
@@ -93,13 +99,13 @@ export class ReadChecker {
     this.#world.counters.add("client: counts read");
   }
 
-  /** The first entry of a shard after which a partition there had the counts of a report. */
+  /** The first entry of a shard after which the partition's counts matched the report. */
   #findCounts(asked: Moment, shard: number, report: PartitionReport): number | undefined {
     const ledger = this.#conservation[shard]!;
     return ledger.find(report.partitionId, report, asked[shard]!, this.#applied[shard]!);
   }
 
-  /** A client got the list of all queues. */
+  /** Checks the queue list that a client received. */
   gotList(asked: Moment, queues: readonly CatalogLine[]): void {
     const list = catalogText(queues);
     const index = this.#findCatalog(asked, (text) => (text ?? "") === list);
@@ -108,7 +114,7 @@ export class ReadChecker {
     this.#world.counters.add("client: lists of queues read");
   }
 
-  /** A client was told that there is no queue of this name. */
+  /** Checks a "queue not found" response. */
   gotNotFound(asked: Moment, name: string): void {
     const index = this.#findCatalog(asked, (text) => stateIn(text, name) !== "ready");
     if (index === undefined) {
@@ -130,7 +136,7 @@ export class ReadChecker {
   }
 }
 
-/** Reply queues are in no list. */
+/** Reply queues are never listed. */
 function catalogText(queues: readonly CatalogLine[]): string {
   const lines = queues.filter(({ name }) => !isReplyQueue(name))
     .map(({ id, name, state }) => `${name}:${id}:${state}`);

@@ -7,7 +7,7 @@ import { queueSettings } from "../../../queue/mod.ts";
 
 const partitionId = 7;
 
-/** Entry 1 makes a queue with one partition, entries 2 and 3 publish a message each, 4 acks one. */
+/** Entry 1 creates a queue with one partition, 2 and 3 each publish a message, and 4 acks one. */
 function setUp(): ReadChecker {
   const world = new World(1);
   const conservation = new Conservation(0, world);
@@ -37,48 +37,48 @@ function report(published: number, acked: number, partitions = 1) {
   return { name: "jobs", id: 1, settings, paused: false, ...counts, ...rest, partitions: [one] };
 }
 
-Deno.test("a read may show any state since it was asked for", () => {
+Deno.test("a read may return any state since it began", () => {
   for (const [published, acked] of [[0, 0], [1, 0], [2, 0], [2, 1]] as const) {
     const reads = setUp();
     reads.gotReport(reads.ask(), report(published, acked));
   }
 });
 
-Deno.test("a read that hides what was confirmed before it is found", () => {
+Deno.test("detects a read that misses an earlier confirmed write", () => {
   const reads = setUp();
   reads.told(0, 3);
   const asked = reads.ask();
   assertThrows(() => reads.gotReport(asked, report(1, 0)), Violation, "from entry 3 to 4");
 });
 
-Deno.test("a read that hides what another one has shown before it is found", () => {
+Deno.test("detects a read that is older than an earlier read", () => {
   const reads = setUp();
   reads.gotReport(reads.ask(), report(2, 0));
   const asked = reads.ask();
   assertThrows(() => reads.gotReport(asked, report(0, 0)), Violation, "linearizable");
 });
 
-Deno.test("two reads at a time may show things in any order", () => {
+Deno.test("concurrent reads may return states in any order", () => {
   const reads = setUp();
   const asked = reads.ask();
   reads.gotReport(asked, report(2, 1));
   reads.gotReport(asked, report(0, 0));
 });
 
-Deno.test("a read that shows what never was is found", () => {
+Deno.test("detects a read of a state that never existed", () => {
   const reads = setUp();
   const asked = reads.ask();
   assertThrows(() => reads.gotReport(asked, report(3, 0)), Violation, "linearizable");
   assertThrows(() => reads.gotReport(asked, report(1, 1)), Violation, "linearizable");
 });
 
-Deno.test("a partition that a ready queue has lost is found", () => {
+Deno.test("detects a ready queue that has lost a partition", () => {
   const reads = setUp();
   const asked = reads.ask();
   assertThrows(() => reads.gotReport(asked, report(2, 0, 2)), Violation, "all its partitions");
 });
 
-Deno.test("lists of queues are as old as their question at most", () => {
+Deno.test("a queue list is no older than its request", () => {
   const reads = setUp();
   const before = reads.ask();
   reads.toldOfQueue(before, "jobs", true);

@@ -1,5 +1,6 @@
 /**
- * Checks requests: each gets its own answer, once, or fails in time, and for the reason that it is told.
+ * Checks request/reply: each request gets its own reply once, or fails in time with an accurate
+ * error.
  *
  * @module
  */
@@ -8,21 +9,23 @@ import { type FlowMQError, RequestTimeoutError } from "../../../client/mod.ts";
 import { RequestFailedError } from "../../../client/request/request_failed.ts";
 import type { World } from "../world/world.ts";
 
-/** How much later than its time a request may end: clients look for late ones ten times a second, by clocks that are off. */
+/**
+ * How long a request may overrun its timeout. Clients check timeouts ten times per second, on
+ * inaccurate clocks.
+ */
 const LATE_MS = 1_000;
 
-/** What became of a request so far. */
+/** The state of a request. */
 interface Asked {
   readonly atMs: number;
   readonly timeoutMs: number;
-  /** Whether a worker has got it. */
+  /** Whether a worker has received it. */
   isSeen: boolean;
   isRejected: boolean;
-  /** Whether who has asked was told that nobody will get it. */
+  /** Whether the requester was told that no worker will receive it. */
   isLost: boolean;
 }
 
-/** See the module comment. */
 export class RequestChecker {
   readonly #world: World;
   readonly #asked = new Map<string, Asked>();
@@ -31,13 +34,13 @@ export class RequestChecker {
     this.#world = world;
   }
 
-  /** Somebody makes a request. */
+  /** Records a new request. */
   asks(id: string, timeoutMs: number): void {
     const begun = { isSeen: false, isRejected: false, isLost: false };
     this.#asked.set(id, { atMs: this.#world.nowMs, timeoutMs, ...begun });
   }
 
-  /** A worker has got a request. @returns What it has to answer. */
+  /** Records that a worker has received a request. @returns The reply to send. */
   seen(id: string): string {
     const asked = this.#asked.get(id);
     if (asked === undefined || asked.isLost) {
@@ -52,7 +55,7 @@ export class RequestChecker {
     this.#asked.get(id)!.isRejected = true;
   }
 
-  /** Who has asked has got an answer. */
+  /** Checks the reply that a requester received. */
   answered(id: string, text: string): void {
     this.#inTime(id);
     if (text !== answerTo(id) || !this.#asked.get(id)!.isSeen) {
@@ -61,7 +64,7 @@ export class RequestChecker {
     this.#world.counters.add("client: requests answered");
   }
 
-  /** Who has asked has got an error. */
+  /** Checks the error that a requester received. */
   failed(id: string, error: FlowMQError): void {
     const asked = this.#inTime(id);
     this.#world.counters.add(`client: requests failed: ${error.name} ${error.code}`);
@@ -92,7 +95,7 @@ export class RequestChecker {
   }
 }
 
-/** Its own name is in it, as every message of a simulation has one. */
+/** A reply contains its own name, like every simulated message. */
 function answerTo(id: string): string {
   return `${id}=answer `;
 }

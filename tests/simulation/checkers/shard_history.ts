@@ -1,6 +1,6 @@
 /**
- * The history of one shard over all lives of all nodes, and the rules of Raft that it must keep: see
- * `raft_checker.ts`.
+ * The history of one shard across all incarnations of all nodes, and the Raft invariants that it
+ * must satisfy. See `raft_checker.ts`.
  *
  * @module
  */
@@ -21,27 +21,27 @@ interface Written {
 interface Applied {
   readonly term: number;
   readonly digest: number;
-  /** No leader of a later term may lack it. */
+  /** Every leader of a later term must have the entry. */
   readonly committedInTerm: number;
 }
 
-/** What the disk of a node has done to it. */
+/** The faults that a node's disk has had. */
 export interface DiskFaults {
-  /** It was damaged, or replaced: a replica on it may be given up. */
+  /** The disk was damaged or replaced, so a replica on it may be discarded. */
   readonly isForgetful: boolean;
-  /** It was set back to an older state. */
+  /** The disk was rolled back to an older state. */
   readonly isRolledBack: boolean;
 }
 
-/** The log of one node in one shard, since it has its present replica. */
+/** The log of a node's current replica of one shard. */
 class NodeLog {
-  /** Its id, 0 before the first start. */
+  /** The replica id, or 0 before the first start. */
   replica = 0;
-  /** It has done something: before that it has promised nothing. */
+  /** Whether the replica has acted. Until then it has made no promises. */
   hasRun = false;
-  /** Terms of the log as handed to the disk, by index; index 0 stands for the beginning. */
+  /** Terms of the entries submitted to the disk, by index. Index 0 is the start of the log. */
   written: number[] = [0];
-  /** Terms of the log as far as the node knows it to be durable. */
+  /** Terms of the entries that the node knows to be durable. */
   durable: number[] = [0];
   durableTerm = 0;
   durableVote = 0;
@@ -53,18 +53,21 @@ class NodeLog {
   role = "follower";
   appliedIndex = 0;
   commitIndex = 0;
-  /** The term in which the commit index was looked at on a leader, or 0. */
+  /** The term in which the commit index was last observed on a leader, or 0. */
   commitTerm = 0;
-  /** How often its log was rewritten in part. */
+  /** Number of partial log rewrites. */
   rewritings = 0;
   shard: Shard | undefined;
 }
 
-/** A state hash takes time in proportion to the state, which grows with the log. So these steps grow too. */
+/**
+ * Hashing takes time proportional to the state, which grows with the log, so the interval between
+ * hashes grows too.
+ */
 export const HASH_STEP_MIN = 32;
 const HASH_STEP_SHARE = 1 / 4;
 
-/** Reading all live entries takes time: it is done once in so many rewritings. */
+/** Reading all live entries is slow, so it is done once per this many rewrites. */
 const REWRITINGS_A_CHECK = 8;
 
 /** One shard's history. */
@@ -77,7 +80,7 @@ export class ShardHistory {
   /** By index, then term. */
   readonly #entries: Map<number, Written>[] = [];
   readonly applied: Applied[] = [{ term: 0, digest: 0, committedInTerm: 0 }];
-  /** What was durable of replicas that were given up. */
+  /** The durable logs of discarded replicas. */
   readonly #lost = new Map<number, readonly number[]>();
   /** The newest configuration in which an entry was first applied, and the one before. */
   #configuration: Configuration | undefined;
@@ -96,8 +99,8 @@ export class ShardHistory {
 
   opened(node: number, shard: Shard, { isForgetful, isRolledBack }: DiskFaults): void {
     let log = this.nodes.get(node)!;
-    // Replicas are named after the time. A clock that was set back may give the new replica the name of
-    // the lost one. The other nodes notice that, as they notice a disk that was set back.
+    // Replica ids derive from the time, so a clock that was set back may give the new replica the
+    // id of the lost one. The other nodes detect this as they detect a rolled-back disk.
     const isNamesake = isForgetful && shard.replica > NODE_ID_MAX && shard.term === 0 &&
       log.durableTerm > 0;
     if (log.replica !== shard.replica || isRolledBack || isNamesake) {
@@ -121,7 +124,7 @@ export class ShardHistory {
     }
     const { store } = shard;
     const found = this.#foundBy(node, shard);
-    // A write that was under way may have replaced what follows.
+    // An in-flight write may have replaced the entries after this point.
     const sure = Math.min(log.durable.length, ...log.unsynced.values());
     for (let i = 1; i < sure; i++) {
       if (found[i] === log.durable[i]) continue;
@@ -148,7 +151,7 @@ export class ShardHistory {
     this.compareState(node, shard, log.appliedIndex);
   }
 
-  /** A node may give up its replica and begin a new one only if its disk has lost something. */
+  /** A node may discard its replica and create a new one only if its disk has lost data. */
   #replaced(node: number, { replica }: NodeLog, next: number, mayForget: boolean): void {
     this.#world.note(`node ${node} replaces replica ${replica} of shard ${this.id} by ${next}`);
     this.#world.counters.add("replica: given up");
@@ -159,7 +162,7 @@ export class ShardHistory {
     );
   }
 
-  /** The terms of a node's log; a snapshot stands for what was applied up to its index. */
+  /** The terms of a node's log. A snapshot covers the applied entries up to its index. */
   #foundBy(node: number, { store }: Shard): number[] {
     const found = this.#appliedTo(node, store.storedSnapshot);
     for (let i = Math.max(1, store.firstIndex()); i <= store.lastIndex(); i++) {
@@ -175,7 +178,7 @@ export class ShardHistory {
     return found;
   }
 
-  /** The terms of what a snapshot stands for. */
+  /** The terms of the entries that a snapshot covers. */
   #appliedTo(node: number, snapshot: { index: number; term: number } | undefined): number[] {
     const { index, term } = snapshot ?? { index: 0, term: 0 };
     if (this.applied[index]?.term !== term) {
@@ -187,14 +190,14 @@ export class ShardHistory {
     return this.applied.slice(0, index + 1).map((entry) => entry.term);
   }
 
-  /** Part of a log was written anew. */
+  /** Called after part of a log was rewritten. */
   rewritten(node: number, shard: Shard): void {
     if (this.nodes.get(node)!.rewritings++ % REWRITINGS_A_CHECK === 0) {
       this.checkLiveEntries(node, shard);
     }
   }
 
-  /** Every entry that holds a message is there, wherever its record went. */
+  /** Checks that every entry with a live message is readable, wherever its record has moved. */
   checkLiveEntries(node: number, { machine, store }: Shard): void {
     for (const index of liveSetOf(machine).from(0)) {
       const { term, data, kind } = store.entry(index);
@@ -208,7 +211,7 @@ export class ShardHistory {
     this.#world.counters.add("log: live entries checked");
   }
 
-  /** A node goes on from another one's snapshot. */
+  /** Called when a node restores another node's snapshot. */
   restored(node: number, shard: Shard, index: number): void {
     const log = this.nodes.get(node)!;
     this.#world.counters.add("snapshot: installed");
@@ -231,7 +234,7 @@ export class ShardHistory {
     const wasLeading = log.role === "leader";
     if (ready.leadership !== undefined) this.#leadership(node, log, ready.leadership);
     if (ready.snapshot !== undefined) {
-      // The new log may lack what the old one has behind what was applied.
+      // The new log may lack the old log's entries after the applied index.
       log.unsynced.set(ready, log.appliedIndex + 1);
       log.written = this.#appliedTo(node, ready.snapshot.metadata);
     }
@@ -271,7 +274,8 @@ export class ShardHistory {
   received(message: Message): void {
     const { from, to, term } = message;
     const sender = this.nodes.get(nodeOf(from))!;
-    // The sender may have a new replica, or a later term, by now: the message was true when it was sent.
+    // The sender may have a new replica or a later term by now. The message was valid when it was
+    // sent.
     if (sender.replica !== from || sender.durableTerm > term) return;
     if (message.kind === "appendResponse" && !message.rejected) {
       const last = sender.durable.length - 1;
@@ -292,14 +296,14 @@ export class ShardHistory {
     }
   }
 
-  /** A leader commits by an entry of its own term (Raft paper, section 5.4.2). */
+  /** A leader commits only through an entry of its own term (Raft paper, section 5.4.2). */
   look(node: number, shard: Shard): void {
     const log = this.nodes.get(node)!;
     const { role, term, commitIndex } = shard.status();
     const news = commitIndex > log.commitIndex;
     log.commitIndex = commitIndex;
     if (role !== "leader" || log.commitTerm !== term) {
-      // A new leader knows from others what is committed.
+      // A new leader learned its commit index from other nodes.
       log.commitTerm = role === "leader" ? term : 0;
     } else if (news && log.written[commitIndex] !== term) {
       this.#violated(
@@ -326,7 +330,7 @@ export class ShardHistory {
     for (const { index, term } of ready.entries) log.durable[index] = term;
   }
 
-  /** A node applies an entry. Returns whether it is the first one to do so. */
+  /** Checks an applied entry. Returns whether this node is the first to apply it. */
   apply(node: number, shard: Shard, entry: Entry): boolean {
     const log = this.nodes.get(node)!;
     const { index, term } = entry;
@@ -396,7 +400,7 @@ export class ShardHistory {
       this.#highestTerm = Math.max(this.#highestTerm, term);
       for (let i = 1; i < this.applied.length; i++) {
         const { term: appliedTerm, committedInTerm } = this.applied[i]!;
-        // A candidate of an old term may win late, when a later leader has long gone on.
+        // A candidate of an old term may win late, long after a later leader has taken over.
         if (log.written[i] === appliedTerm || committedInTerm >= term) continue;
         this.#violated(
           "leader completeness",
@@ -431,15 +435,15 @@ export class ShardHistory {
   }
 
   /**
-   * Called when an entry is first applied anywhere: it must be there to stay, under the configuration
-   * that is in force here or under the one before, which the leader may still have had.
+   * Called the first time any node applies an entry. The entry must be durable on a quorum of the
+   * current configuration or of the previous one, which the leader may still have been using.
    */
   #checkDurable(index: number, term: number, configuration: Configuration): void {
     const replicas = new Set<number>();
     for (const { replica, durable } of this.nodes.values()) {
       if (durable[index] === term) replicas.add(replica);
     }
-    // What a replica had acknowledged before it was lost was counted then.
+    // Acknowledgments that a replica sent before it was lost still count.
     for (const [replica, durable] of this.#lost) {
       if (durable[index] === term) replicas.add(replica);
     }
@@ -460,13 +464,13 @@ export class ShardHistory {
   }
 }
 
-/** At multiples of this, near an index, states are compared. */
+/** The interval at which states are compared near an index. */
 function hashStep(index: number): number {
   const powerOfTwo = 2 ** Math.floor(Math.log2(index));
   return Math.max(HASH_STEP_MIN, powerOfTwo * HASH_STEP_SHARE);
 }
 
-/** Whether replicas are a majority of the voters, of both halves where there are two. */
+/** Whether the replicas are a majority of the voters, in both halves of a joint configuration. */
 function isQuorum(configuration: Configuration, replicas: ReadonlySet<number>): boolean {
   const { voters, votersOutgoing } = configuration;
   return [voters, votersOutgoing].every((half) => {

@@ -1,7 +1,8 @@
 /**
- * Checks time: the time of the log is not faster than real time, and the calendar of a shard is not ahead
- * of the true date, even if some clocks are set wrong. So no lease, delay or back-off ends early, and no
- * date comes too soon. That these follow the log and the calendar is checked by the model.
+ * Checks that log time runs no faster than real time and that a shard's cluster clock is not ahead
+ * of the true time, even if some clocks are wrong. As a result, no lease, delay or backoff ends
+ * early and no due date arrives early. The model checks that these follow log time and the cluster
+ * clock.
  *
  * Not checked: clusters with fewer than three nodes, where a majority of clocks may be wrong.
  *
@@ -13,29 +14,28 @@ import type { Shard } from "../../../broker/shard/shard.ts";
 import { commandTimestampMs } from "../../../wire/mod.ts";
 import { EPOCH_MS, type World } from "../world/world.ts";
 
-/** Clocks run up to one percent too fast or too slow, and the log makes up for differences. */
+/** Clocks run up to one percent fast or slow, and log time catches up on differences. */
 const PACE_MAX = 1.08;
-/** How fast clocks, and with them the calendar, may drift. */
+/** Maximum drift rate of the clocks, and therefore of the cluster clock. */
 const DRIFT = 0.04;
-/** Nodes do not notice a smaller difference. */
+/** Nodes do not detect a smaller difference. */
 const TOLERANCE_MS = 2_500;
 
 /** Watches all shards of a cluster. */
 export class TimeChecker {
   readonly #world: World;
   readonly #isActive: boolean;
-  /** By how much a test has set all clocks: that is the true time then. */
+  /** The offset that a test has applied to all clocks, which redefines the true time. */
   setByMs = 0;
-  /** By shard: how far its log was ahead of the fastest clock that there may be, at the beginning. */
+  /** By shard: the initial lead of its log time over the fastest possible clock. */
   readonly #firstMs = new Map<number, number>();
 
-  /** @param nodeCount How many nodes there are. */
   constructor(world: World, nodeCount: number) {
     this.#world = world;
     this.#isActive = nodeCount >= 3;
   }
 
-  /** A replica is about to write entries: if it leads, it has just stamped them. */
+  /** Called before a replica writes entries. A leader has just timestamped them. */
   ready(node: number, shard: Shard, { entries }: Ready): void {
     const last = entries.at(-1);
     const isCommand = last?.kind === EntryKind.command && last.data.length > 0;
@@ -43,8 +43,8 @@ export class TimeChecker {
     const { nowMs } = this.#world;
     const stampMs = commandTimestampMs(last.data) - EPOCH_MS;
     const aheadMs = stampMs - nowMs * PACE_MAX;
-    // Compared with the first entry, not the last: a log may make up for time without a leader.
-    // A shard that was added later may have begun behind, while clocks were in dispute: it makes up for that as well.
+    // Compare with the first entry, not the last, because log time may catch up after a period
+    // without a leader. A shard added while clocks disagreed may start behind and catch up too.
     const firstMs = Math.max(
       this.#firstMs.get(shard.id) ?? aheadMs,
       this.#firstMs.get(0) ?? aheadMs,

@@ -12,12 +12,12 @@
  * | -------------------------------- | ------------------------------------- |
  * | `partition_model.ts`             | the state of each message             |
  * | `settle_model.ts`                | acks, nacks, rejections               |
- * | `session_model.ts`               | sessions, which end by time-out       |
- * | `outbox_model.ts`                | messages on their way to other queues |
+ * | `session_model.ts`               | sessions and their timeouts           |
+ * | `outbox_model.ts`                | messages in transit to other queues   |
  * | `producer_model.ts`              | named producers                       |
  * | `schedule_model.ts`              | schedules                             |
  * | `moving_model.ts`                | partitions that move to other shards  |
- * | `../checkers/delivery_checker.ts` | which message may go to whom          |
+ * | `../checkers/delivery_checker.ts` | delivery order and credit             |
  *
  * @module
  */
