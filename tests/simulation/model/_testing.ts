@@ -1,5 +1,6 @@
 /**
- * For tests of models and checkers: one partition on its own, and plain messages and consumers for it.
+ * Helpers for tests of models and checkers: a standalone partition, and plain messages and
+ * consumers.
  *
  * @module
  */
@@ -9,14 +10,14 @@ import type { Entry } from "../../../raft/mod.ts";
 import type { ModelConsumer, NewMessage } from "./message_model.ts";
 import { ModelPartition } from "./partition_model.ts";
 
-/** Throws what broke. */
+/** A host that throws on a violation. */
 export const strictHost = {
   violated(invariant: string, _: Entry, details: string): never {
     throw new Error(`${invariant}: ${details}`);
   },
 };
 
-/** A partition with id 7 of a queue, if nothing else is asked for. */
+/** Creates a standalone partition, with id 7 by default. */
 export function partitionAlone(
   { queue = "queue", id = 7, number = 0, nowMs = 0, settings = {} }: {
     readonly queue?: string;
@@ -30,14 +31,14 @@ export function partitionAlone(
   return new ModelPartition({ shard: 0, id, queue, number }, queueSettings(settings), host);
 }
 
-/** A message of one byte that asks for nothing. */
+/** A one-byte message without options. */
 export function plainMessage(id: string, index: number): NewMessage {
   const times = { dueMs: 0, isDated: false, expiresAtMs: Infinity };
   const asked = { key: undefined, priority: 0, unique: undefined, ...times };
   return { id, index, term: 1, ...asked, bytes: 1, share: 1 };
 }
 
-/** A consumer that may hold one message. */
+/** A consumer with a prefetch of one. */
 export function plainConsumer(): ModelConsumer {
   return { sessionId: 1, consumerId: 1, prefetch: 1, leaseMs: 0, attached: true, held: 0 };
 }

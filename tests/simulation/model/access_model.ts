@@ -1,5 +1,6 @@
 /**
- * Who may do what by the log of a shard: nothing gets into it for a user who may not do that at this point.
+ * Models authorization in a shard's log: no command takes effect unless its user has the permission
+ * at that point in the log.
  *
  * @module
  */
@@ -8,12 +9,12 @@ import type { Command, Reply } from "../../../queue/mod.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import type { ShardHost } from "./shard_host.ts";
 
-/** The users as one shard knows them. */
+/** One shard's view of the users. */
 export class AccessModel {
   readonly #host: ShardHost;
   /** By user: the permissions, such as `publish=queue-0`. */
   readonly #allow = new Map<string, readonly string[]>();
-  /** By session: the user who opened it, if anybody had logged in. */
+  /** By session: the user who opened it, if it was authenticated. */
   readonly #userOf = new Map<number, string>();
 
   constructor(host: ShardHost) {
@@ -21,7 +22,7 @@ export class AccessModel {
   }
 
   /**
-   * Follows a command that was carried out.
+   * Applies a command that succeeded.
    *
    * @param queueOf The queue of a partition.
    */
@@ -38,7 +39,7 @@ export class AccessModel {
       case "removeUser":
         return void this.#allow.delete(command.name);
       case "copyUsers":
-        // A copy that is late, or lacks changes, is not taken.
+        // A late or incomplete copy of the users is ignored.
         if (reply.kind !== "usersCopied" || reply.revision !== command.revision) return;
         if (command.since === 0) this.#allow.clear();
         for (const { name, allow } of command.users) this.#allow.set(name, allow);
@@ -56,7 +57,7 @@ export class AccessModel {
     }
   }
 
-  /** A session was opened, or comes from another shard. */
+  /** Records a session that was opened or arrived from another shard. */
   follow(sessionId: number, user: string | undefined): void {
     if (user !== undefined) this.#userOf.set(sessionId, user);
   }

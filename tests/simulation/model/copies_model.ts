@@ -1,7 +1,6 @@
 /**
- * Copies that a queue makes of its messages for others, as they must be: one for each queue that a message is for, in
- * the order of the offsets. The model does not know how many the outbox takes at a time, only that none is left in the
- * end.
+ * Models fan-out: one copy of a message for each target queue, in offset order. The model does not
+ * know how many copies the outbox takes at a time, only that none remains at the end.
  *
  * @module
  */
@@ -10,25 +9,25 @@ import type { QueueSettings, TransferTarget } from "../../../queue/mod.ts";
 import { partitionOfKey } from "../../../wire/mod.ts";
 import type { ModelMessage } from "./message_model.ts";
 
-/** Queues with such names come and go. */
+/** Queues with this prefix are repeatedly created and deleted. */
 const FLEETING = "extra-";
 
-/** Whether a queue comes and goes, with all that it has. */
+/** Whether a queue may be deleted at any time, with all its messages. */
 export function isFleeting(queue: string): boolean {
   return queue.startsWith(FLEETING);
 }
 
-/** What one partition has copied. */
+/** The fan-out copies of one partition. */
 export class CopiesModel {
-  /** By partition that they go to. */
+  /** By target partition. */
   readonly #waiting = new Map<string, ModelMessage[]>();
 
-  /** How many have not gone to the outbox. */
+  /** Number of copies that are not yet in the outbox. */
   get size(): number {
     return this.#waiting.values().reduce((sum, { length }) => sum + length, 0);
   }
 
-  /** Copies a message that was just stored. Returns for how many queues. */
+  /** Copies a newly stored message. Returns the number of target queues. */
   copy(
     message: ModelMessage,
     { feeds }: QueueSettings,
@@ -50,7 +49,7 @@ export class CopiesModel {
     return fed.size;
   }
 
-  /** The next copy for a partition goes to the outbox, if it is of a message in this entry. */
+  /** Takes the next copy for a target if its message is in the given entry. */
   take(target: TransferTarget, entryIndex: number): ModelMessage | undefined {
     const waiting = this.#waiting.get(laneOf(target));
     return waiting?.[0]?.index === entryIndex ? waiting.shift() : undefined;

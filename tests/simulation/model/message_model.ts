@@ -1,5 +1,5 @@
 /**
- * A message of the model, with all that ever became of it, and who may hold it.
+ * The model of a message, with its full history, and of leases and consumers.
  *
  * @module
  */
@@ -14,91 +14,90 @@ export type MessageState =
   | "expired"
   | "dropped"
   | "purged"
-  /** Not stored, as a message with the same unique text was alive. */
+  /** Not stored, because a message with the same deduplication key was live. */
   | "repeated";
 
 /** A message as it is published. */
 export interface NewMessage {
   readonly id: string;
   readonly key: string | undefined;
-  /** Where it was published. */
+  /** The index of the entry that published it. */
   readonly index: number;
   readonly term: number;
   readonly priority: number;
-  /** Before that nobody gets it. */
+  /** It is not delivered before this time. */
   readonly dueMs: number;
-  /** Whether `dueMs` comes from a date: it changes when the calendar is set. */
+  /** Whether `dueMs` derives from a date, and so moves when the cluster clock is set. */
   readonly isDated: boolean;
-  /** When its time is over; `Infinity` for never. */
+  /** When its TTL expires, or `Infinity` for never. */
   readonly expiresAtMs: number;
   /** A change of the queue's TTL does not move `expiresAtMs`. */
   readonly isPinned?: boolean;
-  /** Its unique text, if it has one. */
+  /** Its deduplication key, if any. */
   readonly unique: string | undefined;
-  /** For how long that counts, if not as long as the message is alive. */
+  /** The deduplication window. Without one, the key applies while the message is live. */
   readonly uniqueForMs?: number | undefined;
-  /** Whether it counts only until the message is first delivered. */
+  /** Whether the key applies only until the first delivery. */
   readonly uniqueUntil?: "delivery" | undefined;
-  /** Its own bytes, and its equal share of the bytes of its batch: limits count the share. */
+  /** Its own size, and its equal share of its batch's size. Limits count the share. */
   readonly bytes: number;
   readonly share: number;
 }
 
-/** A message, and what became of it. */
+/** A message and its state. */
 export interface ModelMessage
   extends Omit<NewMessage, "index" | "term" | "dueMs" | "isDated" | "share" | "expiresAtMs"> {
   readonly offset: number;
-  /** Where it is in the log. */
+  /** Its position in the log. */
   index: number;
   term: number;
-  /** Where it was in the logs of earlier shards. Somebody may know it by that. */
+  /** Its positions in the logs of previous shards, which clients may still refer to. */
   readonly formerPlaces: { readonly index: number; readonly term: number }[];
-  /** The entry by which it lives in this shard. */
+  /** The entry that stored it in this shard. */
   storedIndex: number;
   expiresAtMs: number;
   share: number;
   state: MessageState;
-  /** The entry that ended it. */
+  /** The entry that moved it to a terminal state. */
   goneIndex: number;
   deliveryCount: number;
-  /** How many deliveries ended in good order. */
+  /** Number of deliveries that ended without a failure. */
   unfailed: number;
-  /** It may have crashed its consumers, and must be alone with the next one. */
+  /** A poison candidate may have crashed its consumers, and must be delivered alone. */
   isSuspect: boolean;
   /** The entry that delivered it last. */
   deliveredIndex: number;
   lease: Lease | undefined;
-  /** While it is delayed: until when. */
+  /** The end of its delay, while it is delayed. */
   dueMs: number;
   isDated: boolean;
-  /** Whether it has a place in the order of its key: it has no delay and no priority. */
+  /** Whether key order applies to it, which requires no delay and no priority. */
   readonly isInOrder: boolean;
-  /** Which application has seen each delivery, by its count. */
+  /** The application that received each delivery, by delivery count. */
   readonly seen: Map<number, string>;
 }
 
-/** A message in the hands of a consumer. */
+/** The lease of a delivered or reserved message. */
 export interface Lease {
   readonly consumer: ModelConsumer;
   deadlineMs: number;
-  /** It is not delivered yet: the consumer must settle everything else first. */
+  /** The message is not delivered yet, because the consumer must first settle all its others. */
   isReserved: boolean;
-  /** How long it lasts, where it belongs to no session. */
+  /** The duration of a sessionless lease. */
   looseMs?: number;
 }
 
-/** A consumer. */
 export interface ModelConsumer {
   sessionId: number;
   readonly consumerId: number;
   prefetch: number;
-  /** How long it holds a message; 0 for what the queue says. */
+  /** Its lease duration, or 0 for the queue's default. */
   leaseMs: number;
-  /** Not since its session lost its connection. */
+  /** False while its session has no connection. */
   attached: boolean;
-  /** How many messages it holds. */
+  /** Number of messages that it has leased. */
   held: number;
-  /** The last suspect that it got. */
+  /** The last poison candidate that it received. */
   suspect?: ModelMessage;
 }
 
@@ -107,14 +106,14 @@ export function isAlive({ state }: Pick<ModelMessage, "state">): boolean {
   return state === "ready" || state === "delayed" || state === "leased";
 }
 
-/** What a consumer is called in its partition. */
+/** A consumer's key within its partition. */
 export function nameOfConsumer(
   { sessionId, consumerId }: Pick<ModelConsumer, "sessionId" | "consumerId">,
 ): string {
   return `${sessionId}/${consumerId}`;
 }
 
-/** Whether a message is at this place in the log, or was. */
+/** Whether a message is or was at this log position. */
 export function isAt(
   { index, term, formerPlaces }: ModelMessage,
   place: { readonly index: number; readonly term: number },

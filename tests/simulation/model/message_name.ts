@@ -1,6 +1,6 @@
 /**
- * The names of messages in a simulation. A body begins with a name that no other message has. Headers add to
- * it what has happened to the message: its schedule, its death, its replay.
+ * Message names in a simulation. Each body starts with a unique name. Headers extend the name with
+ * the message's history: its schedule, dead-lettering and replay.
  *
  * @module
  */
@@ -8,13 +8,13 @@
 import type { Death } from "../../../queue/format/transfer.ts";
 import { DeadLetterHeader, REPLAYED_FROM_HEADER, ScheduleHeader } from "../../../wire/mod.ts";
 
-/** What is known of a message that died. */
+/** What is known about a dead-lettered message. */
 export type KnownDeath = Pick<
   Death,
   "queue" | "partition" | "offset" | "deliveryCount" | "reason"
 >;
 
-/** The name of a message by its text and headers. */
+/** Derives a message's name from its body and headers. */
 export function nameOfMessage(text: string, headers: { readonly [name: string]: string }): string {
   const end = text.indexOf(" ");
   const body = end < 0 ? text : text.slice(0, end);
@@ -33,22 +33,25 @@ export function nameOfMessage(text: string, headers: { readonly [name: string]: 
   });
 }
 
-/** The name of a dead letter, which was `name` when it was alive. */
+/** The name of the dead letter of the message `name`. */
 export function nameOfDead(name: string, death: KnownDeath): string {
   return `${name}†${death.reason}×${death.deliveryCount}@${originOfDeath(death)}`;
 }
 
-/** The name that a dead letter gets when it is alive again. */
+/** The name of a dead letter after a redrive. */
 export function nameOfAlive(name: string): string {
   return name.split("†")[0]!;
 }
 
-/** A name for use in the body of a new message. Only headers may bring the signs of a death and of a replay. */
+/**
+ * Escapes a name for the body of a new message. Only headers may add the dead-letter and replay
+ * markers.
+ */
 export function nameInBody(name: string): string {
   return name.replaceAll("†", "‡").replaceAll("~", "^");
 }
 
-/** Where a message was when it died. */
+/** The location of a message when it was dead-lettered. */
 export function originOfDeath({ queue, partition, offset }: KnownDeath): string {
   return `${queue}/${partition}/${offset}`;
 }

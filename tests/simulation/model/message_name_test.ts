@@ -9,7 +9,7 @@ const death = {
   reason: "rejected",
 } as const;
 
-Deno.test("a message that is named after a dead letter keeps its name through its own death and replay", () => {
+Deno.test("a message named after a dead letter keeps its name when it is dead-lettered and replayed", () => {
   const name = `${nameInBody(nameOfDead(nameOfReplay("first", "q/0/1"), death))}>0`;
   assertEquals(nameOfAlive(nameOfDead(name, death)), name);
   assertEquals(nameOfReplay(name, "q/0/9"), `${name}~q/0/9`);

@@ -1,5 +1,5 @@
 /**
- * Reads the messages out of the commands of the log.
+ * Decodes the messages in log commands.
  *
  * @module
  */
@@ -16,9 +16,9 @@ import {
 import { nameOfMessage } from "./message_name.ts";
 import type { NewMessage } from "./message_model.ts";
 
-/** What a message is published by. */
+/** The context in which a message is published. */
 export interface ReadingHost {
-  /** The time of the log. */
+  /** Log time. */
   readonly nowMs: number;
   readonly level: number;
   readonly calendarAheadMs: number;
@@ -53,7 +53,7 @@ export function readMessages(
   });
 }
 
-/** Reads what is published with an ack. */
+/** Returns the names of the messages published with an ack. */
 export function namesPublishedWith({ data }: Entry, count: number): string[] {
   const messages = publishedWith(data);
   return Array.from({ length: count }, (_, i) => {
@@ -61,7 +61,6 @@ export function namesPublishedWith({ data }: Entry, count: number): string[] {
   });
 }
 
-/** What a message is called. */
 function nameIn(
   { body, headers }: Pick<ReturnType<typeof decodeMessage>, "body" | "headers">,
 ): string {

@@ -1,8 +1,8 @@
 /**
- * Partitions that move from one shard to another, as they must: all that the old shard knew of one when it was closed,
- * the new one knows when it lives there.
+ * Models partition moves between shards: the new shard must end up with everything that the old
+ * shard knew about the partition when it was closed.
  *
- * The times, the places in the log, and the ids of sessions and schedules are others there.
+ * Times, log positions, session ids and schedule ids differ in the new shard.
  *
  * @module
  */
@@ -23,7 +23,7 @@ import type { ModelSchedule, ScheduleModel } from "./schedule_model.ts";
 import type { ModelSession, SessionModel } from "./session_model.ts";
 import type { ShardHost } from "./shard_host.ts";
 
-/** A partition that is in no shard. */
+/** A partition in transit between shards. */
 export interface Travelling {
   readonly partition: ModelPartition;
   readonly from: number;
@@ -31,27 +31,27 @@ export interface Travelling {
   readonly calendarAheadMs: number;
   /** All sessions of its old shard. */
   readonly sessions: ReadonlyMap<number, ModelSession>;
-  /** How far the named producers are in it, by session. */
+  /** The position of each named producer in the partition, by session. */
   readonly positionOf: (sessionId: number) => number | undefined;
   readonly schedules: readonly [number, ModelSchedule][];
-  /** Its queue is deleted: it may not arrive any more. */
+  /** Its queue was deleted, so it must not arrive. */
   isDeleted: boolean;
 }
 
-/** A partition that is coming. */
+/** An arriving partition. */
 interface Coming {
-  /** The first one that its messages came with. */
+  /** The first revision with which its messages arrived. */
   readonly revision: number;
   copiedTo: number;
-  /** How many parts of its state have come. */
+  /** Number of state parts received. */
   parts: number;
   laterMs: number;
-  /** By offset: the entry that has brought the message. */
+  /** By offset: the entry that brought the message. */
   readonly places: Map<number, { readonly index: number; readonly term: number }>;
   readonly sessions: SessionSnapshot[];
 }
 
-/** A shard, as partitions see it that come or go. */
+/** A shard, as seen by arriving and departing partitions. */
 interface Home extends ShardHost, PartitionHost {
   readonly partitions: Map<number, ModelPartition>;
   readonly calendarAheadMs: number;
@@ -60,14 +60,16 @@ interface Home extends ShardHost, PartitionHost {
 /** The moves of one shard. */
 export class MovingModel {
   readonly #home: Home;
-  /** Of all shards. */
+  /** Shared by all shards. */
   readonly #travelling: Map<number, Travelling>;
   readonly #sessions: SessionModel;
   readonly #producers: ProducerModel;
   readonly #schedules: ScheduleModel;
   readonly #access: AccessModel;
   readonly #coming = new Map<number, Coming>();
-  /** By partition that was closed here, and of which nobody has said that it has left: its revision. */
+  /**
+   * The revision of each partition that was closed here and whose departure is not yet confirmed.
+   */
   readonly #closed = new Map<number, number>();
 
   constructor(
@@ -86,7 +88,7 @@ export class MovingModel {
     this.#access = access;
   }
 
-  /** A partition stands still. */
+  /** Freezes a partition for a move. */
   closed(id: number): void {
     const { shard: from, partitions, nowMs: closedMs, calendarAheadMs } = this.#home;
     const partition = partitions.get(id);
@@ -112,9 +114,9 @@ export class MovingModel {
     });
   }
 
-  /** It lives in another shard, and this one lets go of it. */
+  /** Drops a partition that now belongs to another shard. */
   left({ partitionId: id, revision }: CommandOf<"leavePartition">): void {
-    // It may have come back since.
+    // It may have moved back since.
     if (this.#home.partitions.has(id) || this.#travelling.get(id)?.from === this.#home.shard) {
       return;
     }
@@ -131,7 +133,7 @@ export class MovingModel {
     this.#producers.forgetPartition(id);
   }
 
-  /** Messages have come. */
+  /** Records arriving messages. */
   broughtMessages(
     { index, term }: Entry,
     { partitionId, revision, after, firstOffset, count }: ArriveMessagesCommand,
@@ -146,7 +148,7 @@ export class MovingModel {
     for (let at = firstOffset; at < copiedTo; at++) coming.places.set(at, { index, term });
   }
 
-  /** Parts of its state have come. With the last one, it lives here. */
+  /** Records arriving state parts. The last part makes the partition live in this shard. */
   broughtState(entry: Entry, command: ArriveStateCommand, reply: Reply): void {
     const { partitionId, revision, after, parts, isLast } = command;
     this.#comesBack(partitionId, revision);
@@ -165,14 +167,13 @@ export class MovingModel {
     if (isLast) this.#settle(entry, travelling, coming);
   }
 
-  /** A partition is deleted. */
   deleted(id: number): void {
     this.#coming.delete(id);
     const travelling = this.#travelling.get(id);
     if (travelling !== undefined) travelling.isDeleted = true;
   }
 
-  /** The sessions that lose the name of their producer to one that comes along. */
+  /** The sessions whose producer name is taken over by an arriving session. */
   replacedBy({ partitionId, parts, isLast, from }: ArriveStateCommand): Set<number> {
     const replaced = new Set<number>();
     if (!isLast) return replaced;
@@ -186,7 +187,9 @@ export class MovingModel {
     return replaced;
   }
 
-  /** What has a later revision has been elsewhere since it was closed here. */
+  /**
+   * A later revision means that the partition has been in another shard since it was closed here.
+   */
   #comesBack(id: number, revision: number): void {
     if (revision > (this.#closed.get(id) ?? Infinity)) this.#forget(id);
   }
@@ -207,7 +210,8 @@ export class MovingModel {
     const { laterMs } = coming;
     const idHere = (foreign: number) => idIn(shard, foreign, from);
     for (const { sessionId, producer, user, state, timeoutMs } of coming.sessions) {
-      // The machine remembers closed ones of producers whose publishes were all refused. Here they are forgotten.
+      // The machine remembers closed sessions of producers whose publishes were all rejected. The
+      // model forgets them.
       const isRemembered = state === "ended" && producer !== undefined;
       const session = travelling.sessions.get(sessionId) ??
         (isRemembered ? { timeoutMs, ended: true } : undefined);

@@ -1,10 +1,10 @@
 /**
- * The outbox of a shard: messages on their way to other queues. They have died, were published with an
- * ack, or were acked and are replayed.
+ * Models a shard's outbox: messages in transit to other queues. They are dead letters, messages
+ * published with an ack, or replays of acked messages.
  *
- * The model knows from the log which messages must be in the outbox. Only their ids come from the queue
- * machine. Each message arrives once and unchanged, in the order of the ids for its target, and leaves
- * the outbox only after that.
+ * The model derives the outbox contents from the log, and takes only the transfer ids from the
+ * queue machine. Each message arrives once, unchanged and in id order for its target, and leaves
+ * the outbox only afterward.
  *
  * @module
  */
@@ -20,17 +20,17 @@ import { isFleeting } from "./copies_model.ts";
 import { type KnownDeath, nameOfDead, nameOfReplay, originOfDeath } from "./message_name.ts";
 import type { ShardHost } from "./shard_host.ts";
 
-/** A message on its way. */
+/** A message in transit. */
 interface Traveller {
-  /** What it will be called there. */
+  /** Its name in the target queue. */
   readonly name: string;
   readonly target: TransferTarget;
   readonly isDead: boolean;
-  /** Whether it comes back to a queue, and is not copied again there. */
+  /** Whether it is returning to a queue, where it must not fan out again. */
   readonly comesBack?: boolean;
 }
 
-/** A message that was acked, and is on its way back. */
+/** An acked message that is being replayed. */
 export type Returning = NonNullable<Transfer["replayOf"]>;
 
 /** The outbox of a shard. */
@@ -38,9 +38,9 @@ export class OutboxModel {
   readonly #host: Pick<ShardHost, "violated">;
   /** By id. */
   readonly #waiting = new Map<number, Traveller & { readonly origin: string }>();
-  /** From the present entry, by their origin: they have no id yet. */
+  /** Messages from the current entry that have no id yet, by origin. */
   readonly #leaving = new Map<string, Traveller>();
-  /** The same for dead letters that are redriven, each with its entry; in their order. */
+  /** Redriven dead letters that have no id yet, in order, each with its entry. */
   #redriven: (Traveller & { readonly entryIndex: number })[] = [];
   readonly #arrived = new Set<number>();
   #newestId = 0;
@@ -49,18 +49,18 @@ export class OutboxModel {
     this.#host = host;
   }
 
-  /** How many messages are on their way. */
+  /** Number of messages in transit. */
   get size(): number {
     return this.#waiting.size;
   }
 
-  /** A message has died. */
+  /** Records a dead letter. */
   bury(id: string, death: KnownDeath, queue: string): void {
     const target = { queue, partition: 0 };
     this.#leaving.set(originOfDeath(death), { name: nameOfDead(id, death), target, isDead: true });
   }
 
-  /** A message was published with an ack. */
+  /** Records a message published with an ack. */
   post(
     entryIndex: number,
     position: number,
@@ -71,7 +71,7 @@ export class OutboxModel {
     this.#leaving.set(`${entryIndex}/${position}`, { name: id, target, isDead: false, comesBack });
   }
 
-  /** Whether a dead letter for a partition has to wait for room. */
+  /** Whether a dead letter for a partition must wait for outbox capacity. */
   isFullFor({ queue, partition }: TransferTarget): boolean {
     const coming = [...this.#waiting.values(), ...this.#redriven];
     const isSame = ({ target }: Traveller) =>
@@ -80,12 +80,12 @@ export class OutboxModel {
     return coming.filter(isSame).length >= (outboxTransfers / 2 - coming.length) / 50;
   }
 
-  /** A dead letter comes back by itself. */
+  /** Records a dead letter moved by a background redrive. */
   redrive(entryIndex: number, name: string, target: TransferTarget): void {
     this.#redriven.push({ entryIndex, name, target, isDead: false, comesBack: true });
   }
 
-  /** An acked message comes back. */
+  /** Records a replayed message. */
   revive(id: string, from: Returning): void {
     const { queue, partition } = from;
     const name = nameOfReplay(id, placeOf(from));
@@ -98,8 +98,8 @@ export class OutboxModel {
   }
 
   /**
-   * Compares what an entry has put into the outbox with what it must have put there. `copied` tells the name of the
-   * next copy of a message in some entry.
+   * Compares what an entry added to the outbox with what it should have added. `copied` returns the
+   * name of the next fan-out copy of a message in a given entry.
    */
   compare(
     entry: Entry,
@@ -165,8 +165,8 @@ export class OutboxModel {
   }
 
   /**
-   * Messages have arrived at a partition. Returns how many of them are dead letters, and whether they come back to their
-   * queue.
+   * Checks messages that arrive at a partition. Returns how many are dead letters, and whether they
+   * are returning to their queue.
    */
   arrive(
     entry: Entry,
@@ -198,7 +198,7 @@ export class OutboxModel {
     };
   }
 
-  /** A request has died, and its letter goes on to who has asked. */
+  /** Redirects the dead letter of a request to the requester. */
   answer(entry: Entry, id: number, queue: string): void {
     const { origin, ...traveller } = this.#waiting.get(id) ?? {};
     if (origin === undefined) return;
@@ -206,7 +206,10 @@ export class OutboxModel {
     this.#leaving.set(origin, { ...traveller as Traveller, target: { queue, partition: 0 } });
   }
 
-  /** Messages follow their keys to another partition. No later transfer may have overtaken them there. */
+  /**
+   * Reroutes messages to their keys' new partition. No later transfer may have overtaken them
+   * there.
+   */
   reroute(entry: Entry, { queue, from, to, ids, takenId }: CommandOf<"rerouteTransfers">): void {
     for (const id of ids) {
       const traveller = this.#waiting.get(id);
@@ -219,7 +222,7 @@ export class OutboxModel {
     }
   }
 
-  /** Messages leave the outbox. */
+  /** Removes completed transfers from the outbox. */
   done(entry: Entry, ids: readonly number[]): void {
     for (const id of ids) {
       const traveller = this.#waiting.get(id);

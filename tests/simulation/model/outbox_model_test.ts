@@ -24,7 +24,7 @@ const postedTransfer = (id: number, position = 0): Transfer => {
   return { id, target, entryIndex: 9, position };
 };
 
-/** With a dead letter, 1, and two messages for another queue, 2 and 3. */
+/** An outbox with a dead letter (id 1) and two messages for another queue (ids 2 and 3). */
 function setUp(): OutboxModel {
   const outbox = new OutboxModel(strictHost);
   outbox.bury("a", death, "jobs.dead");
@@ -34,7 +34,7 @@ function setUp(): OutboxModel {
   return outbox;
 }
 
-Deno.test("OutboxModel follows messages to where they are to go", () => {
+Deno.test("OutboxModel tracks messages to their targets", () => {
   const outbox = setUp();
   assertEquals(outbox.arrive(entry, deadQueue, 1, 1, [deadName]).dead, 1);
   assertEquals(outbox.arrive(entry, target, 2, 3, ["b", "c"]).dead, 0);
@@ -43,7 +43,7 @@ Deno.test("OutboxModel follows messages to where they are to go", () => {
   assertEquals(outbox.size, 0);
 });
 
-Deno.test("OutboxModel finds a message that is not on its way, or that nobody sent", () => {
+Deno.test("OutboxModel detects a missing or unexpected transfer", () => {
   const outbox = setUp();
   outbox.bury("d", { ...death, offset: 8 }, "jobs.dead");
   assertThrows(() => outbox.compare(entry, []), Error, "is on its way");
@@ -53,7 +53,7 @@ Deno.test("OutboxModel finds a message that is not on its way, or that nobody se
   assertThrows(() => other.compare(entry, [postedTransfer(4, 2)]), Error, "into the outbox once");
 });
 
-Deno.test("OutboxModel finds a message that arrives twice, too early, or as another one", () => {
+Deno.test("OutboxModel detects a message that arrives twice, too early or changed", () => {
   const outbox = setUp();
   outbox.arrive(entry, target, 2, 3, ["b", "c"]);
   assertThrows(() => outbox.arrive(entry, target, 2, 3, ["b", "c"]), Error, "moves once");
@@ -63,6 +63,6 @@ Deno.test("OutboxModel finds a message that arrives twice, too early, or as anot
   assertThrows(() => setUp().arrive(entry, deadQueue, 1, 1, [twice]), Error, "arrives");
 });
 
-Deno.test("OutboxModel finds a message that leaves before it has arrived", () => {
+Deno.test("OutboxModel detects a message that leaves before it has arrived", () => {
   assertThrows(() => setUp().done(entry, [2]), Error, "only what has arrived");
 });

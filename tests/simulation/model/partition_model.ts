@@ -1,8 +1,8 @@
 /**
- * One partition of the model: its messages, and what happens to each.
+ * The model of one partition: its messages and their state transitions.
  *
- * The model stays simple because it forgets nothing: every message that was ever published is here, in
- * exactly one state. It knows nothing of the tables of the queue machine.
+ * The model stays simple by forgetting nothing: it keeps every message ever published, in exactly
+ * one state. It is independent of the queue machine's tables.
  *
  * @module
  */
@@ -26,41 +26,40 @@ import { ReadyLines } from "./ready_lines.ts";
 import { ReplayModel } from "./replay_model.ts";
 import { type FirstWithText, TextsModel } from "./texts_model.ts";
 
-/** How a partition comes into another shard. */
+/** Describes a partition's arrival in another shard. */
 export interface Arrived {
   readonly host: PartitionHost;
   readonly shard: number;
-  /** How much later the time of the log is there, and a date by that time. */
+  /** How far log time is ahead in the new shard, and how far dates shift in log time. */
   readonly laterMs: number;
   readonly datesLaterMs: number;
-  /** The ids of sessions there. */
+  /** Maps a session id to its id in the new shard. */
   sessionIn(id: number): number;
-  /** The entry that has brought a message, if it was needed. */
+  /** The entry that brought a message, if the message had to be transferred. */
   placeOf(offset: number): { readonly index: number; readonly term: number } | undefined;
 }
 
-/** What a partition asks of its shard, and tells it. */
+/** A partition's interface to its shard. */
 export interface PartitionHost {
   /** The entry that is being applied. */
   readonly index: number;
-  /** The time of the log. */
+  /** Log time. */
   readonly nowMs: number;
-  /** The rules that the machine follows. */
+  /** The feature level of the machine. */
   readonly level: number;
-  /** A message has died: it is on its way to the dead-letter queue. */
+  /** Called when a message is dead-lettered. */
   died(
     partition: ModelPartition,
     message: ModelMessage,
     reason: DeathReason,
     deliveryCount: number,
   ): void;
-  /** A message that was acked is on its way back. */
+  /** Called when an acked message is replayed. */
   revived(partition: ModelPartition, message: ModelMessage): void;
-  /** Counts something that happened. */
+  /** Increments a counter. */
   count(what: string, by?: number): void;
 }
 
-/** One partition. */
 export class ModelPartition {
   readonly id: number;
   readonly queue: string;
@@ -69,11 +68,11 @@ export class ModelPartition {
   settings: QueueSettings;
   paused = false;
   revision = 0;
-  /** While its queue is getting more partitions: how many there were before. */
+  /** The previous partition count, while partitions are being added. */
   growingFrom: number | undefined;
-  /** The entry by which it heard last that there are more partitions. */
+  /** The entry that last announced more partitions. */
   grownIndex = 0;
-  /** It was added when its queue was in use already. */
+  /** Whether it was added while its queue was in use. */
   cameLater = false;
   readonly messages: ModelMessage[] = [];
   /** How many messages are in each state. */
@@ -88,15 +87,15 @@ export class ModelPartition {
     purged: 0,
     repeated: 0,
   };
-  /** Acked messages that may come back. */
+  /** Acked messages that can be replayed. */
   readonly history = new ReplayModel();
-  /** For the queues that its queue feeds. */
+  /** Copies for its queue's fan-out targets. */
   readonly copies = new CopiesModel();
-  /** How many partitions these have. */
+  /** The partition counts of the fan-out targets. */
   feedPartitions: readonly number[] = [];
   readonly consumers = new Map<string, ModelConsumer>();
   readonly leased = new Set<ModelMessage>();
-  /** Has what is leased to no session. */
+  /** The holder of sessionless leases. */
   readonly nobody: ModelConsumer = {
     sessionId: 0,
     consumerId: 0,
@@ -105,23 +104,23 @@ export class ModelPartition {
     attached: false,
     held: 0,
   };
-  /** Has what is shared by all who receive it so. */
+  /** The holder of shared sessionless leases. */
   readonly everybody: ModelConsumer = { ...this.nobody, consumerId: EVERYBODY };
-  /** Ready messages without a key, or in whose queue keys mean nothing. */
+  /** Ready messages without a key, or in a queue that ignores keys. */
   readonly ready = new ReadyLines<ModelMessage>();
-  /** Those of keys that take turns. */
+  /** Ready messages that are scheduled by key. */
   readonly #readyOfKeys = new ReadyLines<ModelMessage>();
-  /** Those that wait for other partitions. */
+  /** Ready messages that wait for other partitions. */
   readonly #heldBack = new ReadyLines<ModelMessage>();
   readonly keys: KeyChecker;
   readonly #rate = new RateChecker();
   readonly #delayed = new Set<ModelMessage>();
-  /** Bytes of those alive, by their shares. */
+  /** The total byte shares of the live messages. */
   #liveBytes = 0;
   #bytesPublished = 0;
-  /** Those alive that will expire. */
+  /** Live messages with a TTL. */
   readonly #mortal = new Set<ModelMessage>();
-  /** The texts that its messages are unique by. */
+  /** The deduplication keys of its messages. */
   readonly texts: TextsModel;
   #host: PartitionHost;
 
@@ -141,7 +140,7 @@ export class ModelPartition {
     this.#limitRate();
   }
 
-  /** Messages that wait or are leased. */
+  /** Number of ready, delayed and leased messages. */
   get live(): number {
     const { ready, delayed, leased } = this.counts;
     return ready + delayed + leased;
@@ -155,24 +154,24 @@ export class ModelPartition {
     return { messages: share(maxMessages), bytes: share(maxBytes) };
   }
 
-  /** Whether nothing more is taken. */
+  /** Whether publishes are rejected. */
   get isFull(): boolean {
     const { messages, bytes } = this.#most;
     return this.settings.overflow === "reject" &&
       (this.live >= messages || this.#liveBytes >= bytes);
   }
 
-  /** Whether it is new in its queue, and messages with a key have to wait. */
+  /** Whether the partition was just added, so that keyed messages must wait. */
   get isHolding(): boolean {
     return this.growingFrom !== undefined && this.number >= this.growingFrom;
   }
 
-  /** Whether a message has to wait, as older ones of its key may be in other partitions. */
+  /** Whether a message must wait because older messages with its key may be in other partitions. */
   isHeldBack({ offset, isInOrder }: ModelMessage): boolean {
     return this.isHolding && (isInOrder || this.keys.has(offset));
   }
 
-  /** Its queue begins to grow, or has grown. */
+  /** Starts or finishes the addition of partitions to its queue. */
   grow(growingFrom: number | undefined): void {
     const ready = this.messages.filter(({ state }) => state === "ready");
     for (const message of ready) this.#leave(message);
@@ -181,7 +180,10 @@ export class ModelPartition {
     this.#limitRate();
   }
 
-  /** The partitions share the rate of their queue. While it grows, it is the old ones that do. */
+  /**
+   * The partitions share their queue's rate limit. While partitions are being added, only the old
+   * ones do.
+   */
   #limitRate(): void {
     const { ratePerSecond, partitions } = this.settings;
     const share = ratePerSecond / (this.growingFrom ?? partitions);
@@ -189,16 +191,17 @@ export class ModelPartition {
     this.#rate.update(share < 1 ? share : Math.ceil(share));
   }
 
-  /** A message goes out that had its turn. Tells what is too much, if the partition is over its rate. */
+  /**
+   * Records a regular delivery, and describes the excess if the partition is over its rate limit.
+   */
   excessOfRate(): string | undefined {
     return this.#rate.delivered(this.#host.nowMs);
   }
 
-  /** The settings of the queue are others now. */
+  /** Applies new queue settings. */
   update(settings: QueueSettings): void {
     if (this.settings.maxBytes === 0 && settings.maxBytes > 0) {
-      // Bytes are counted from now on. Each message that is there already counts as the average of all so
-      // far.
+      // Bytes are counted from now on. Each existing message counts as the average size so far.
       const share = Math.ceil(this.#bytesPublished / this.messages.length);
       for (const message of this.messages) message.share = share;
       this.#liveBytes = this.live === 0 ? 0 : this.live * share;
@@ -238,7 +241,7 @@ export class ModelPartition {
     }
   }
 
-  /** Stores a message, unless one with the same unique text counts: then it returns where that is. */
+  /** Stores a message. For a duplicate, returns the location of the original instead. */
   store(message: NewMessage): FirstWithText | undefined {
     const { uniqueForMs, dueMs } = message;
     const { nowMs } = this.#host;
@@ -285,7 +288,7 @@ export class ModelPartition {
     return undefined;
   }
 
-  /** Other queues get copies of the newest messages. Where they are not to stay then, they end. */
+  /** Fans out the newest messages, and ends those that the source queue does not keep. */
   copyFrom(firstOffset: number): void {
     for (const message of this.messages.slice(firstOffset).filter(isAlive)) {
       const count = this.copies.copy(message, this.settings, this.feedPartitions);
@@ -297,24 +300,24 @@ export class ModelPartition {
     }
   }
 
-  /** The calendar was set. */
+  /** Shifts due dates after the cluster clock was set. */
   moveDates(laterMs: number): void {
     for (const message of this.messages) {
       if (message.state === "delayed" && message.isDated) message.dueMs += laterMs;
     }
   }
 
-  /** Stands still, until it lives in another shard. */
+  /** Freezes the partition until it arrives in another shard. */
   close(): void {
     this.withdraw(() => true);
     for (const consumer of this.consumers.values()) consumer.attached = false;
   }
 
-  /** Lives in another shard from now on. */
+  /** Resumes the partition in another shard. */
   arrive({ host, shard, laterMs, datesLaterMs, sessionIn, placeOf }: Arrived): void {
     this.shard = shard;
     this.#host = host;
-    // Whatever a client hears of it from now on, this entry has brought.
+    // From now on, this entry is the source of whatever a client observes of the partition.
     const { index } = host;
     this.grownIndex = 0;
     for (const message of this.messages) {
@@ -343,7 +346,7 @@ export class ModelPartition {
     this.renewLeases(() => true);
   }
 
-  /** Hands a message out. */
+  /** Leases a message to a consumer. */
   deliver(message: ModelMessage, consumer: ModelConsumer, isReserved = false): void {
     this.#become(message, "leased");
     message.deliveryCount++;
@@ -353,30 +356,30 @@ export class ModelPartition {
     consumer.held++;
   }
 
-  /** Leases a message to no session. */
+  /** Leases a message without a session. */
   receive(message: ModelMessage, looseMs: number, isShared: boolean): void {
     this.deliver(message, isShared ? this.everybody : this.nobody);
     this.extendLoose(message.lease!, looseMs);
   }
 
-  /** Leases a message again that waits, as the delivery that it was. */
+  /** Leases a waiting message again without counting a new delivery. */
   leaseAgain(message: ModelMessage, looseMs = this.settings.leaseMs): void {
     message.deliveryCount--;
     this.receive(message, looseMs, true);
   }
 
-  /** Has a message that waits do so for another time. */
+  /** Sets a new delay for a waiting message. */
   postpone(message: ModelMessage, delayMs: number): void {
     this.#comeBack(message, delayMs);
   }
 
-  /** Gives a lease that belongs to no session all its time again, or another time. */
+  /** Renews a sessionless lease, optionally with a new duration. */
   extendLoose(lease: Lease, looseMs = lease.looseMs!): void {
     lease.looseMs = looseMs;
     lease.deadlineMs = this.#host.nowMs + looseMs;
   }
 
-  /** A message goes out that was reserved for its consumer. */
+  /** Delivers a message that was reserved for its consumer. */
   deliverReserved(message: ModelMessage): void {
     const { consumer } = message.lease!;
     message.deliveredIndex = this.#host.index;
@@ -385,7 +388,7 @@ export class ModelPartition {
     message.lease = { consumer, deadlineMs, isReserved: false };
   }
 
-  /** Takes back what is reserved for some consumers. */
+  /** Cancels the reservations of the selected consumers. */
   withdraw(which: (consumer: ModelConsumer) => boolean): void {
     for (const message of this.leased) {
       const { consumer, isReserved } = message.lease!;
@@ -393,7 +396,7 @@ export class ModelPartition {
     }
   }
 
-  /** A consumer is no more: what it holds comes back, and counts as failed where it was not closed. */
+  /** Removes a consumer and requeues its messages. They count as failed unless it was closed. */
   endConsumer(consumer: ModelConsumer, how: "closed" | "timedOut"): void {
     this.consumers.delete(nameOfConsumer(consumer));
     for (const message of this.leased) {
@@ -404,12 +407,12 @@ export class ModelPartition {
     }
   }
 
-  /** How long a consumer holds a message. */
+  /** A consumer's lease duration. */
   leaseMsOf({ leaseMs }: ModelConsumer): number {
     return leaseMs || this.settings.leaseMs;
   }
 
-  /** Leases of consumers that go on get all of their time again. */
+  /** Renews the leases of the selected consumers. */
   renewLeases(which: (consumer: ModelConsumer) => boolean): void {
     for (const { lease } of this.leased) {
       const { consumer } = lease!;
@@ -418,7 +421,6 @@ export class ModelPartition {
     }
   }
 
-  /** The holder acks a message. */
   ack(message: ModelMessage): void {
     this.#become(message, "acked");
     this.#host.count("queue: messages acked");
@@ -427,22 +429,21 @@ export class ModelPartition {
     this.history.acked({ offset: message.offset, atMs, index });
   }
 
-  /** The holder rejects a message. */
   reject(message: ModelMessage): void {
     this.#host.count("queue: messages rejected");
     if (isDeadLetterQueue(this.queue, this.settings)) this.#become(message, "dropped");
     else this.#die(message, "rejected", message.deliveryCount);
   }
 
-  /** A holder that has not failed gives a message back, which may have to wait. */
+  /** Releases a message without counting a failure, optionally with a delay. */
   giveBack(message: ModelMessage, delayMs = 0): void {
     message.unfailed++;
     this.#comeBack(message, delayMs);
   }
 
   /**
-   * A holder has lost a message without a word. It may have crashed because of another one, unless it
-   * held this one alone.
+   * Handles a lease that ended without a settle. The holder may have crashed on another message,
+   * unless this was its only one.
    */
   lose(message: ModelMessage, delayMs?: number): void {
     const { maxDeliveries } = this.settings;
@@ -456,7 +457,10 @@ export class ModelPartition {
     this.fail(message, delayMs, isUnclear && !wasAlone);
   }
 
-  /** A holder has failed with a message, which waits now, or dies. It never dies if it `isSpared`. */
+  /**
+   * Handles a failed attempt: the message is retried or dead-lettered. It is never dead-lettered if
+   * `isSpared`.
+   */
   fail(message: ModelMessage, delayMs?: number, isSpared = false): void {
     const { settings } = this;
     const { deliveryCount, offset } = message;
@@ -470,7 +474,10 @@ export class ModelPartition {
     this.#comeBack(message, delayMs ?? backoffMs(settings, this.id, offset, failures));
   }
 
-  /** What time brings: leases end, messages are due, messages expire, acked ones are forgotten or go back. */
+  /**
+   * Advances time: leases and TTLs expire, delays end, and acked messages are forgotten or
+   * replayed.
+   */
   passTime(): void {
     const { nowMs } = this.#host;
     for (const message of this.leased) {
@@ -494,7 +501,7 @@ export class ModelPartition {
     }
   }
 
-  /** Everything that nobody holds is taken out, or all there is. */
+  /** Purges the waiting messages, and optionally the leased ones. */
   purge(leased = false): number {
     const taken = this.messages.filter((message) =>
       isAlive(message) && (leased || message.state !== "leased")
@@ -505,7 +512,7 @@ export class ModelPartition {
     return taken.length;
   }
 
-  /** A message that waits is taken out. */
+  /** Removes a waiting message. */
   remove(offset: number): boolean {
     const message = this.messages[offset];
     if (message?.state !== "ready" && message?.state !== "delayed") return false;
@@ -529,7 +536,7 @@ export class ModelPartition {
     return true;
   }
 
-  /** Where there are too many messages, or bytes, the oldest that are ready are dropped. */
+  /** Drops the oldest ready messages while the message or byte limit is exceeded. */
   dropOldest(): void {
     if (this.settings.overflow !== "dropOldest") return;
     const { messages, bytes } = this.#most;
@@ -553,7 +560,7 @@ export class ModelPartition {
     this.#comeBack(message, 0);
   }
 
-  /** Makes a message that was leased ready after a while, unless its time is over. */
+  /** Requeues a leased message after a delay, unless it has expired. */
   #comeBack(message: ModelMessage, waitMs: number): void {
     const { nowMs } = this.#host;
     if (message.expiresAtMs <= nowMs) return this.#expire(message, message.deliveryCount);

@@ -1,6 +1,6 @@
 /**
- * Named producers as they must be: the numbers of a name have no gap and no repetition, even if several
- * sessions use the name, one after the other.
+ * Models named producers: a name's sequence numbers have no gaps or duplicates, even across
+ * successive sessions.
  *
  * @module
  */
@@ -11,11 +11,11 @@ import type { ShardHost } from "./shard_host.ts";
 
 interface Named {
   sessionId: number;
-  /** By partition: the number that comes next. */
+  /** The next sequence number, by partition. */
   readonly next: Map<number, number>;
 }
 
-/** A name that ends with the number of the message. */
+/** A message name that ends with the sequence number. */
 export function numberedName(name: string, sequence: number): string {
   return `${name}=${sequence}`;
 }
@@ -39,7 +39,7 @@ export class ProducerModel {
     return this.#named.values().some(({ sessionId, next }) => sessionId === id && next.size > 0);
   }
 
-  /** A session was opened. Returns the session that had the name before. */
+  /** Records an opened session. Returns the session that had the name before. */
   opened(
     entry: Entry,
     { producer }: CommandOf<"openSession">,
@@ -47,7 +47,7 @@ export class ProducerModel {
   ): number | undefined {
     if (producer === undefined) return undefined;
     const named = this.#named.get(producer);
-    // A partition says 0 if it has stored nothing of this producer yet.
+    // A partition reports 0 if it has stored nothing from this producer.
     const begun = producers.filter(({ nextSequence }) => nextSequence > 0);
     const told = new Map(begun.map((one) => [one.partitionId, one.nextSequence]));
     const expected = named?.next ?? new Map<number, number>();
@@ -62,12 +62,12 @@ export class ProducerModel {
     return named?.sessionId;
   }
 
-  /** How far the producer of a session is in a partition. */
+  /** The next sequence number of a session's producer in a partition. */
   positionOf(sessionId: number, partitionId: number): number | undefined {
     return this.#named.values().find((one) => one.sessionId === sessionId)?.next.get(partitionId);
   }
 
-  /** The session of a producer comes from another shard, as a partition does. */
+  /** Records a producer session that arrives from another shard with a partition. */
   follow(producer: string, sessionId: number, partitionId: number, next: number | undefined): void {
     const named = this.#named.get(producer);
     const positions = named?.sessionId === sessionId ? named.next : new Map<number, number>();
@@ -75,12 +75,12 @@ export class ProducerModel {
     this.#named.set(producer, { sessionId, next: positions });
   }
 
-  /** A partition lives in another shard. */
+  /** Forgets a partition that has moved to another shard. */
   forgetPartition(partitionId: number): void {
     for (const { next } of this.#named.values()) next.delete(partitionId);
   }
 
-  /** A session has published something that was not stored before. */
+  /** Checks a publish that is not a duplicate. */
   published(
     entry: Entry,
     sessionId: number,

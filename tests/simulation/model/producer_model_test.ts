@@ -30,12 +30,12 @@ Deno.test("ProducerModel follows a name from one session to the next", () => {
   assertEquals([model.isNamed(1), model.isNamed(2)], [false, true]);
 });
 
-Deno.test("ProducerModel finds a name that does not go on where it was", () => {
+Deno.test("ProducerModel detects a producer that does not resume at its position", () => {
   assertThrows(() => open(setUp(), 2, 1), Error, "goes on where the last one has ended");
   assertThrows(() => open(setUp(), 2), Error, "goes on where the last one has ended");
 });
 
-Deno.test("ProducerModel takes 0 for a partition that has refused all of it (seed 74)", () => {
+Deno.test("ProducerModel accepts 0 from a partition that rejected all its publishes (seed 74)", () => {
   const model = new ProducerModel(strictHost);
   assertEquals(open(model, 1), undefined);
   assertEquals(open(model, 2, 0), 1);
@@ -43,7 +43,7 @@ Deno.test("ProducerModel takes 0 for a partition that has refused all of it (see
   assertThrows(() => open(setUp(), 2, 0), Error, "goes on where the last one has ended");
 });
 
-Deno.test("ProducerModel finds a number that is left out, or stored twice", () => {
+Deno.test("ProducerModel detects a skipped or duplicated sequence number", () => {
   const names = [numberedName("c", 2)];
   assertThrows(() => setUp().published(entry, 1, partitionId, 3, names), Error, "stored once");
   const again = [numberedName("b", 1)];

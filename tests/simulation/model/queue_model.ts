@@ -1,10 +1,10 @@
 /**
- * The queues as they must be: a slow and simple model of a shard. It follows the committed log, and
- * checks each reply and each delivery of the queue machine.
+ * A slow, simple reference model of a shard's queues. It follows the committed log and checks each
+ * reply and delivery of the queue machine.
  *
- * The model does not choose who gets a message. It checks that the machine was allowed to deliver it. It
- * keeps leases and sessions in plain maps and looks through all of them each time, and so shares no
- * clever code with the machine.
+ * The model does not choose which consumer gets a message. It checks that the machine's choice was
+ * allowed. It keeps leases and sessions in plain maps and scans them every time, so it shares no
+ * optimized code with the machine.
  *
  * This file follows the commands and stores messages. The other parts:
  *
@@ -70,26 +70,25 @@ export interface ClusterModel {
   /** The shards' outboxes. */
   readonly outboxes: OutboxModel[];
   readonly keyOrder: KeyOrderChecker;
-  /** The queue of each partition that there ever was. */
+  /** The queue of every partition that ever existed. */
   readonly queueOf: Map<number, string>;
-  /** Partitions that are between two shards. */
+  /** Partitions in transit between shards. */
   readonly travelling: Map<number, Travelling>;
   readonly doneAcks: DoneAcks;
-  /** How far redrives have come, by partition and id. */
+  /** The progress of redrives, by partition and id. */
   readonly redrives: Map<string, Pick<Redrive, "moved" | "nextOffset">>;
-  /** Which messages of a batch were not stored, by the place of the batch, as the first answer said. */
+  /** The duplicates that the first response to a batch reported, by the batch's location. */
   readonly repeats: Map<string, string>;
-  /** By queue, key and text: the message that was stored with it, to be unique for longer than a run lasts. */
+  /** Messages whose deduplication window outlasts the run, by queue, key and deduplication key. */
   readonly timedTexts: Map<
     string,
     { readonly id: string; readonly queue: string; readonly partitionId: number }
   >;
 }
 
-/** No run lasts so long. */
+/** Longer than any run. */
 const LONG_MS = 86_400_000;
 
-/** Makes what the shards share. */
 export function newClusterModel(keyOrder: KeyOrderChecker): ClusterModel {
   return {
     places: new Map(),
@@ -108,17 +107,17 @@ export function newClusterModel(keyOrder: KeyOrderChecker): ClusterModel {
 export class ShardModel implements PartitionHost, ShardHost {
   readonly shard: number;
   readonly partitions = new Map<number, ModelPartition>();
-  /** Partitions of a backup. What was in them, the model does not know. */
+  /** Partitions restored from a backup. The model does not know their contents. */
   readonly #restored = new Set<number>();
-  /** What is on its way to other queues. */
+  /** Messages in transit to other queues. */
   readonly outbox: OutboxModel;
-  /** Messages that were published with an ack, or came back, by name: the entry. */
+  /** The entry of each message that was published with an ack or returned to a queue, by name. */
   readonly posted = new Map<string, number>();
   index = 0;
   nowMs = 0;
-  /** The rules that the machine follows: see `queue/format/feature_level.ts`. */
+  /** The feature level of the machine. See `queue/format/feature_level.ts`. */
   level = 0;
-  /** How far the calendar is ahead of the time of the log. */
+  /** How far the cluster clock is ahead of log time. */
   calendarAheadMs = 0;
   readonly #world: World;
   readonly #cluster: ClusterModel;
@@ -149,7 +148,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     this.#deliveries = new DeliveryChecker(this, this.#sessions, cluster.keyOrder, world);
   }
 
-  /** Follows one committed entry and checks what the machine made of it. */
+  /** Applies a committed entry and checks the machine's result. */
   apply(
     entry: Entry,
     reply: Reply | undefined,
@@ -181,7 +180,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       this.count(`queue: refused ${command.kind}: ${reply.reason}`);
       this.#world.hash.text(reply.reason);
     } else {
-      // A repeated ack is answered by its session, wherever the partition is by now.
+      // A duplicate ack gets its response from its session, wherever the partition is by now.
       this.#access.apply(entry, command, reply, (id) => this.#cluster.queueOf.get(id)!);
       this.#carryOut(entry, command, reply);
     }
@@ -197,7 +196,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     this.#deliveries.check(entry, effects);
   }
 
-  /** The sessions that a command ends as their producers go on elsewhere. */
+  /** The sessions that a command ends because another session takes over their producer name. */
   #replacedBy(command: Command): ReadonlySet<number | undefined> {
     if (command.kind === "arriveState") return this.#moves.replacedBy(command);
     const isOpening = command.kind === "openSession";
@@ -209,14 +208,14 @@ export class ShardModel implements PartitionHost, ShardHost {
   }
 
   /**
-   * What waits: messages that are alive, or on their way to another queue. Answers for clients that are gone wait until
-   * their queue goes, too.
+   * Counts messages that are live or in transit to another queue. Replies for departed clients
+   * remain until their queue is deleted.
    */
   waiting(): number {
     let count = this.outbox.size;
     for (const { queue, live, history, copies } of this.partitions.values()) {
       count += copies.size;
-      // Nobody has to consume from queues that come and go.
+      // Reply queues and short-lived queues need not be drained.
       if (!isReplyQueue(queue) && !isFleeting(queue)) count += live + history.wanted;
     }
     return count;
@@ -334,7 +333,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "inheritTexts": {
         const partition = this.partition(entry, command.partitionId);
         const { isHolding, texts: known } = partition;
-        // What comes once more is late: its time may be over.
+        // A duplicate command is late, and its windows may have expired.
         if (!isHolding || known.inheritedFrom.has(command.from)) return;
         if (command.isLast) known.inheritedFrom.add(command.from);
         const { texts } = command;
@@ -351,7 +350,7 @@ export class ShardModel implements PartitionHost, ShardHost {
         const partition = this.partition(entry, command.partitionId);
         const purged = partition.purge(command.leased);
         if (partition.settings.purgeDeduplication) {
-          // After a growth, the partition may have had the keys of any other.
+          // After partitions were added, this partition may have had the keys of any other.
           for (const [text, { queue }] of this.#cluster.timedTexts) {
             if (queue === partition.queue) this.#cluster.timedTexts.delete(text);
           }
@@ -497,8 +496,8 @@ export class ShardModel implements PartitionHost, ShardHost {
     const knewFewer = partitionCount > 0 && partitionCount < partition.settings.partitions;
     if (reply.duplicate) {
       this.count("queue: publishes repeated");
-      // A late copy of a batch that was refused and went to another partition. Other messages have its
-      // numbers by now, so it stores nothing, and no client waits for the answer.
+      // A late copy of a batch that was rejected and went to another partition. Other messages have
+      // its sequence numbers by now, so it stores nothing, and no client waits for the response.
       if (knewFewer && reply.index > partition.grownIndex) return;
       messages.forEach(({ id }, i) => {
         if (this.#cluster.places.get(id) === `${partitionId}/${firstOffset + i}`) return;
@@ -532,17 +531,20 @@ export class ShardModel implements PartitionHost, ShardHost {
     this.count("queue: messages stored", messages.length);
   }
 
-  /** The answer tells what was not stored, and a repetition of it tells the same. */
+  /** Checks that the response lists the duplicates, and that a retry lists the same ones. */
   #checkRepeats(entry: Entry, expected: string, repeats: readonly Repeat[] = []): void {
     const told = JSON.stringify(repeats);
     if (told === expected) return;
     this.violated("a unique message is stored once", entry, `${told} should be ${expected}`);
   }
 
-  /** Whatever happens to a queue, no other message with the same text and key is stored within its time. */
+  /**
+   * Checks that no second message with the same key and deduplication key is stored within the
+   * window, whatever happens to the queue.
+   */
   #checkStoredOnce(entry: Entry, partition: ModelPartition, message: NewMessage): void {
     const { unique, uniqueForMs = 0, key, id } = message;
-    // The times of several logs differ a little.
+    // Log time differs slightly between shards.
     if (unique === undefined || uniqueForMs < LONG_MS) return;
     const { timedTexts } = this.#cluster;
     const text = JSON.stringify([partition.queue, key, unique]);
@@ -553,7 +555,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     timedTexts.set(text, { id, queue: partition.queue, partitionId: partition.id });
   }
 
-  /** Stores messages. Returns those that were not stored, as a unique one counts. */
+  /** Stores messages. Returns the duplicates, which were not stored. */
   #store(
     entry: Entry,
     partition: ModelPartition,
@@ -585,7 +587,10 @@ export class ShardModel implements PartitionHost, ShardHost {
     return repeats;
   }
 
-  /** Dead letters go back by themselves: those that wait, as far as the outbox takes them. */
+  /**
+   * Applies a background redrive step, which moves as many waiting dead letters as the outbox
+   * accepts.
+   */
   #moveDeadLetters(
     entry: Entry,
     command: Command & { kind: "moveDeadLetters" },

@@ -23,14 +23,14 @@ import { Violation, World } from "../world/world.ts";
 const partitionId = 1;
 const leaseMs = 1_000;
 
-/** The production machine with the model behind it; tests falsify what the model is told. */
+/** The production machine paired with the model. Tests falsify the model's input. */
 class Pair {
   readonly model = new ShardModel(0, new World(1), newClusterModel(new KeyOrderChecker()));
   readonly machine = new ShardMachine({ shard: 0 });
   #index = 0;
   #sentId = 0;
 
-  /** Applies a command to both, after `falsify` changed what the machine said. */
+  /** Applies a command to both, after `falsify` has changed the machine's output. */
   apply(
     data: Uint8Array,
     timestampMs: number,
@@ -73,7 +73,7 @@ class Pair {
   }
 }
 
-/** A partition with two consumers of one message each, and a publisher. */
+/** A partition with a publisher and two consumers, each with a prefetch of one. */
 function setUp(changes: Partial<QueueSettings> = {}) {
   const pair = new Pair();
   const settings = queueSettings({ leaseMs, backoffFirstMs: 0, ...changes });
@@ -164,13 +164,13 @@ Deno.test("ShardModel agrees with the machine on a message that is delivered, lo
   assertEquals(pair.model.waiting(), 0);
 });
 
-Deno.test("ShardModel finds a message that is stored twice", () => {
+Deno.test("ShardModel detects a message that is stored twice", () => {
   const { pair, publisher } = setUp();
   pair.apply(pair.publish(publisher, 0, "a"), 10);
   assertViolation(() => pair.apply(pair.publish(publisher, 1, "a"), 10), "exactly-once publish");
 });
 
-Deno.test("ShardModel finds a repeated publish with another receipt", () => {
+Deno.test("ShardModel detects a retried publish with a different receipt", () => {
   const { pair, publisher } = setUp();
   pair.apply(pair.publish(publisher, 0, "a"), 10);
   pair.apply(pair.publish(publisher, 1, "b"), 10);
@@ -184,7 +184,7 @@ Deno.test("ShardModel finds a repeated publish with another receipt", () => {
   );
 });
 
-Deno.test("ShardModel finds a message that is given to a second consumer", () => {
+Deno.test("ShardModel detects a message that is delivered to a second consumer", () => {
   const { pair, publisher, consumers } = setUp();
   pair.apply(pair.publish(publisher, 0, "a"), 10);
   assertViolation(
@@ -197,7 +197,7 @@ Deno.test("ShardModel finds a message that is given to a second consumer", () =>
   );
 });
 
-Deno.test("ShardModel finds a delivery after an ack", () => {
+Deno.test("ShardModel detects a delivery after an ack", () => {
   const { pair, publisher, consumers } = setUp();
   pair.apply(pair.publish(publisher, 0, "a"), 10);
   pair.command(settle(consumers[0], 0, 1), 20);
@@ -211,7 +211,7 @@ Deno.test("ShardModel finds a delivery after an ack", () => {
   );
 });
 
-Deno.test("ShardModel finds a delivery count that does not rise by one", () => {
+Deno.test("ShardModel detects a delivery count that does not increase by one", () => {
   const { pair, publisher } = setUp();
   assertViolation(
     () =>
@@ -225,7 +225,7 @@ Deno.test("ShardModel finds a delivery count that does not rise by one", () => {
   );
 });
 
-Deno.test("ShardModel finds a consumer that gets more than its credit", () => {
+Deno.test("ShardModel detects a consumer that gets more than its credit", () => {
   const { pair, publisher, consumers } = setUp();
   pair.apply(pair.publish(publisher, 0, "a", "b"), 10);
   pair.apply(pair.publish(publisher, 2, "c"), 10);
@@ -239,7 +239,7 @@ Deno.test("ShardModel finds a consumer that gets more than its credit", () => {
   );
 });
 
-Deno.test("ShardModel finds a consumer that is served while it is not attached", () => {
+Deno.test("ShardModel detects a delivery to a detached consumer", () => {
   const { pair, publisher, consumers } = setUp();
   pair.apply(pair.publish(publisher, 0, "a", "b"), 10);
   pair.apply(pair.publish(publisher, 2, "c"), 10);
@@ -255,7 +255,7 @@ Deno.test("ShardModel finds a consumer that is served while it is not attached",
   );
 });
 
-Deno.test("ShardModel finds an ack that is taken from a consumer that holds nothing", () => {
+Deno.test("ShardModel detects an ack accepted from a consumer without a lease", () => {
   const { pair, publisher, consumers } = setUp();
   pair.apply(pair.publish(publisher, 0, "a"), 10);
   assertViolation(
@@ -276,7 +276,7 @@ Deno.test("ShardModel finds an ack that is taken from a consumer that holds noth
   );
 });
 
-Deno.test("ShardModel finds a session that ends before its time-out", () => {
+Deno.test("ShardModel detects a session that ends before its timeout", () => {
   const { pair, consumers } = setUp();
   pair.command({ kind: "detachSession", sessionId: consumers[0], attachIndex: consumers[0] }, 100);
   assertViolation(
@@ -291,13 +291,13 @@ Deno.test("ShardModel finds a session that ends before its time-out", () => {
   );
 });
 
-/** What a message is, told by the model: its state, and how often it was delivered. */
+/** A message's state and delivery count in the model. */
 function stateOf({ model }: Pair, offset: number): string {
   const { state, deliveryCount } = model.partitions.get(partitionId)!.messages[offset]!;
   return `${state} ${deliveryCount}`;
 }
 
-Deno.test("ShardModel agrees with the machine on messages that wait, expire and die", () => {
+Deno.test("ShardModel agrees with the machine on delayed, expired and dead-lettered messages", () => {
   const { pair, publisher, consumers } = setUp({ maxDeliveries: 2 });
   const [one, two] = consumers;
   pair.apply(pair.publishWith(publisher, 0, { delayMs: 500 }, "late"), 0);
@@ -322,7 +322,7 @@ Deno.test("ShardModel agrees with the machine on messages that wait, expire and 
   pair.command(settle(two, 2, 2), 2 * leaseMs);
 });
 
-Deno.test("ShardModel finds a message that goes before one of a higher priority", () => {
+Deno.test("ShardModel detects a delivery ahead of a higher-priority message", () => {
   const { pair, publisher, consumers } = setUp();
   pair.command({ kind: "detachSession", sessionId: consumers[1], attachIndex: consumers[1] }, 0);
   pair.apply(pair.publish(publisher, 0, "a", "b"), 10);
@@ -337,7 +337,7 @@ Deno.test("ShardModel finds a message that goes before one of a higher priority"
   );
 });
 
-Deno.test("ShardModel finds a message that is delivered before its time", () => {
+Deno.test("ShardModel detects a delivery before the message is due", () => {
   const { pair, publisher, consumers } = setUp();
   pair.apply(pair.publishWith(publisher, 0, { delayMs: 500 }, "a"), 10);
   assertViolation(
@@ -350,7 +350,7 @@ Deno.test("ShardModel finds a message that is delivered before its time", () => 
   );
 });
 
-Deno.test("ShardModel finds a message that is stored beside one with its unique text", () => {
+Deno.test("ShardModel detects a duplicate that is stored despite its deduplication key", () => {
   const { pair, publisher } = setUp();
   pair.apply(pair.publishWith(publisher, 0, { unique: "u" }, "a"), 10);
   assertViolation(

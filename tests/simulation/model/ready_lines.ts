@@ -1,11 +1,11 @@
 /**
- * The ready messages of a partition of the model, in the order in which they must be delivered: those of
- * the highest priority first, then the lowest offset.
+ * The ready messages of a model partition in delivery order: highest priority first, then lowest
+ * offset.
  *
  * @module
  */
 
-/** What the order of messages depends on. */
+/** The fields that determine delivery order. */
 export interface Ranked {
   readonly offset: number;
   readonly priority: number;
@@ -13,28 +13,26 @@ export interface Ranked {
 
 const PRIORITIES = 10;
 
-/** One line for each priority, each in the order of the offsets. */
+/** One list per priority, each in offset order. */
 export class ReadyLines<T extends Ranked> {
   readonly #lines: T[][] = Array.from({ length: PRIORITIES }, () => []);
-  /** How many deliveries in a row have passed over an older message. */
+  /** Number of consecutive deliveries that have skipped an older message. */
   #passedOver = 0;
 
-  /** Adds a message at its place. */
+  /** Inserts a message in order. */
   add(message: T): void {
     const line = this.#lines[message.priority]!;
     line.splice(placeIn(line, message.offset), 0, message);
   }
 
-  /** Takes a message out. */
   remove(message: T): void {
     const line = this.#lines[message.priority]!;
     line.splice(placeIn(line, message.offset), 1);
   }
 
   /**
-   * Finds the message that must be delivered next, and counts it as delivered, but leaves it here. Only
-   * so many deliveries in a row may pass over an older message as `starvationLimit` says; 0 is any
-   * number.
+   * Finds the next message to deliver and counts it as delivered, without removing it. At most
+   * `starvationLimit` consecutive deliveries may skip an older message. 0 means no limit.
    */
   next(starvationLimit: number): T | undefined {
     const first = this.#lines.findLast(({ length }) => length > 0)?.[0];
@@ -58,7 +56,7 @@ export class ReadyLines<T extends Ranked> {
   }
 }
 
-/** Where an offset is in a line, or would be. */
+/** The position or insertion point of an offset in a list. */
 function placeIn(line: readonly Ranked[], offset: number): number {
   // Nearly always it is the newest or the oldest.
   if (line.length === 0 || line.at(-1)!.offset < offset) return line.length;

@@ -7,7 +7,7 @@ function linesOf(...messages: readonly [offset: number, priority: number][]) {
   return lines;
 }
 
-/** Takes everything out; tells the offsets. */
+/** Removes all messages and returns their offsets. */
 function drain(lines: ReadyLines<{ offset: number; priority: number }>, starvationLimit = 0) {
   const offsets: number[] = [];
   for (;;) {
@@ -18,11 +18,11 @@ function drain(lines: ReadyLines<{ offset: number; priority: number }>, starvati
   }
 }
 
-Deno.test("ReadyLines gives the highest priority first, then the lowest offset", () => {
+Deno.test("ReadyLines orders by highest priority, then lowest offset", () => {
   assertEquals(drain(linesOf([0, 0], [1, 9], [2, 3], [3, 9], [4, 0])), [1, 3, 2, 0, 4]);
 });
 
-Deno.test("ReadyLines gives what comes back its old place", () => {
+Deno.test("ReadyLines returns a requeued message to its old position", () => {
   const lines = linesOf([0, 0], [3, 0], [5, 0]);
   lines.add({ offset: 4, priority: 0 });
   lines.add({ offset: 1, priority: 0 });
@@ -30,7 +30,7 @@ Deno.test("ReadyLines gives what comes back its old place", () => {
   assertEquals(drain(lines), [0, 1, 3, 4, 5]);
 });
 
-Deno.test("ReadyLines gives the oldest when older ones were passed over often enough", () => {
+Deno.test("ReadyLines returns the oldest message at the starvation limit", () => {
   assertEquals(drain(linesOf([0, 0], [1, 0], [2, 5], [3, 5], [4, 5], [5, 5]), 2), [
     2,
     3,

@@ -1,51 +1,50 @@
 /**
- * The history of a partition: the acked messages that it remembers, and those that were asked for again
- * and are not in the outbox yet.
+ * Models a partition's history: the acked messages that it retains, and those selected for replay
+ * that are not yet in the outbox.
  *
  * @module
  */
 
-/** An ack that is remembered. */
+/** A retained ack. */
 interface Ack {
   readonly offset: number;
   readonly atMs: number;
-  /** The entry. */
+  /** The index of the ack's entry. */
   readonly index: number;
 }
 
 /** The acked messages of one partition. */
 export class ReplayModel {
   #acks: Ack[] = [];
-  /** Asked for, and not in the outbox yet. */
+  /** Selected for replay but not yet in the outbox. */
   #wanted: number[] = [];
 
-  /** Messages that come back, and are not on their way yet. */
+  /** Number of messages selected for replay but not yet in the outbox. */
   get wanted(): number {
     return this.#wanted.length;
   }
 
-  /** A message was acked. */
   acked(ack: Ack): void {
     this.#acks.push(ack);
   }
 
-  /** Forgets acks that are older than the history is long. Its window moves in steps of a second. */
+  /** Forgets acks older than the retention period. The window moves in one-second steps. */
   forget(nowMs: number, historyMs: number): void {
     const isOver = ({ atMs }: Ack) => Math.ceil((atMs + historyMs) / 1_000) * 1_000 <= nowMs;
     while (this.#acks.length > 0 && isOver(this.#acks[0]!)) this.#acks.shift();
   }
 
-  /** Lives in another shard from now on: to that, all happened by one entry. */
+  /** Adjusts for a move to another shard, where all acks belong to one entry. */
   arrive(index: number, laterMs: number): void {
     this.#acks = this.#acks.map(({ offset, atMs }) => ({ offset, atMs: atMs + laterMs, index }));
   }
 
-  /** There is no history any more. */
+  /** Discards the history. */
   end(): void {
     this.#acks = [];
   }
 
-  /** A client asks for what was acked since some time. Returns how many messages come back. */
+  /** Selects the messages acked since a given time for replay. Returns their count. */
   replay(sinceMs: number, untilIndex: number): number {
     const isMeant = ({ atMs, index }: Ack) => atMs >= sinceMs && index <= untilIndex;
     const meant = this.#acks.filter(isMeant);
@@ -54,7 +53,7 @@ export class ReplayModel {
     return meant.length;
   }
 
-  /** What goes on its way back now, in order. */
+  /** Takes the offsets that enter the outbox now, in order. */
   take(): number[] {
     return this.#wanted.splice(0).sort((a, b) => a - b);
   }

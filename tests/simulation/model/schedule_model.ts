@@ -1,9 +1,9 @@
 /**
- * The schedules of a shard as they must be. A schedule is fired for each of its due times, once, in
- * order, and not early. A due time may be passed over only if there was no leader then, or no room on its
- * disk. It publishes what it was told last, and what it was told anew changes nothing else.
+ * Models a shard's schedules. A schedule fires once for each due time, in order and never early. It
+ * may skip a due time only if there was no leader or the leader's disk was full. It publishes its
+ * most recently declared message, and a redeclaration changes nothing else.
  *
- * The model understands `every`, and cron expressions for every so many seconds.
+ * The model supports `every`, and cron expressions of the form "every N seconds".
  *
  * @module
  */
@@ -13,34 +13,33 @@ import type { Reply, Schedule, ScheduleCommand } from "../../../queue/mod.ts";
 import { decodeMessage, messageEnd, messageStart } from "../../../wire/mod.ts";
 import type { ShardHost } from "./shard_host.ts";
 
-/** A schedule. */
 export interface ModelSchedule {
   readonly partitionId: number;
   readonly id: string;
   readonly everyMs: number;
-  /** When it is due, as it was told. */
+  /** Its timing, as declared. */
   readonly timing: string;
   /** The body of its messages. */
   readonly body: string;
-  /** The due time that it waits for. */
+  /** Its next due time. */
   nextMs: number;
   paused: boolean;
-  /** When, in virtual time, the log of the present term first reached `nextMs`. */
+  /** The virtual time at which the current term's log first reached `nextMs`. */
   seenMs: number | undefined;
   /** The leader has had enough time to fire it. */
   isLate: boolean;
 }
 
-/** A leader fires at once, but its disk may be slow: it has so long in virtual time. */
+/** A leader fires immediately, but its disk may be slow, so it gets this much virtual time. */
 const PATIENCE_MS = 2_000;
 
 /**
- * After so long without an entry the leader may have been cut off. What it proposed before that may be
- * applied only now.
+ * After this long without an entry, the leader may have been partitioned. Its earlier proposals may
+ * be applied only now.
  */
 const SILENCE_MS = 1_000;
 
-/** What was fired by wrong clocks, and too early by no more than this, is not fired again. */
+/** A due time that wrong clocks fired at most this early is not fired again. */
 const EARLY_MS_MAX = 60_000;
 
 const decoder = new TextDecoder();
@@ -57,14 +56,14 @@ export class ScheduleModel {
     this.#host = host;
   }
 
-  /** A leader has begun its term, or is heard of again. */
+  /** Called when a leader begins its term or becomes reachable again. */
   beginTerm(): void {
     for (const schedule of this.#schedules.values()) schedule.seenMs = undefined;
   }
 
   /**
-   * An entry was applied, at `nowMs` in the time of the log. There has been room on all disks since
-   * `roomSinceMs`: without room nothing is fired.
+   * Called after an entry is applied at log time `nowMs`. All disks have had free space since
+   * `roomSinceMs`. Schedules do not fire without it.
    */
   passed(nowMs: number, virtualMs: number, roomSinceMs: number): void {
     if (virtualMs - this.#heardMs > SILENCE_MS) this.beginTerm();
@@ -77,19 +76,19 @@ export class ScheduleModel {
     }
   }
 
-  /** A partition is gone. Returns its schedules, by number. */
+  /** Forgets a partition. Returns its schedules, by number. */
   forgetPartition(partitionId: number): [number, ModelSchedule][] {
     const own = [...this.#schedules].filter(([, one]) => one.partitionId === partitionId);
     for (const [number] of own) this.#schedules.delete(number);
     return own;
   }
 
-  /** A schedule comes from another shard. */
+  /** Records a schedule that arrives from another shard. */
   follow(number: number, schedule: ModelSchedule): void {
     this.#schedules.set(number, { ...schedule, seenMs: undefined, isLate: false });
   }
 
-  /** Follows a command that was not refused. */
+  /** Applies a command that was not rejected. */
   apply(entry: Entry, command: ScheduleCommand, reply: Reply, nowMs: number): void {
     switch (command.kind) {
       case "addSchedule": {
@@ -159,7 +158,7 @@ export class ScheduleModel {
     }
   }
 
-  /** Takes out the schedule of this name, if there is one. */
+  /** Removes and returns the schedule with this id, if any. */
   #take(partitionId: number, id: string): ModelSchedule | undefined {
     for (const [number, schedule] of this.#schedules) {
       if (schedule.partitionId !== partitionId || schedule.id !== id) continue;
@@ -169,7 +168,10 @@ export class ScheduleModel {
     return undefined;
   }
 
-  /** The calendar has gone back: it waits for one of the next due times that it was not fired for a moment ago. */
+  /**
+   * After the cluster clock went back, the schedule must wait for an upcoming due time that it has
+   * not just fired.
+   */
   #plan(entry: Entry, schedule: ModelSchedule, dueMs: number, nowMs: number): void {
     const { id, everyMs, nextMs } = schedule;
     const what = `schedule ${id}, for ${dueMs} at ${nowMs}, after ${nextMs}, every ${everyMs} ms`;
@@ -207,7 +209,7 @@ export class ScheduleModel {
   }
 }
 
-/** The expressions that the model understands: every N seconds, for divisors of a minute. */
+/** Parses the supported expressions: every N seconds, where N divides 60. */
 function secondsOf(cron: string): number {
   return Number(/^\*\/(\d+) \* \* \* \* \*$/.exec(cron)![1]);
 }

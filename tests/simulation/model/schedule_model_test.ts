@@ -21,7 +21,7 @@ const beat: Schedule = {
   fired: 0,
 };
 
-/** Somebody declares the schedule, and this comes of it. */
+/** Applies a declaration of the schedule with the given outcome. */
 function declare(model: ScheduleModel, schedule: Schedule, created: boolean): void {
   const { partitionId, id, timing, message, nextMs } = schedule;
   const command = { partitionId, id, timing, message, nextMs, replace: true };
@@ -29,14 +29,14 @@ function declare(model: ScheduleModel, schedule: Schedule, created: boolean): vo
   model.apply(entry, { kind: "addSchedule", ...command }, reply, 0);
 }
 
-/** With a schedule for every second, whose first due time is 1,000. */
+/** A model with a schedule that fires every second, first at 1,000. */
 function setUp(): ScheduleModel {
   const model = new ScheduleModel(strictHost);
   declare(model, beat, true);
   return model;
 }
 
-/** Fires the newest due time at once, and the others never. */
+/** Fires the newest due time immediately and skips the others. */
 function fireLast(model: ScheduleModel, nowMs: number, schedule = beat): void {
   const { number } = schedule;
   const dueMs = nowMs - nowMs % 1_000;
@@ -49,13 +49,13 @@ function fireLast(model: ScheduleModel, nowMs: number, schedule = beat): void {
   );
 }
 
-Deno.test("ScheduleModel finds due times that are passed over while somebody leads", () => {
+Deno.test("ScheduleModel detects due times that are skipped while there is a leader", () => {
   const model = setUp();
   for (let ms = 1_000; ms <= 3_500; ms += 500) model.passed(ms, ms, 0);
   assertThrows(() => fireLast(model, 3_500), Error, "no due time is passed over");
 });
 
-Deno.test("ScheduleModel lets due times pass while a disk is full, and for a moment after that", () => {
+Deno.test("ScheduleModel allows skipped due times while a disk is full and shortly afterward", () => {
   const model = setUp();
   model.passed(1_000, 1_000, Infinity);
   model.passed(6_500, 6_500, Infinity);
@@ -65,15 +65,16 @@ Deno.test("ScheduleModel lets due times pass while a disk is full, and for a mom
   assertThrows(() => fireLast(model, 10_500), Error, "no due time is passed over");
 });
 
-Deno.test("ScheduleModel does not take what was proposed before a silence for late", () => {
+Deno.test("ScheduleModel does not count a proposal from before a silence as late", () => {
   const model = setUp();
-  // The leader's clock was set forward, and it was cut off after it had fired for the newest due time.
+  // The leader's clock jumped forward, and the leader was partitioned after it fired the newest due
+  // time.
   model.passed(2_500, 500, 0);
   model.passed(2_500, 3_500, 0);
   fireLast(model, 2_500);
 });
 
-Deno.test("ScheduleModel finds what a new declaration has changed besides, or not changed at all", () => {
+Deno.test("ScheduleModel detects a redeclaration that changes too much or nothing", () => {
   const changed = { ...beat, number: 5, message: { headers: {}, body: new Uint8Array([66]) } };
   const model = setUp();
   declare(model, changed, false);

@@ -1,6 +1,6 @@
 /**
- * The sessions of a shard as they must be. A session without its client ends after its time-out, not
- * before, and then the messages that its consumers hold come back.
+ * Models a shard's sessions. A detached session ends after its timeout and not before. Its
+ * consumers' messages are then requeued.
  *
  * @module
  */
@@ -12,18 +12,16 @@ import type { ModelConsumer } from "./message_model.ts";
 import type { ProducerModel } from "./producer_model.ts";
 import type { ShardHost } from "./shard_host.ts";
 
-/** A session. */
 export interface ModelSession {
   readonly timeoutMs: number;
   attached: boolean;
   /** The entry that opened or attached it last. */
   attachIndex: number;
-  /** While detached: when it ends. */
+  /** When it expires, while it is detached. */
   deadlineMs: number;
   ended: boolean;
 }
 
-/** All sessions. */
 export class SessionModel {
   readonly #host: ShardHost;
   readonly #producers: ProducerModel;
@@ -60,12 +58,15 @@ export class SessionModel {
     this.#sessions.set(id, { timeoutMs, attached, attachIndex, deadlineMs, ended: false });
   }
 
-  /** All sessions, as they are now. */
+  /** Returns a copy of all sessions. */
   copy(): ReadonlyMap<number, ModelSession> {
     return new Map(this.#sessions.entries().map(([id, session]) => [id, { ...session }]));
   }
 
-  /** A session comes along with a partition from another shard, and the producer `before` has had its name here. */
+  /**
+   * Records a session that arrives from another shard with a partition. `before` had its producer
+   * name in this shard.
+   */
   follow(
     id: number,
     { timeoutMs, ended }: Pick<ModelSession, "timeoutMs" | "ended">,
@@ -98,17 +99,17 @@ export class SessionModel {
   closed(id: number): void {
     const session = this.#sessions.get(id);
     if (session === undefined || !this.#producers.isNamed(id)) return this.#forget(id);
-    // The numbers of its named producer are remembered.
+    // The sequence numbers of its named producer are kept.
     session.ended = true;
     this.#endConsumers(id, "closed");
   }
 
-  /** A new leader does not know which clients are still there, so all sessions are detached. */
+  /** A new leader does not know which clients are still connected, so all sessions are detached. */
   beginTerm(): void {
     for (const [id, session] of this.#sessions) if (!session.ended) this.#detach(id, session);
   }
 
-  /** The machine says that sessions have ended. */
+  /** Checks a session timeout that the machine reported. */
   timedOut(entry: Entry, id: number): void {
     const session = this.#sessions.get(id);
     if (session === undefined || session.ended || session.attached) {
@@ -134,7 +135,7 @@ export class SessionModel {
     this.#detachConsumers(id);
   }
 
-  /** Consumers get nothing until their client is back and has said what it holds. */
+  /** Consumers get no deliveries until their client reattaches and reports its leases. */
   #detachConsumers(id: number): void {
     for (const { consumers } of this.#host.partitions.values()) {
       for (const consumer of consumers.values()) {

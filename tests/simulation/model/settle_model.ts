@@ -1,6 +1,5 @@
 /**
- * Acks, nacks, rejections and extensions as they must be: the holder of a message can settle it, and
- * nobody else can.
+ * Models acks, nacks, rejections and extensions: only the lease holder can settle a message.
  *
  * @module
  */
@@ -25,24 +24,29 @@ import type { ShardHost } from "./shard_host.ts";
 type SettleCommand = Command & { kind: "settle" };
 type SettleAndPublishCommand = Command & { kind: "settleAndPublish" };
 
-/** The acks that publish, of all shards: a partition that moves takes its sessions along. */
+/**
+ * The completed acks that publish. All shards share them, because sessions move with their
+ * partitions.
+ */
 export class DoneAcks {
   /** By session and number. */
   readonly posts = new Set<string>();
-  /** Of each session: below which number of its acks that publish it has all answers. */
+  /**
+   * By session: the number below which the client has the responses to all its acks that publish.
+   */
   readonly answeredBelow = new Map<number, number>();
 }
 
-/** The number of a session that is the same in all shards. */
+/** A session id that is the same in all shards. */
 function sessionName(shard: number, id: number): number {
   return idIn(HOMES_MAX - 1, id, shard);
 }
 
-/** What the consumers of a shard settle. */
+/** Checks the settle commands of a shard. */
 export class SettleModel {
   readonly #host: ShardHost;
   readonly #outbox: OutboxModel;
-  /** Told of messages that are published with an ack: name and entry. */
+  /** Called with the name and entry of each message published with an ack. */
   readonly #onPosted: (name: string, index: number) => void;
   readonly #done: DoneAcks;
 
@@ -70,7 +74,7 @@ export class SettleModel {
       const isDone = command.sessionId > 0 || endings.has(command.operation);
       const allowed = held !== undefined || message !== undefined && !isAlive(message) && isDone;
       const ok = reply.statuses[i] === SettleStatus.ok;
-      // What waits is not leased again while its key is busy.
+      // A waiting message is not leased again while its key is busy.
       const mayBeRefused = command.operation === SettleOperation.extend &&
         held?.lease === undefined && held !== undefined && partition.keys.areOthersUnderWay(held);
       if (!ok && mayBeRefused) return this.#host.count("queue: keys too busy for an old lease");
@@ -92,7 +96,10 @@ export class SettleModel {
     });
   }
 
-  /** An ack that publishes: everything where all leases are held, and nothing otherwise. */
+  /**
+   * Checks an ack that publishes. It applies in full if all its leases are held, and otherwise not
+   * at all.
+   */
   settleAndPublish(entry: Entry, command: SettleAndPublishCommand, reply: Reply): void {
     if (reply.kind !== "settled") {
       this.#host.violated("a settle is answered with states", entry, JSON.stringify(reply));
@@ -102,7 +109,7 @@ export class SettleModel {
     const { posts, answeredBelow: answered } = this.#done;
     const sessionId = sessionName(this.#host.shard, command.sessionId);
     const name = `${sessionId}/${sequence}`;
-    // For a late copy the answer may be forgotten already, as the client has it.
+    // The response to a late duplicate may already be forgotten, because the client has it.
     const answeredBelow = Math.max(
       answered.get(sessionId) ?? 0,
       command.answeredBelow,
@@ -125,14 +132,14 @@ export class SettleModel {
     for (const offset of command.offsets) partition.ack(partition.messages[offset]!);
     const comesBack = isDeadLetterQueue(partition.queue, partition.settings);
     for (const [position, id] of namesPublishedWith(entry, targets.length).entries()) {
-      // Who has asked may be gone, and the reply queue with it.
+      // The requester and its reply queue may no longer exist.
       if (!isReplyQueue(targets[position]!.queue)) this.#onPosted(id, entry.index);
       this.#outbox.post(entry.index, position, id, targets[position]!, comesBack);
     }
     this.#host.count("queue: acks that publish");
   }
 
-  /** The lease is over, and nobody else has the message. */
+  /** Applies a settle whose lease has expired while no other consumer has leased the message. */
   #carryOutLate(partition: ModelPartition, waiting: ModelMessage, command: SettleCommand): void {
     const { operation, delayMs, leaseMs } = command;
     this.#host.count("queue: messages settled by leases that are over");
@@ -170,13 +177,13 @@ export class SettleModel {
   }
 }
 
-/** What is done stays so. */
+/** These operations are final. */
 const endings: ReadonlySet<SettleOperation> = new Set([
   SettleOperation.ack,
   SettleOperation.reject,
 ]);
 
-/** The message that a shared lease is about, unless somebody holds it in another way. */
+/** The message of a shared lease, unless it is leased in another way. */
 function sharedOf(
   { everybody, messages }: ModelPartition,
   { offsets, deliveryCounts }: SettleCommand,
@@ -189,7 +196,7 @@ function sharedOf(
   return isFree && count > 0 && count <= message.deliveryCount ? message : undefined;
 }
 
-/** The message that a settle command is about, if the sender holds it. */
+/** The message that a settle command refers to, if the sender holds its lease. */
 function holdsOf(
   { messages }: ModelPartition,
   { sessionId, consumerId, offsets, deliveryCounts }: SettleCommand | SettleAndPublishCommand,
@@ -197,7 +204,7 @@ function holdsOf(
 ): ModelMessage | undefined {
   const message = messages[offsets[at]!];
   const consumer = message?.lease?.consumer;
-  // Who names the very delivery of a shared lease has it, too.
+  // A sender that names the exact delivery of a shared lease also holds it.
   const holds = consumer?.sessionId === sessionId &&
     (consumer.consumerId === consumerId || sessionId === 0) &&
     message!.deliveryCount === deliveryCounts[at];

@@ -1,5 +1,5 @@
 /**
- * What the parts of a shard's model ask of the whole.
+ * The interface of a shard model to its parts.
  *
  * @module
  */
@@ -10,13 +10,13 @@ import type { ModelPartition } from "./partition_model.ts";
 /** The model of a shard. */
 export interface ShardHost {
   readonly shard: number;
-  /** The time of the log. */
+  /** Log time. */
   readonly nowMs: number;
   readonly partitions: ReadonlyMap<number, ModelPartition>;
-  /** Finds the partition that an entry is about. */
+  /** Finds the partition that an entry refers to. */
   partition(entry: Entry, id: number): ModelPartition;
-  /** Counts something that happened. */
+  /** Increments a counter. */
   count(what: string, by?: number): void;
-  /** An entry is not what it must be. */
+  /** Reports an entry that violates an invariant. */
   violated(invariant: string, entry: Entry, details: string): never;
 }

@@ -1,13 +1,16 @@
 /**
- * The texts that the messages of one partition are unique by: as long as a message is alive, until its delivery, or for a
- * time.
+ * Models the deduplication keys of one partition. A key applies while its message is live, until
+ * delivery, or for a time window.
  *
  * @module
  */
 
 import { isAlive, type ModelMessage, type NewMessage } from "./message_model.ts";
 
-/** Where the first message with a text is: the receipt of all others. */
+/**
+ * The location of the first message with a deduplication key, which is the receipt for its
+ * duplicates.
+ */
 export interface FirstWithText {
   readonly partition: number;
   readonly offset: number;
@@ -15,27 +18,27 @@ export interface FirstWithText {
   readonly term: number;
 }
 
-/** A text that is unique for a time. */
+/** A deduplication key with a window. */
 export interface RememberedText extends FirstWithText {
   readonly endsMs: number;
 }
 
-/** The texts of one partition. */
+/** The deduplication keys of one partition. */
 export class TextsModel {
-  /** While its queue grows: the old partitions that have told all of theirs. */
+  /** While partitions are being added: the old partitions that have handed over all their keys. */
   readonly inheritedFrom = new Set<number>();
   readonly #partition: number;
-  /** The newest message stored for each text. */
+  /** The newest message stored for each key. */
   readonly #newest = new Map<string, ModelMessage>();
-  /** Those that are unique for a time, whatever becomes of their messages. */
+  /** Keys with a window, which apply regardless of their message's state. */
   readonly #remembered = new Map<string, RememberedText>();
 
-  /** Begins without any text, in the partition with this number. */
+  /** Creates an empty model for the partition with this number. */
   constructor(partition: number) {
     this.#partition = partition;
   }
 
-  /** Finds the message because of which another one is a repeat. */
+  /** Finds the message of which a new one is a duplicate. */
   find({ unique, uniqueForMs }: NewMessage, nowMs: number): FirstWithText | undefined {
     if (unique === undefined) return undefined;
     if (uniqueForMs !== undefined) return this.#remembers(unique, nowMs);
@@ -45,7 +48,7 @@ export class TextsModel {
     return { partition: this.#partition, offset, index, term };
   }
 
-  /** Notes a message that was stored. Returns the one that had its text before. */
+  /** Records a stored message. Returns the previous message with its key. */
   add(message: ModelMessage, nowMs: number): ModelMessage | undefined {
     const { unique, uniqueForMs, offset, index, term } = message;
     if (unique === undefined) return undefined;
@@ -59,7 +62,7 @@ export class TextsModel {
     return earlier;
   }
 
-  /** Another partition of its queue has passed a text on. */
+  /** Records a key handed over by another partition of the queue. */
   inherit(text: string, first: RememberedText, nowMs: number, level: number): void {
     const known = this.#remembers(text, nowMs);
     if (known !== undefined) {
@@ -69,7 +72,7 @@ export class TextsModel {
     this.#remembered.set(text, first);
   }
 
-  /** The time of the log is later in the shard that it has come to. */
+  /** Adjusts for a move to a shard whose log time is `laterMs` ahead. */
   arrive(laterMs: number): void {
     for (const [text, first] of this.#remembered) {
       this.#remembered.set(text, { ...first, endsMs: first.endsMs + laterMs });
@@ -87,7 +90,7 @@ export class TextsModel {
   }
 }
 
-/** Whether another message with the same text is a repeat. */
+/** Whether a new message with the same key is a duplicate. */
 function counts(message: ModelMessage, nowMs: number): boolean {
   if (message.uniqueUntil === undefined) return isAlive(message);
   return isAlive(message) && message.deliveryCount === 0 && message.expiresAtMs > nowMs;

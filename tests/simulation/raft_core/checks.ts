@@ -1,19 +1,20 @@
 /**
- * What must hold at all times, under all faults. The checks look at messages, readies and disks from
- * outside, and share no code with the core.
+ * Safety invariants that must hold at all times and under all faults. The checks observe messages,
+ * readies and disks from outside, and share no code with the core.
  *
- * - Election safety: one leader for each term, over all history; elected by durable votes.
- * - One vote for each voter and term, over restarts.
+ * - Election safety: one leader per term over the whole history, elected by durable votes.
+ * - One vote per voter and term, across restarts.
  * - Leader append-only: a leader never overwrites its log.
- * - Log matching: an index and term stand for the same bytes, and the same history, everywhere.
+ * - Log matching: an index and term identify the same bytes and the same history everywhere.
  * - Leader completeness: a new leader has everything that was ever committed.
  * - State machine safety: the same command at the same index everywhere, each once, in order.
  * - Durability: what a leader commits is on the disks of a quorum of each half at that moment.
- * - Reads see what was committed when they were asked for.
+ * - A read sees everything that was committed when it was requested.
  * - A leader changes members only after it has committed an entry of its own term.
- * - Terms, commit index and applied index of a running node never go back; nor terms over restarts.
+ * - The term, commit index and applied index of a running node never decrease. Terms do not
+ *   decrease across restarts either.
  *
- * Not checked: that anything happens at all. The simulation's end does that.
+ * Not checked: liveness. The end of the simulation checks that.
  *
  * @module
  */
@@ -27,7 +28,7 @@ export class SafetyError extends Error {
   override readonly name = "SafetyError";
 }
 
-/** What the checks look at. */
+/** The parts of a node that the checks read. */
 export interface CheckedNode {
   readonly id: NodeId;
   readonly raft: Raft;
@@ -64,7 +65,7 @@ export class SafetyChecks {
     return this.#committed.length - 1;
   }
 
-  /** A node starts again. */
+  /** Checks a restarted node. */
   restarted(node: CheckedNode): void {
     const { hardState } = node.disk.initialState();
     const before = this.#durableTerm.get(node.id) ?? 0;
@@ -73,7 +74,7 @@ export class SafetyChecks {
     this.#seen.delete(node.id);
   }
 
-  /** Looks at a node after anything has happened to it. */
+  /** Checks a node after any event. */
   look(node: CheckedNode): void {
     const { id, raft } = node;
     const { term, commitIndex, appliedIndex } = raft;
@@ -87,7 +88,7 @@ export class SafetyChecks {
     check(appliedIndex >= seen.applied, `node ${id} went back to applied ${appliedIndex}`);
     check(appliedIndex <= commitIndex, `node ${id} applied ${appliedIndex} of ${commitIndex}`);
     if (raft.role === "leader") {
-      // What a new leader knows to be committed it has heard from others.
+      // A new leader learned its commit index from other nodes.
       if (!seen.leading || term > seen.term) this.#elected(node);
       else if (commitIndex > seen.commit) this.#leaderCommitted(node, commitIndex);
     }
@@ -153,7 +154,7 @@ export class SafetyChecks {
     }).join("");
   }
 
-  /** Looks at what a node is going to do. */
+  /** Checks a ready before the node processes it. */
   ready(node: CheckedNode, ready: Ready): void {
     const { id, raft } = node;
     const first = ready.entries[0];
@@ -207,7 +208,7 @@ export class SafetyChecks {
     );
   }
 
-  /** Looks at a message when it is put on the network. */
+  /** Checks a message when it is sent. */
   sent(message: Message): void {
     if (message.kind === "voteResponse" && message.granted) {
       const key = `${message.from}/${message.term}`;
@@ -220,7 +221,7 @@ export class SafetyChecks {
     }
   }
 
-  /** Looks at the answer to a read. */
+  /** Checks the result of a read. */
   read(id: NodeId, index: number, committedBefore: number): void {
     check(index >= committedBefore, `node ${id} reads at ${index}, behind ${committedBefore}`);
   }

@@ -1,6 +1,6 @@
 /**
- * A node's disk in the simulation of the bare core: what was written can be read at once, but only
- * what was synced survives a crash, and of the rest perhaps a part.
+ * A node's disk in the Raft core simulation. Writes are readable immediately, but only synced
+ * writes and possibly some of the others survive a crash.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import {
   type Snapshot,
 } from "../../../raft/mod.ts";
 
-/** One write on its way. */
+/** An in-flight write. */
 export interface DiskWrite {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
@@ -23,9 +23,9 @@ export interface DiskWrite {
 
 /** A disk with a cache in front of it. */
 export class SimulatedDisk implements LogStorage {
-  /** With all writes. */
+  /** Includes all writes. */
   #cached: MemoryStorage;
-  /** What survives. */
+  /** The state that survives a crash. */
   #durable: MemoryStorage;
   readonly #unsynced: DiskWrite[] = [];
 
@@ -35,7 +35,7 @@ export class SimulatedDisk implements LogStorage {
     this.#durable = new MemoryStorage(configuration);
   }
 
-  /** What would be there after a crash now, if none of the unsynced writes made it. */
+  /** The state after a crash now, if no unsynced write survived. */
   get durable(): MemoryStorage {
     return this.#durable;
   }

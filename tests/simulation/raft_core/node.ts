@@ -1,5 +1,5 @@
 /**
- * A node in the simulation of the bare core: tight limits, and a hash for a state machine.
+ * A node in the Raft core simulation. It has tight limits, and its state machine is a hash.
  *
  * @module
  */
@@ -13,9 +13,9 @@ export class SimulatedNode {
   readonly id: NodeId;
   readonly disk: SimulatedDisk;
   raft: Raft;
-  /** Readies whose writes are under way. */
+  /** Readies whose writes are in flight. */
   writing: Ready[] = [];
-  /** What the state machine has seen: a running hash. */
+  /** A running hash of the applied entries. */
   machine = 0;
   readonly options: { preVote: boolean; checkQuorum: boolean };
   readonly #random: SeededRandom;

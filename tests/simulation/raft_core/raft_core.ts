@@ -5,10 +5,10 @@
  * deno run -A tests/simulation/raft_core/raft_core.ts --seed 7 [--count 1000] [--steps 4000]
  * ```
  *
- * Messages are lost, repeated, reordered and held back by partitions; nodes crash and lose what was
- * not synced; writes finish late; members come and go; leadership is handed over; logs are compacted.
- * How often each of these happens is drawn from the seed. After the faults everything heals, and the
- * cluster has to commit and to converge.
+ * Messages are dropped, duplicated, reordered and held back by partitions. Nodes crash and lose
+ * unsynced writes, writes finish late, membership changes, leadership is transferred, and logs are
+ * compacted. The seed determines how often each of these happens. Then all faults heal, and the
+ * cluster must commit and converge.
  *
  * @module
  */
@@ -29,10 +29,10 @@ import { SimulatedDisk } from "./disk.ts";
 import { machineOf, SimulatedNode } from "./node.ts";
 import { SeededRandom } from "./random.ts";
 
-/** How often things happened. */
+/** Event counts. */
 export type Counters = Map<string, number>;
 
-/** More than this is never in flight. */
+/** Maximum number of messages in flight. */
 const NETWORK_MAX = 2000;
 
 /** One run. */
@@ -42,9 +42,9 @@ export class RaftCoreSimulation {
   readonly #checks: SafetyChecks;
   readonly counters: Counters = new Map();
   #network: Message[] = [];
-  /** Pairs of nodes that hear nothing from one another, `from->to`. */
+  /** Blocked links, as `from->to`. */
   #cut = new Set<string>();
-  /** Reads asked for: what was committed then, by context. */
+  /** The commit index at the time of each read request, by context. */
   readonly #reads: number[] = [];
   /** The state machine's hash, by applied index. */
   readonly #machines: number[] = [];
@@ -56,7 +56,7 @@ export class RaftCoreSimulation {
   #spareId: NodeId;
   #proposals = 0;
 
-  /** @param seed Decides everything. */
+  /** @param seed Determines the whole run. */
   constructor(seed: number) {
     const random = new SeededRandom(seed);
     this.#random = random;
@@ -71,7 +71,7 @@ export class RaftCoreSimulation {
     this.#founders = ids;
     for (const id of ids) this.#addNode(id);
     this.#spareId = size + 1;
-    /** A fault happens often in one run, hardly ever in the next. */
+    /** A fault is frequent in one run and rare in the next. */
     const swarm = (most: number) => random.next() < 0.25 ? 0 : most * random.next() ** 2;
     this.#actions = [
       { weight: 40, run: () => this.#deliver() },
@@ -138,7 +138,7 @@ export class RaftCoreSimulation {
 
   #drop(message: Message): void {
     this.#count("messages lost");
-    // A transport notices when it does not get a snapshot across.
+    // A transport detects a failed snapshot transfer.
     if (message.kind !== "installSnapshot") return;
     this.#nodes.get(message.from)!.raft.reportSnapshot(message.to, false);
   }
@@ -146,7 +146,7 @@ export class RaftCoreSimulation {
   #deliver(): void {
     const { length } = this.#network;
     if (length === 0) return;
-    // Mostly in order, at times from far behind.
+    // Mostly in order, but occasionally from far back in the queue.
     const at = this.#random.next() < this.#disorder ? this.#random.below(length) : 0;
     const [message] = this.#network.splice(at, 1);
     if (this.#cut.has(`${message!.from}->${message!.to}`)) {
@@ -259,7 +259,7 @@ export class RaftCoreSimulation {
     const random = this.#random;
     disk.crash(random.below(disk.unsynced + 1), random.below(4));
     if (random.next() < 0.3) {
-      // What was on its way is lost with its connections.
+      // Its in-flight messages are lost with its connections.
       const network = this.#network;
       this.#network = network.filter(({ from, to }) => from !== node.id && to !== node.id);
       for (const message of network) if (!this.#network.includes(message)) this.#drop(message);
@@ -414,7 +414,7 @@ function contextNumber(context: Uint8Array): number {
 /**
  * Runs one seed.
  *
- * @throws {Error} when anything is unsafe or stuck, with the command that replays it.
+ * @throws {Error} on a safety or liveness violation, with the command that replays it.
  */
 export function simulateRaftCore(seed: number, steps: number, counters: Counters): void {
   const simulation = new RaftCoreSimulation(seed);

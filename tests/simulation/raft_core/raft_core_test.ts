@@ -6,7 +6,7 @@ import { type Counters, simulateRaftCore } from "./raft_core.ts";
 const SEEDS = 1000;
 const STEPS = 4000;
 
-/** What has to have happened, or the simulation is too gentle to mean anything. */
+/** Events that must occur, or the simulation is too gentle to be meaningful. */
 const MUST_HAPPEN = [
   "appends refused",
   "applied before durable",
@@ -25,7 +25,7 @@ const MUST_HAPPEN = [
   "transfers begun",
 ];
 
-Deno.test("The core stays safe under loss, disorder, crashes and changes, and recovers", () => {
+Deno.test("The core stays safe under loss, reordering, crashes and membership changes, and recovers", () => {
   const counters: Counters = new Map();
   for (let seed = 1; seed <= SEEDS; seed++) simulateRaftCore(seed, STEPS, counters);
   for (const what of MUST_HAPPEN) {

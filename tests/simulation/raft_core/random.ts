@@ -1,10 +1,10 @@
 /**
- * Chance that a seed decides.
+ * Seeded randomness.
  *
  * @module
  */
 
-/** A generator of pseudo-random numbers (sfc32), so that a seed tells the whole story. */
+/** A pseudorandom number generator (sfc32), so that a seed determines the whole run. */
 export class SeededRandom {
   #a: number;
   #b: number;

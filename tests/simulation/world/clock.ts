@@ -1,38 +1,38 @@
 /**
- * Virtual time: a queue of events, and a clock that jumps from one to the next.
+ * Virtual time: an event queue, and a clock that jumps from one event to the next.
  *
- * The next event must not happen before all promises of the last one are done, which means that the
- * microtask queue is empty. V8 empties it before the next macrotask, so one macrotask lies between two
- * events. `setImmediate` is the cheapest one: about 1 µs, or a quarter of that if several are asked for at
- * once (a MessageChannel takes 3 to 4 µs, `setTimeout` a millisecond). This is enough because nothing in a
- * simulated process waits for the real world. Time, sockets and files are simulated, and no other
- * asynchronous operation (crypto, compression, WebAssembly) is used.
+ * An event must not run until the promises of the previous one have settled, that is, until the
+ * microtask queue is empty. V8 drains that queue before the next macrotask, so one macrotask
+ * separates two events. `setImmediate` is the cheapest: about 1 µs, or a quarter of that if several
+ * are scheduled at once (a MessageChannel takes 3 to 4 µs, `setTimeout` a millisecond). This
+ * suffices because a simulated process never waits for the real world. Time, sockets and files are
+ * simulated, and no other asynchronous operation (crypto, compression, WebAssembly) is used.
  *
- * Times are in milliseconds, in whole microseconds, since the simulation began.
+ * Times are milliseconds since the start of the simulation, rounded to whole microseconds.
  *
  * @module
  */
 
 import { setImmediate } from "node:timers";
 
-/** Something that will happen. */
+/** A scheduled event. */
 export interface PlannedEvent {
   readonly atMs: number;
-  /** Ties go to the event that was planned first. */
+  /** Ties go to the event that was scheduled first. */
   readonly order: number;
-  /** What happens; `undefined` once it happened or was called off. */
+  /** The callback, or `undefined` once the event has run or was canceled. */
   run: (() => void) | undefined;
 }
 
-/** So many events at one moment mean an endless loop. */
+/** This many events at one instant indicate an infinite loop. */
 const EVENTS_AT_ONCE_MAX = 1_000_000;
 
-/** How many macrotasks are asked for at once, where each empties the microtask queue. */
+/** Number of macrotasks scheduled at once, if the microtask queue is drained after each. */
 const HOPS = 16;
 
 /**
- * Whether that is true here. In some executables Deno empties the microtask queue only after all macrotasks
- * that were asked for at once.
+ * Whether the microtask queue is drained after each macrotask. In some executables, Deno drains it
+ * only after all macrotasks that were scheduled together.
  */
 const hopsRest = new Promise<boolean>((resolve) => {
   let isAtRest = false;
@@ -40,10 +40,10 @@ const hopsRest = new Promise<boolean>((resolve) => {
   setImmediate(() => resolve(isAtRest));
 });
 
-/** Below this many events called off, the queue is not worth cleaning up. */
+/** With fewer canceled events, the queue is not worth compacting. */
 const CLEAN_UP_MIN = 4_096;
 
-/** The events to come, and the time. */
+/** The event queue and the current virtual time. */
 export class Timeline {
   #nowMs = 0;
   #order = 0;
@@ -52,17 +52,16 @@ export class Timeline {
   #atOnce = 0;
   #failure: Error | undefined;
 
-  /** The time. */
   get nowMs(): number {
     return this.#nowMs;
   }
 
-  /** How many events were ever planned. */
+  /** Total number of events ever scheduled. */
   get planned(): number {
     return this.#order;
   }
 
-  /** Plans an event `delayMs` from now; a negative delay counts as none. */
+  /** Schedules an event `delayMs` from now. A negative delay counts as zero. */
   after(delayMs: number, run: () => void): PlannedEvent {
     const atMs = Math.round((this.#nowMs + Math.max(0, delayMs)) * 1000) / 1000;
     const event: PlannedEvent = { atMs, order: this.#order++, run };
@@ -71,7 +70,7 @@ export class Timeline {
     return event;
   }
 
-  /** Calls an event off; nothing happens where it is over. */
+  /** Cancels an event. Does nothing if it has already run. */
   cancel(event: PlannedEvent): void {
     if (event.run === undefined) return;
     event.run = undefined;
@@ -81,14 +80,14 @@ export class Timeline {
     this.#calledOff = 0;
   }
 
-  /** Ends the run with an error after the event that is happening now. */
+  /** Ends the run with an error after the current event. */
   fail(error: Error): void {
     this.#failure ??= error;
   }
 
   /**
-   * Lets events happen until `until` says to stop, or none is left. Throws what an event threw, or what
-   * {@linkcode fail} was given.
+   * Runs events until `until` returns true or none is left. Throws the error of an event or of
+   * {@linkcode fail}.
    */
   async run(until: () => boolean): Promise<void> {
     const hops = await hopsRest ? HOPS : 1;
@@ -115,14 +114,14 @@ export class Timeline {
     });
   }
 
-  /** Lets some time pass. */
+  /** Advances time by `ms`. */
   pass(ms: number): Promise<void> {
     let over = false;
     this.after(ms, () => over = true);
     return this.run(() => over);
   }
 
-  /** Lets the next event happen. @returns Whether there was one. */
+  /** Runs the next event. @returns Whether there was one. */
   #happen(): boolean {
     const event = this.#next();
     if (event === undefined) return false;

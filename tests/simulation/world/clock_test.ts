@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Timeline } from "./clock.ts";
 
-Deno.test("Timeline runs events in the order of their times, ties in the order of planning", async () => {
+Deno.test("Timeline runs events in time order, and ties in scheduling order", async () => {
   const timeline = new Timeline();
   const seen: string[] = [];
   timeline.after(5, () => seen.push(`c ${timeline.nowMs}`));
@@ -18,7 +18,7 @@ Deno.test("Timeline lets every microtask run before the next event", async () =>
   timeline.after(1, () => {
     void (async () => {
       for (let i = 0; i < 1_000; i++) await null;
-      // What a microtask plans comes before events that are later.
+      // An event scheduled by a microtask runs before later events.
       timeline.after(0, () => seen.push("planned by a microtask"));
       seen.push("microtasks are done");
     })();
@@ -28,7 +28,7 @@ Deno.test("Timeline lets every microtask run before the next event", async () =>
   assertEquals(seen, ["microtasks are done", "planned by a microtask", "next event"]);
 });
 
-Deno.test("Timeline.cancel() calls an event off, however many there are", async () => {
+Deno.test("Timeline.cancel() cancels any number of events", async () => {
   const timeline = new Timeline();
   let happened = 0;
   const events = Array.from({ length: 20_000 }, (_, i) => timeline.after(i % 97, () => happened++));
@@ -40,7 +40,7 @@ Deno.test("Timeline.cancel() calls an event off, however many there are", async 
   timeline.cancel(events[0]!);
 });
 
-Deno.test("Timeline.pass() stops in time, and goes on from there", async () => {
+Deno.test("Timeline.pass() stops on time and resumes from there", async () => {
   const timeline = new Timeline();
   const seen: number[] = [];
   for (const ms of [10, 20, 30]) timeline.after(ms, () => seen.push(ms));

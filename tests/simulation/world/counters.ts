@@ -1,6 +1,6 @@
 /**
- * Counts what happened in a simulation. A checker that finds nothing wrong says little if the thing it checks
- * never happened.
+ * Counts events in a simulation. A passing checker means little if the situation that it checks
+ * never occurred.
  *
  * @module
  */
@@ -9,12 +9,12 @@
 export class Counters {
   readonly #counts = new Map<string, number>();
 
-  /** Counts one more, or `by` more. */
+  /** Increments a count by `by`. */
   add(name: string, by = 1): void {
     this.#counts.set(name, this.get(name) + by);
   }
 
-  /** The count, 0 where nothing was ever counted. */
+  /** Returns a count, or 0 if it was never incremented. */
   get(name: string): number {
     return this.#counts.get(name) ?? 0;
   }
@@ -29,7 +29,7 @@ export class Counters {
     for (const [name, count] of counts) this.add(name, count);
   }
 
-  /** One line a count, in the order of their names. */
+  /** Formats one count per line, sorted by name. */
   table(): string {
     const names = [...this.#counts.keys()].sort();
     const width = Math.max(0, ...names.map((name) => name.length));

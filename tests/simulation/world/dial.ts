@@ -1,6 +1,6 @@
 /**
- * One attempt to connect. If the link is down on the way there or back, it is tried again once the link
- * is up.
+ * One connection attempt. If the link is down in either direction, it is retried once the link is
+ * up.
  *
  * @module
  */
@@ -13,7 +13,7 @@ import type { PortListener } from "./port_listener.ts";
 import { Socket } from "./socket.ts";
 import type { Machine, Process } from "./world.ts";
 
-/** How long a dial is tried, in milliseconds. */
+/** Timeout of a dial, in milliseconds. */
 const DIAL_MS_MAX = 30_000;
 
 /** One attempt to make a connection. */

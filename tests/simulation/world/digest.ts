@@ -1,6 +1,6 @@
 /**
- * A digest that tells log entries apart: two FNV-1a hashes in one safe integer. The checkers do not use the
- * checksum of the storage, as a mistake in that could hide damaged data.
+ * A digest that distinguishes log entries: two FNV-1a hashes in one safe integer. The checkers
+ * avoid the storage checksum, because a bug in it could hide corruption.
  *
  * @module
  */

@@ -1,16 +1,15 @@
 /**
- * A disk in memory, as hostile as POSIX allows.
+ * An in-memory disk that is as hostile as POSIX allows.
  *
- * What may break: at a power cut ({@linkcode SimulatedDisk.crash}) of all that was not synced any
- * part may be lost. A write survives sector by sector, in no order, a sector even in part; the file's
- * length may be ahead of its content, which is zero there then; a truncation may be undone. Names that
- * were made, renamed or removed without a sync of their directory may be as before, each on its own.
- * A sync can fail, and then what it was to keep is lost even though it can still be read. Writes can
- * be short, the disk can be full, syncs take time, a bit can rot.
+ * A power cut ({@linkcode SimulatedDisk.crash}) may lose any part of the unsynced data. A write
+ * survives sector by sector in any order, and a sector may be torn. A file's length may be ahead of
+ * its content, which then reads as zeros. A truncation may be undone. Each create, rename or remove
+ * without a directory sync may be undone independently. A failed sync loses its data, although the
+ * data stays readable. Writes can be short, the disk can be full, syncs take time, and bits can
+ * rot.
  *
- * What does not break: what was synced stays, unless a test damages it ({@linkcode
- * SimulatedDisk.flipBit}); a rename survives as a whole or not at all; the end of a process alone
- * ({@linkcode SimulatedDisk.kill}) loses nothing.
+ * Guarantees: synced data persists unless a test corrupts it ({@linkcode SimulatedDisk.flipBit}), a
+ * rename is atomic, and killing a process ({@linkcode SimulatedDisk.kill}) loses nothing.
  *
  * @module
  */
@@ -37,7 +36,7 @@ import { copyOf } from "./slab.ts";
 
 export type { DiskCounts };
 
-/** The clock on which syncs take their time. */
+/** The clock that times syncs. */
 export interface DiskClock {
   setTimeout(callback: () => void, ms: number): number;
 }
@@ -45,19 +44,19 @@ export interface DiskClock {
 /** Settings of a {@linkcode SimulatedDisk}. */
 export interface SimulatedDiskOptions {
   readonly clock: DiskClock;
-  /** Where chance comes from, for crashes, short writes and the length of syncs. */
+  /** The source of randomness for crashes, short writes and sync durations. */
   readonly random: () => number;
-  /** How long a sync takes, at least. @default {0.5} */
+  /** Minimum sync duration. @default {0.5} */
   readonly syncMsMin?: number;
-  /** How long a sync takes, at most. @default {2} */
+  /** Maximum sync duration. @default {2} */
   readonly syncMsMax?: number;
-  /** How often a write takes only a part of the bytes, from 0 to 1. @default {0} */
+  /** Probability of a short write, from 0 to 1. @default {0} */
   readonly shortWriteChance?: number;
-  /** How many bytes fit. @default {Infinity} */
+  /** The size of the disk. @default {Infinity} */
   readonly capacityBytes?: number;
 }
 
-/** What the operating system would say. */
+/** An operating system error. */
 class SystemError extends Error {
   override name = "SystemError";
   readonly code: string;
@@ -76,20 +75,18 @@ export class SimulatedDisk implements FileSystem {
   #syncFailures = 0;
   #syncFailureCode = "EIO";
 
-  /** How many bytes fit; to fill the disk, set it to {@linkcode usedBytes}. */
+  /** The size of the disk. To fill the disk, set it to {@linkcode usedBytes}. */
   capacityBytes: number;
-  /** How many files there can be. */
+  /** Maximum number of files. */
   filesMax = Infinity;
-  /** How long a sync takes, at least. */
+  /** Minimum sync duration. */
   syncMsMin: number;
-  /** How long a sync takes, at most. */
+  /** Maximum sync duration. */
   syncMsMax: number;
-  /** How often a write takes only a part of the bytes. */
+  /** Probability of a short write. */
   shortWriteChance: number;
 
-  /**
-   * @param state What is on the disk, where it survived from another: see {@linkcode crash}.
-   */
+  /** @param state The contents that survived from a previous disk. See {@linkcode crash}. */
   constructor(options: SimulatedDiskOptions, state: DiskState = new DiskState()) {
     this.#options = {
       syncMsMin: 0.5,
@@ -105,24 +102,24 @@ export class SimulatedDisk implements FileSystem {
     this.#state = state;
   }
 
-  /** How often what happened, on this disk and those it survived from. */
+  /** Event counts of this disk and its predecessors. */
   get counts(): Readonly<DiskCounts> {
     return this.#state.counts;
   }
 
-  /** How many bytes there are in all files. */
+  /** The total size of all files. */
   get usedBytes(): number {
     return this.#state.usedBytes;
   }
 
-  /** Lets syncs fail. */
+  /** Makes the next `count` syncs fail. */
   failSyncs(count = 1, code = "EIO"): void {
     this.#syncFailures = count;
     this.#syncFailureCode = code;
   }
 
   /**
-   * Damages a file, on disk and in what is read from it.
+   * Corrupts a file, both on disk and in the cache.
    *
    * @param bit The bit, from 0.
    */
@@ -133,11 +130,11 @@ export class SimulatedDisk implements FileSystem {
   }
 
   /**
-   * Ends the process that uses the disk: handles and locks are gone, and what it wrote is there, but
-   * not more durable than before.
+   * Kills the process that uses the disk. Handles and locks are released. Its writes remain, but
+   * are no more durable than before.
    *
-   * @returns The disk for the next process. This one is dead: every call fails, and no sync that was
-   *   under way ends.
+   * @returns The disk for the next process. This one is dead: every call fails, and in-flight syncs
+   *   never complete.
    */
   kill(): SimulatedDisk {
     this.#dead = true;
@@ -148,12 +145,12 @@ export class SimulatedDisk implements FileSystem {
   /**
    * Cuts the power.
    *
-   * @param random Where chance comes from, if not from the options.
-   * @returns The disk with what has survived. This one is dead, as after {@linkcode kill}.
+   * @param random The source of randomness. Defaults to that of the options.
+   * @returns A disk with the surviving data. This one is dead, as after {@linkcode kill}.
    */
   crash(random: () => number = this.#options.random): SimulatedDisk {
     this.#state.counts.crashes++;
-    // Some crashes are kinder than others, so that tests see everything from all lost to all kept.
+    // Vary the severity, so that tests see everything from all lost to all kept.
     const keepChance = [0, 1, random(), random()][Math.floor(random() * 4)]!;
     const chance: Chance = { random, keepChance, counts: this.#state.counts };
     const files = new Set(filesOf(this.#state.root));
@@ -242,7 +239,7 @@ export class SimulatedDisk implements FileSystem {
     return node.bytes.slice(0, node.size);
   }
 
-  /** Nobody removes the file here that processes lock: that one is enough. */
+  /** The lock file is never removed in a simulation, so locking it is enough. */
   tryLockDirectory(_path: string): () => void {
     this.#check();
     return () => {};

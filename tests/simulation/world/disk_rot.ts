@@ -1,13 +1,14 @@
 /**
- * Picks a place on a disk for a bit to rot, where a node must notice it.
+ * Picks a disk location for bit rot that a node must detect.
  *
- * Three places are left out, as damage there looks like something else:
+ * These locations are excluded, because corruption there is undetectable or looks like a torn
+ * write:
  *
- * - the last round of a journal, for the same reason as
- * - the end of the newest segment, behind the last mark that says "all before this is durable": damage looks
- *   like a torn write, whose messages were never confirmed (`docs/FORMAT.md`);
- * - the gaps in the files of term and vote, which are never read;
- * - one of these two files: if both copies of the newest slot are damaged, it looks like a torn write.
+ * - the last round of a journal, for the same reason as the next item;
+ * - the tail of the newest segment after the last durability mark: corruption looks like a torn
+ *   write, whose messages were never confirmed (`docs/FORMAT.md`);
+ * - the gaps in the term-and-vote files, which are never read;
+ * - one of those two files: corruption of both copies of the newest slot looks like a torn write.
  *
  * @module
  */
@@ -26,11 +27,11 @@ export interface Place {
   readonly offset: number;
 }
 
-/** Where the two slots of term and vote are, and how long they are. */
+/** The size and positions of the two term-and-vote slots. */
 const SLOT_BYTES = 64;
 const SLOT_DISTANCE = 4_096;
 
-/** Picks a file and then a byte of it; `copy` is the file of term and vote that may rot. */
+/** Picks a file and then a byte in it. `copy` selects the term-and-vote file that may rot. */
 export function pickDurableByte(
   disk: SimulatedDisk,
   directory: string,
@@ -73,7 +74,7 @@ function pickInJournal(
   }
 }
 
-/** Adds the files of a shard, each with the number of bytes that are surely durable. */
+/** Adds the files of a shard, each with the number of bytes known to be durable. */
 function addShard(
   sizes: Map<string, number>,
   disk: SimulatedDisk,
@@ -82,7 +83,7 @@ function addShard(
 ): void {
   const configuration = joinPath(directory, "configuration");
   const hardState = joinPath(directory, `hard-state-${copy}`);
-  // A crash kept this shard from being made: it has confirmed nothing.
+  // A crash interrupted the creation of this shard, so it has confirmed nothing.
   if (!disk.exists(configuration) || !disk.exists(hardState)) return;
   try {
     const log = logDirectoryOf(disk, directory);

@@ -1,20 +1,20 @@
 /**
- * What is on a simulated disk, and what a power cut does to it.
+ * The contents of a simulated disk, and the effect of a power cut on them.
  *
- * Files and directories hold what can be read now, and a list of changes that are not durable yet. Each
- * change of a file remembers the bytes before it. A power cut undoes all changes, the newest first, and
- * then does some of them again, the oldest first. Chance decides which.
+ * Files and directories hold their currently readable state and a list of unsynced changes. Each
+ * file change records the bytes that it overwrote. A power cut undoes all changes, newest first,
+ * and then reapplies a random subset, oldest first.
  *
  * @module
  */
 
-/** After a power cut a write is there sector by sector. A few sectors are torn in two. */
+/** A write survives a power cut sector by sector. A few sectors are torn. */
 const sectorBytes = 512;
 
-/** What a new file has memory for. */
+/** The initial buffer size of a file. */
 const fileBytesFirst = 1024;
 
-/** How often what happened. */
+/** Event counts. */
 export interface DiskCounts {
   writes: number;
   shortWrites: number;
@@ -27,9 +27,9 @@ export interface DiskCounts {
   changesKept: number;
   changesTorn: number;
   changesLost: number;
-  /** Files that were taken back from the trash, to be written again. */
+  /** Files that were recycled from the trash. */
   filesReused: number;
-  /** Unsynced changes of names that a crash kept or lost. */
+  /** Unsynced directory changes that a crash kept or lost. */
   namesKept: number;
   namesLost: number;
 }
@@ -37,13 +37,13 @@ export interface DiskCounts {
 /** A change of a file that is not yet durable. */
 export interface Change {
   readonly kind: "write" | "truncate";
-  /** The length of the file before. */
+  /** The previous length of the file. */
   readonly sizeBefore: number;
   readonly position: number;
   readonly length: number;
-  /** What was in the place before, up to the end of the file then. */
+  /** The overwritten bytes, up to the previous end of the file. */
   readonly before: Uint8Array;
-  /** Its sync has failed: it can still be read, but will never be durable. */
+  /** Its sync has failed. It stays readable but will never be durable. */
   lost: boolean;
 }
 
@@ -54,7 +54,7 @@ export class FileNode {
   lockedBy: object | undefined;
   readonly sharedBy = new Set<object>();
 
-  /** Takes back the locks of one handle, or of all. */
+  /** Releases the locks of one handle, or of all. */
   unlock(handle?: object): void {
     if (handle === undefined || this.lockedBy === handle) this.lockedBy = undefined;
     if (handle === undefined) this.sharedBy.clear();
@@ -78,7 +78,10 @@ export class FileNode {
     this.bytes.set(change.before, change.position);
   }
 
-  /** Takes all changes back. What is left is durable; each of them comes with what it wrote. */
+  /**
+   * Undoes all changes, leaving the durable state. Returns each change with the bytes that it
+   * wrote.
+   */
   undoAll(): { readonly change: Change; readonly bytes: Uint8Array }[] {
     const undone = [];
     for (const change of this.changes.reverse()) {
@@ -90,15 +93,15 @@ export class FileNode {
     return undone.reverse();
   }
 
-  /** Makes changes durable, but for those that a failed sync has lost. */
+  /** Makes changes durable, except those that a failed sync has lost. */
   persist(covered: ReadonlySet<Change>): void {
     const open = this.changes.filter((change) => !covered.has(change));
     if (!this.changes.some((change) => change.lost)) {
       this.changes = open;
       return;
     }
-    // What was lost is still read. It becomes one change that goes before those that are open, and
-    // that takes the file back to what is durable.
+    // Lost data stays readable. It becomes one change that precedes the open ones, and undoing it
+    // restores the durable state.
     const visible = this.bytes.slice(0, this.size);
     for (const { change, bytes } of this.undoAll()) {
       if (change.lost || !covered.has(change)) continue;
@@ -116,7 +119,7 @@ export class FileNode {
   }
 }
 
-/** A change of names that is not yet durable. */
+/** A directory change that is not yet durable. */
 export type NameChange =
   | { readonly kind: "set"; readonly name: string; readonly node: Node }
   | { readonly kind: "remove"; readonly name: string }
@@ -159,7 +162,7 @@ function apply(names: Map<string, Node>, change: NameChange): void {
   }
 }
 
-/** What is on a disk: it outlives processes and crashes. */
+/** The contents of a disk, which outlive processes and crashes. */
 export class DiskState {
   readonly root = new DirectoryNode();
   readonly counts = newCounts();
@@ -172,7 +175,7 @@ export interface Chance {
   readonly counts: DiskCounts;
 }
 
-/** Lets a directory, and those in it, lose some of the names that were not synced. */
+/** Drops a random subset of the unsynced changes of a directory and its subdirectories. */
 export function loseNames(directory: DirectoryNode, chance: Chance): void {
   for (const change of directory.changes) {
     if (chance.random() < chance.keepChance) {
@@ -189,7 +192,7 @@ export function loseNames(directory: DirectoryNode, chance: Chance): void {
   }
 }
 
-/** Lets a file lose some of what was not synced. */
+/** Drops a random part of a file's unsynced changes. */
 export function loseChanges(node: FileNode, chance: Chance): void {
   for (const { change, bytes } of node.undoAll()) {
     if (change.lost) chance.counts.changesLost++;
@@ -198,7 +201,7 @@ export function loseChanges(node: FileNode, chance: Chance): void {
   }
 }
 
-/** Makes a part of a write again: some of its sectors, and perhaps a length ahead of them. */
+/** Reapplies part of a write: some of its sectors, and possibly a file length beyond them. */
 function rewrite(node: FileNode, position: number, bytes: Uint8Array, chance: Chance): void {
   const { random, keepChance, counts } = chance;
   let kept = 0;

@@ -28,7 +28,7 @@ Deno.test("SimulatedDisk reads what was written, before any sync", () => {
   assertEquals([...disk.readFile("x").subarray(7)], [1]);
 });
 
-Deno.test("SimulatedDisk keeps over a crash what was synced, and its name", async () => {
+Deno.test("SimulatedDisk keeps synced data and names across a crash", async () => {
   const { disk, clock } = newDisk();
   const file = write(disk, "x", filled(5_000, 1));
   await clock.run(file.syncData());
@@ -38,7 +38,7 @@ Deno.test("SimulatedDisk keeps over a crash what was synced, and its name", asyn
   assertEquals(disk.crash(() => 0).readFile("x"), filled(5_000, 1));
 });
 
-Deno.test("SimulatedDisk loses over a crash any part of what was not synced", async () => {
+Deno.test("SimulatedDisk may lose any part of the unsynced data in a crash", async () => {
   const outcomes = new Set<string>();
   for (let seed = 0; seed < 300; seed++) {
     const { disk, clock } = newDisk();
@@ -60,7 +60,7 @@ Deno.test("SimulatedDisk loses over a crash any part of what was not synced", as
   );
 });
 
-Deno.test("SimulatedDisk loses names that were not synced, each on its own", async () => {
+Deno.test("SimulatedDisk loses unsynced directory changes independently", async () => {
   const outcomes = new Set<string>();
   for (let seed = 0; seed < 200; seed++) {
     const { disk, clock } = newDisk();
@@ -77,7 +77,7 @@ Deno.test("SimulatedDisk loses names that were not synced, each on its own", asy
   assertEquals([...outcomes].sort(), expected);
 });
 
-Deno.test("SimulatedDisk makes durable what was written before a sync began, not after", async () => {
+Deno.test("SimulatedDisk syncs only what was written before the sync began", async () => {
   const { disk, clock } = newDisk();
   const file = write(disk, "x", filled(512, 1));
   const sync = file.syncData();
@@ -87,7 +87,7 @@ Deno.test("SimulatedDisk makes durable what was written before a sync began, not
   assertEquals(disk.crash(() => 0).readFile("x"), filled(512, 1));
 });
 
-Deno.test("SimulatedDisk loses what a failed sync was to keep, though it can be read", async () => {
+Deno.test("SimulatedDisk loses the data of a failed sync, although it stays readable", async () => {
   const { disk, clock } = newDisk();
   await clock.run(disk.syncDirectory(""));
   const file = write(disk, "x", filled(512, 1));
@@ -100,7 +100,7 @@ Deno.test("SimulatedDisk loses what a failed sync was to keep, though it can be 
   assertEquals(disk.crash(() => 0.99).readFile("x").length, 0);
 });
 
-Deno.test("SimulatedDisk keeps what was written and synced after a failed sync, and only that", async () => {
+Deno.test("SimulatedDisk keeps only the data written and synced after a failed sync", async () => {
   const { disk, clock } = newDisk();
   const file = write(disk, "x", filled(1_000, 1));
   await clock.run(file.syncData());
@@ -123,7 +123,7 @@ Deno.test("SimulatedDisk keeps what was written and synced after a failed sync, 
   assertEquals(disk.crash(() => 0).readFile("x"), expected);
 });
 
-Deno.test("SimulatedDisk takes what fits and then says that it is full", () => {
+Deno.test("SimulatedDisk writes what fits and then reports that it is full", () => {
   const { disk } = newDisk({ capacityBytes: 100 });
   const file = disk.open("x", create);
   assertEquals(file.writeSync(filled(80, 1), 0), 80);
@@ -149,11 +149,11 @@ Deno.test("SimulatedDisk.kill() ends handles, locks and syncs, and loses nothing
   assertEquals(errorCode(assertThrows(() => file.writeSync(filled(1, 1), 0))), "EIO");
   assertEquals(next.readFile("x"), filled(700, 1));
   assert(next.open("x", create).tryLock());
-  // What was not synced still is not: the next power cut takes it.
+  // Unsynced data stays unsynced, so the next power cut loses it.
   assert(!next.crash(() => 0).exists("x"));
 });
 
-Deno.test("SimulatedDisk lets nobody take a file that is being read", () => {
+Deno.test("SimulatedDisk prevents taking a file that is being read", () => {
   const { disk } = newDisk();
   const file = write(disk, "x", filled(700, 1));
   const readers = [disk.open("x", create), disk.open("x", create)];
@@ -166,7 +166,7 @@ Deno.test("SimulatedDisk lets nobody take a file that is being read", () => {
   assert(!disk.open("x", create).share());
 });
 
-Deno.test("SimulatedDisk writes less than asked for when it is told to", () => {
+Deno.test("SimulatedDisk makes short writes when configured to", () => {
   const { disk } = newDisk({ shortWriteChance: 1 });
   const file = disk.open("x", create);
   const count = file.writeSync(filled(100, 1), 0);
@@ -174,7 +174,7 @@ Deno.test("SimulatedDisk writes less than asked for when it is told to", () => {
   assertEquals(file.size(), count);
 });
 
-Deno.test("SimulatedDisk says what a system would say", () => {
+Deno.test("SimulatedDisk reports the same errors as an operating system", () => {
   const { disk } = newDisk();
   const code = (call: () => unknown) => errorCode(assertThrows(call));
   assertEquals(code(() => disk.open("x", { read: true })), "ENOENT");

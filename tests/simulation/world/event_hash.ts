@@ -1,13 +1,13 @@
 /**
- * A digest of everything that happens in a simulation. Two runs of one seed must end with the same value.
- * If they do not, some code depends on more than its inputs, such as the real clock.
+ * A digest of all events in a simulation. Two runs of one seed must produce the same value. If they
+ * differ, some code depends on more than its inputs, such as the real clock.
  *
- * Two FNV-1a hashes over 32-bit words with different multipliers; quick, and not for security.
+ * It uses two FNV-1a hashes over 32-bit words with different multipliers. It is fast but not
+ * cryptographic.
  *
  * @module
  */
 
-/** The digest. */
 export class EventHash {
   #a = 0x811c9dc5 | 0;
   #b = 0x2545f491 | 0;
@@ -18,7 +18,7 @@ export class EventHash {
     this.#word((value * 1000) | 0);
   }
 
-  /** Adds a text. */
+  /** Adds a string. */
   text(value: string): void {
     for (let i = 0; i < value.length; i++) this.#word(value.charCodeAt(i));
   }

@@ -1,12 +1,13 @@
 /**
- * Repeats and delays messages of Raft.
+ * Duplicates and reorders Raft messages.
  *
- * One TCP connection does neither. Two connections, one after the other, can do both: bytes of the old
- * one may come in when the new one is already in use, and a message may be sent again on the new one.
- * Raft must survive that at any time, so here it happens without a new connection. All other frames
- * between brokers need the order of their stream, and keep it.
+ * A single TCP connection does neither, but two successive connections can do both: bytes of the
+ * old one may arrive while the new one is in use, and a message may be resent on the new one. Raft
+ * must tolerate this at any time, so the shuffler does it without a reconnect. All other frames
+ * between brokers depend on stream order and keep it.
  *
- * Here nodes can also seem to be old to each other, by what they tell about themselves.
+ * The shuffler can also make nodes appear old to each other by rewriting the state that they
+ * announce.
  *
  * @module
  */
@@ -22,18 +23,18 @@ import type { Counters } from "./counters.ts";
 import type { Random } from "./random.ts";
 import { copyOf } from "./slab.ts";
 
-/** How often it happens, as chances of each frame. */
+/** Fault probabilities per frame. */
 export interface FrameFaults {
   readonly duplicateChance: number;
   readonly lateChance: number;
-  /** No node tells which feature level it understands, as if all were of version 0.1.0. */
+  /** Hides the feature level of every node, as if all ran version 0.1.0. */
   readonly areOld?: boolean;
 }
 
-/** Nothing of the kind. */
+/** No frame faults. */
 export const ORDERLY_FRAMES: FrameFaults = { duplicateChance: 0, lateChance: 0 };
 
-/** How many frames may overtake one. */
+/** Maximum number of frames that may overtake a held frame. */
 const OVERTAKEN_MAX = 20;
 
 const NOTHING = new Uint8Array(0);
@@ -43,7 +44,7 @@ export class FrameShuffler {
   readonly #faults: () => FrameFaults;
   readonly #random: Random;
   readonly #counters: Counters;
-  /** The beginning of a frame. */
+  /** An incomplete frame. */
   #rest = NOTHING;
   #held: { readonly frame: Uint8Array; overtakenBy: number }[] = [];
 
@@ -53,7 +54,7 @@ export class FrameShuffler {
     this.#counters = counters;
   }
 
-  /** Takes the next bytes of the stream, and returns the whole frames that are sent now. */
+  /** Takes the next bytes of the stream and returns the complete frames to send now. */
   take(bytes: Uint8Array): Uint8Array[] {
     let stream = bytes;
     if (this.#rest.length > 0) {
@@ -90,7 +91,7 @@ export class FrameShuffler {
     if (isTwice) this.#hold(frame, "network: frames duplicated");
   }
 
-  /** One more has passed those that are held. */
+  /** Counts one more frame as having overtaken the held ones. */
   #letPass(out: Uint8Array[]): void {
     for (const held of this.#held) {
       if (--held.overtakenBy === 0) out.push(held.frame);
@@ -104,13 +105,16 @@ export class FrameShuffler {
   }
 }
 
-/** Leaves out of a standing what version 0.1.0 does not tell. */
+/** Removes the feature level, which version 0.1.0 does not send, from a node state frame. */
 function withoutLevel(frame: Uint8Array): Uint8Array {
   if (frame[4] !== PeerFrameType.standing) return frame;
   return encodePeerStanding({ ...decodePeerStanding(decodeFrame(frame).payload), level: 0 });
 }
 
-/** How long the frame at `at` is, header included; not a number where that is not there yet. */
+/**
+ * The length of the frame at `at`, including its header, or `NaN` if the length has not arrived
+ * yet.
+ */
 function frameBytes(bytes: Uint8Array, at: number): number {
   if (at + 4 > bytes.length) return NaN;
   return 4 + readU32(bytes, at);

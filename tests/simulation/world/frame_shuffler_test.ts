@@ -13,7 +13,10 @@ import { Random } from "./random.ts";
 
 const COUNT = 500;
 
-/** Sends frames, every other one of Raft, in pieces; says which came out, by number and type. */
+/**
+ * Sends frames in pieces, every other one a Raft frame. Returns the numbers and types that came
+ * out.
+ */
 function shuffled(faults: FrameFaults, counters = new Counters()) {
   const random = new Random(7);
   const shuffler = new FrameShuffler(() => faults, random, counters);
@@ -36,11 +39,11 @@ function shuffled(faults: FrameFaults, counters = new Counters()) {
 
 const numbers = (came: { number: number }[]) => came.map(({ number }) => number);
 
-Deno.test("an orderly stream stays as it is, however it is cut", () => {
+Deno.test("a fault-free stream is unchanged, however it is split", () => {
   assertEquals(numbers(shuffled(ORDERLY_FRAMES)), Array.from({ length: COUNT }, (_, i) => i));
 });
 
-Deno.test("frames of Raft come twice", () => {
+Deno.test("Raft frames are duplicated", () => {
   const counters = new Counters();
   const came = numbers(shuffled({ duplicateChance: 0.2, lateChance: 0 }, counters));
   assertEquals(new Set(came).size, COUNT);
@@ -49,7 +52,7 @@ Deno.test("frames of Raft come twice", () => {
   assert(came.length > COUNT + twice - 20 && came.length <= COUNT + twice && twice > 20);
 });
 
-Deno.test("frames of Raft come late, and no others", () => {
+Deno.test("only Raft frames are reordered", () => {
   const came = shuffled({ duplicateChance: 0, lateChance: 0.2 });
   const isRising = (all: number[]) => all.every((one, i) => i === 0 || all[i - 1]! < one);
   assert(!isRising(numbers(came.filter(({ type }) => type === PeerFrameType.raft))));
@@ -57,7 +60,7 @@ Deno.test("frames of Raft come late, and no others", () => {
   assertEquals(came.filter(({ type }) => type !== PeerFrameType.raft).length, COUNT / 2);
 });
 
-Deno.test("old nodes do not tell which feature level they understand", () => {
+Deno.test("old nodes do not announce their feature level", () => {
   const standing = {
     incarnation: "a",
     isBlank: false,

@@ -1,15 +1,15 @@
 /**
- * A network with the promises of TCP and no more.
+ * A network with the guarantees of TCP and no more.
  *
- * A connection is two pipes. Bytes in a pipe keep their order and none is lost. They take time, and come in
- * pieces of any size. While the link is down in that direction they wait: until it is up again, or until the
- * sender gives up. A lost packet is therefore a pause.
+ * A connection is two pipes. A pipe delivers bytes in order and without loss, after a delay and in
+ * chunks of any size. While the link is down in that direction, the bytes wait until it is up again
+ * or the sender times out. Packet loss therefore appears as a delay.
  *
- * A process sees of its peer what TCP shows. If the peer closes, the stream ends; if it is killed, the
- * connection is reset. If its machine loses power nothing happens, until the machine is back and answers with
- * a reset.
+ * A process sees its peer as it would over TCP. If the peer closes, the stream ends. If the peer is
+ * killed, the connection is reset. If the peer's machine loses power, nothing happens until the
+ * machine is back and responds with a reset.
  *
- * Connections are made by `dial.ts`. Their pipes are in `pipe.ts`, their ends in `socket.ts`.
+ * See `dial.ts` for connection setup, `pipe.ts` for the pipes and `socket.ts` for their ends.
  *
  * @module
  */
@@ -24,25 +24,25 @@ import type { Pipe } from "./pipe.ts";
 import { PortListener } from "./port_listener.ts";
 import type { Random } from "./random.ts";
 
-/** How good the network is. */
+/** The quality of the network. */
 export interface NetworkSettings {
-  /** How long a packet takes at least, in milliseconds. */
+  /** Minimum packet latency, in milliseconds. */
   readonly latencyMs: number;
-  /** How much longer it may take. */
+  /** Maximum additional latency. */
   readonly jitterMs: number;
-  /** The chance that a packet is lost: it arrives after a pause for its repetition. */
+  /** Probability that a packet is lost. It then arrives after a retransmission delay. */
   readonly lossChance: number;
-  /** How many bytes a connection carries in a millisecond, each way. */
+  /** Bandwidth of a connection in each direction, in bytes per millisecond. */
   readonly bytesPerMs: number;
-  /** The chance that a read or write moves fewer bytes than it could. */
+  /** Probability of a short read or write. */
   readonly shortChance: number;
-  /** Bytes that a connection holds between writer and reader. */
+  /** Bytes that a connection buffers between writer and reader. */
   readonly bufferBytes: number;
-  /** How long bytes may be held before their sender gives the connection up. */
+  /** How long bytes may be stalled before the sender's connection times out. */
   readonly giveUpMs: number;
 }
 
-/** A good network. */
+/** A healthy network. */
 export const CALM_NETWORK: NetworkSettings = {
   latencyMs: 0.1,
   jitterMs: 0.2,
@@ -53,17 +53,17 @@ export const CALM_NETWORK: NetworkSettings = {
   giveUpMs: 60_000,
 };
 
-/** Pauses before a packet is sent again, in milliseconds. */
+/** Bounds of the retransmission delay, in milliseconds. */
 const REPEAT_MS_MIN = 200;
 const REPEAT_MS_MAX = 3_000;
 
-/** All machines of a simulation, and what is between them. */
+/** All machines of a simulation and the links between them. */
 export class Network {
   readonly world: World;
   settings: NetworkSettings = CALM_NETWORK;
-  /** What happens to frames of Raft. */
+  /** The faults injected into Raft frames. */
   frameFaults: FrameFaults = ORDERLY_FRAMES;
-  /** The chance that bytes under way still arrive after their connection was reset. */
+  /** Probability that in-flight bytes still arrive after their connection was reset. */
   lateBytesChance = 0;
   readonly #peerPort: number | undefined;
   readonly #random: Random;
@@ -84,7 +84,7 @@ export class Network {
     this.#machines.set(machine.name, machine);
   }
 
-  /** Gives two machines each other's address. No process may run on them. */
+  /** Swaps the addresses of two machines. No process may be running on them. */
   swapAddresses(a: Machine, b: Machine): void {
     [a.name, b.name] = [b.name, a.name];
     this.add(a);
@@ -92,14 +92,14 @@ export class Network {
     this.#retry();
   }
 
-  /** How a process makes connections. */
+  /** Returns the dialer of a process. */
   dialer(process: Process): Dialer {
     return {
       connect: (address, signal) => this.#connect(process, address, signal),
     };
   }
 
-  /** Opens a port, unless it is taken. */
+  /** Listens on a port. Throws if it is in use. */
   listen(process: Process, address: Address): Listener {
     const { name } = process.machine;
     const port = address.port === 0 ? process.machine.ephemeralPort() : address.port;
@@ -124,13 +124,13 @@ export class Network {
     this.block(b, a);
   }
 
-  /** Mends one direction. */
+  /** Heals one direction. */
   unblock(from: Machine, to: Machine): void {
     if (!this.#blocked.delete(`${from.name}>${to.name}`)) return;
     this.#retry();
   }
 
-  /** Mends everything. */
+  /** Heals all links. */
   healAll(): void {
     this.#blocked.clear();
     this.#retry();
@@ -141,12 +141,12 @@ export class Network {
     return this.#blocked.size > 0;
   }
 
-  /** A machine has power again: what waited for it is tried again. */
+  /** Retries the traffic that waited for a machine to regain power. */
   poweredOn(): void {
     this.#retry();
   }
 
-  /** Breaks the connections that `which` picks, in the middle of a message if one is under way. */
+  /** Resets the connections that `which` selects, mid-message if one is in flight. */
   resetSome(which: (a: Machine, b: Machine) => boolean): number {
     let count = 0;
     for (const pipe of [...this.#pipes]) {
@@ -155,11 +155,11 @@ export class Network {
       from.fail("Connection reset by peer");
       to.pipe.tear(this.#random);
       if (this.lateBytesChance > 0 && this.#random.chance(this.lateBytesChance)) {
-        // The other end goes on reading, for a while, what this one sent before it gave up.
+        // For a while, the other end keeps receiving what this end sent before the reset.
         pipe.linger(this.#random.magnitude(1, 3_000));
         this.world.counters.add("network: connections that outlive their reset");
       } else {
-        // What is under way arrives in part.
+        // Only part of the in-flight data arrives.
         pipe.tear(this.#random);
         to.fail("Connection reset by peer");
       }
@@ -186,21 +186,21 @@ export class Network {
     return ms;
   }
 
-  /** A pause before something is sent again. */
+  /** Draws a retransmission delay. */
   repeatMs(): number {
     return this.#random.magnitude(REPEAT_MS_MIN, REPEAT_MS_MAX);
   }
 
-  /** `count`, or now and then less: reads and writes may be short. */
+  /** Returns `count`, or occasionally less, to simulate short reads and writes. */
   short(count: number): number {
     if (count <= 1 || !this.#random.chance(this.settings.shortChance)) return count;
     return this.#random.integer(1, count);
   }
 
-  /** Repeats and delays frames of Raft on the connections that a broker has made. */
+  /** Returns a shuffler of Raft frames for a connection that a broker has dialed. */
   shuffler({ name }: Machine): FrameShuffler | undefined {
     const port = this.#peerPort;
-    // Brokers dial nobody else.
+    // Brokers dial only other brokers.
     if (port === undefined || !this.#listeners.has(`${name}:${port}`)) return undefined;
     return new FrameShuffler(() => this.frameFaults, this.#random, this.world.counters);
   }
@@ -213,7 +213,7 @@ export class Network {
     this.#pipes.delete(pipe);
   }
 
-  /** Packets that were held, and dials, are sent again, each after its own pause. */
+  /** Retransmits stalled packets and dials, each after its own delay. */
   #retry(): void {
     for (const pipe of this.#pipes) pipe.retry();
     for (const dial of this.#dials) dial.retry();

@@ -40,7 +40,7 @@ class Pair {
     void accept();
   }
 
-  /** Lets time pass for a promise. */
+  /** Advances time until a promise settles. */
   async wait<T>(promise: Promise<T>): Promise<T> {
     let isOver = false;
     promise.then(() => isOver = true, () => isOver = true);
@@ -89,7 +89,7 @@ Deno.test("bytes arrive in order and complete, however bad the network", async (
   assert(pair.world.counters.get("network: packets lost") > 0);
 });
 
-Deno.test("a writer waits when nobody reads", async () => {
+Deno.test("a writer blocks while the peer does not read", async () => {
   const pair = new Pair();
   pair.network.settings = { ...pair.network.settings, bufferBytes: 1_000 };
   const [here, there] = await pair.connect();
@@ -102,7 +102,7 @@ Deno.test("a writer waits when nobody reads", async () => {
   assertEquals(written, true);
 });
 
-Deno.test("what is sent over a cut link arrives when it is mended", async () => {
+Deno.test("data sent over a cut link arrives when the link heals", async () => {
   const pair = new Pair();
   const [here, there] = await pair.connect();
   pair.network.block(pair.here, pair.there);
@@ -119,7 +119,7 @@ Deno.test("what is sent over a cut link arrives when it is mended", async () => 
   assertEquals(await pair.wait(reading), 3);
 });
 
-Deno.test("a connection that is cut for too long is given up by whoever sends", async () => {
+Deno.test("the sender times out when a link is cut for too long", async () => {
   const pair = new Pair();
   const [here] = await pair.connect();
   pair.network.block(pair.here, pair.there);
@@ -128,7 +128,7 @@ Deno.test("a connection that is cut for too long is given up by whoever sends", 
   await assertRejects(() => pair.wait(reading), Deno.errors.ConnectionReset, "timed out");
 });
 
-Deno.test("a dial over a cut link waits for it to be mended", async () => {
+Deno.test("a dial over a cut link waits until the link heals", async () => {
   const pair = new Pair();
   pair.network.block(pair.there, pair.here);
   const address = { hostname: "there", port: PORT };
@@ -142,7 +142,7 @@ Deno.test("a dial over a cut link waits for it to be mended", async () => {
   assertEquals(stream.remoteAddress, "there:1000");
 });
 
-Deno.test("a dial can be given up", async () => {
+Deno.test("a dial can be aborted", async () => {
   const pair = new Pair();
   pair.network.block(pair.here, pair.there);
   const giveUp = new AbortController();
@@ -152,7 +152,7 @@ Deno.test("a dial can be given up", async () => {
   await assertRejects(() => dial, Error, "enough");
 });
 
-Deno.test("a dial to a port where nobody listens is refused", async () => {
+Deno.test("a dial to a port without a listener is refused", async () => {
   const pair = new Pair();
   const address = { hostname: "there", port: PORT + 1 };
   const dial = pair.network.dialer(pair.client).connect(address);
@@ -170,7 +170,7 @@ Deno.test("a killed process ends its connections, and its port is free again", a
   await pair.connect();
 });
 
-Deno.test("a machine that lost power is silent, and knows of no connection when it is back", async () => {
+Deno.test("a machine without power is silent, and has forgotten its connections when it is back", async () => {
   const pair = new Pair();
   const [here] = await pair.connect();
   const reading = here.read(new Uint8Array(10));
@@ -186,7 +186,7 @@ Deno.test("a machine that lost power is silent, and knows of no connection when 
   await assertRejects(() => pair.wait(reading), Deno.errors.ConnectionReset, "reset");
 });
 
-Deno.test("a reset can tear what is under way apart", async () => {
+Deno.test("a reset can truncate in-flight data", async () => {
   let torn = 0;
   for (let seed = 1; seed <= 30; seed++) {
     const pair = new Pair(seed);
@@ -207,7 +207,7 @@ Deno.test("a reset can tear what is under way apart", async () => {
   assert(torn > 0);
 });
 
-Deno.test("an address is taken while somebody listens there", () => {
+Deno.test("an address is in use while a listener is open", () => {
   const pair = new Pair();
   let error: unknown;
   try {

@@ -1,5 +1,6 @@
 /**
- * One direction of a connection: packets arrive in their order, each in its time, unless the link is down.
+ * One direction of a connection. Packets arrive in order, each after its delay, unless the link is
+ * down.
  *
  * @module
  */
@@ -11,7 +12,7 @@ import type { Socket } from "./socket.ts";
 /** What travels in a pipe. */
 export type Packet = Uint8Array | "end" | "reset";
 
-/** On a slow link no more bytes than this travel together. */
+/** Maximum packet size on a link with limited bandwidth. */
 const PACKET_BYTES_MAX = 16 << 10;
 
 /** One direction of a connection. */
@@ -23,10 +24,10 @@ export class Pipe {
   #underWay = false;
   #stuckSince: number | undefined;
   #lastDueMs = 0;
-  /** When the link is done with all that was sent. */
+  /** When the link finishes transmitting everything sent so far. */
   #linkFreeMs = 0;
   #bytes = 0;
-  /** Nothing gets in any more. */
+  /** Set once the pipe accepts no more packets. */
   #sealed = false;
 
   constructor(network: Network, from: Socket, to: Socket) {
@@ -35,7 +36,7 @@ export class Pipe {
     this.to = to;
   }
 
-  /** Bytes on their way. */
+  /** Bytes in flight. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -64,7 +65,7 @@ export class Pipe {
     this.#next();
   }
 
-  /** What is under way comes in later, and then the other end hears of the reset. */
+  /** Delays the in-flight packets by `ms` and then delivers a reset. */
   linger(ms: number): void {
     const { world } = this.#network;
     this.send("reset");
@@ -74,7 +75,7 @@ export class Pipe {
     world.trace(() => `${this.from.process.name}: ${packets.length} packets come ${ms} ms late`);
   }
 
-  /** Cuts off what is under way at a random byte. */
+  /** Truncates the in-flight data at a random byte. */
   tear(random: Random): void {
     const left = random.below(this.#packets.length + 1);
     const kept = this.#packets.slice(0, left);
@@ -83,19 +84,19 @@ export class Pipe {
       const bytes = last.packet.subarray(0, random.below(last.packet.length + 1));
       kept[left - 1] = { packet: bytes, dueMs: last.dueMs };
     }
-    // Arrives at once: the reset is right behind.
+    // Deliver immediately, because the reset follows.
     for (const { packet } of kept) this.to.arrived(packet);
     this.stop();
   }
 
-  /** Nothing arrives any more, and nobody is told. */
+  /** Drops all packets from now on without notifying either end. */
   stop(): void {
     this.#sealed = true;
     this.#packets = [];
     this.#network.closed(this);
   }
 
-  /** The link may be open again. */
+  /** Resumes delivery if the link is up again. */
   retry(): void {
     if (this.#stuckSince === undefined) return;
     const { from, to } = this;

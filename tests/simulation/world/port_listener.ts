@@ -1,5 +1,5 @@
 /**
- * A port of a machine on which a process takes connections.
+ * A listening port on a simulated machine.
  *
  * @module
  */
@@ -9,7 +9,6 @@ import type { ByteStream } from "../../../runtime/runtime.ts";
 import type { Socket } from "./socket.ts";
 import type { Process } from "./world.ts";
 
-/** A port that takes connections. */
 export class PortListener implements Listener {
   readonly process: Process;
   readonly address: Address;
@@ -40,7 +39,7 @@ export class PortListener implements Listener {
     this.#acceptor?.(null);
   }
 
-  /** A connection came about; the system holds it until the process asks. */
+  /** Queues a new connection until the process accepts it. */
   take(socket: Socket): void {
     this.#waiting.push(socket);
     this.process.deliver(() => {

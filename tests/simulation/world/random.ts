@@ -1,11 +1,11 @@
 /**
- * Chance, from a seed: everything random in a simulation comes out of one of these, so that the same
- * seed always tells the same story.
+ * Seeded randomness. All randomness in a simulation comes from these generators, so the same seed
+ * always produces the same run.
  *
- * The generator is sfc32 (Chris Doty-Humphrey, PractRand): 128 bits of state, a handful of additions
- * and shifts, and no known statistical weakness at this size. Parts of the simulation get generators of
- * their own by {@linkcode Random.fork}, so that one more draw in the network does not change what the
- * workload does.
+ * The generator is sfc32 (Chris Doty-Humphrey, PractRand): 128 bits of state, a few additions and
+ * shifts, and no known statistical weakness at this size. Each part of the simulation gets its own
+ * generator from {@linkcode Random.fork}, so that an extra draw in the network does not change the
+ * workload.
  *
  * @module
  */
@@ -17,7 +17,7 @@ export class Random {
   #c: number;
   #counter = 1;
 
-  /** @param seed An integer; a second number tells the forks of one seed apart. */
+  /** @param seed An integer. `stream` distinguishes the forks of one seed. */
   constructor(seed: number, stream = 0) {
     this.#a = seed | 0;
     this.#b = Math.floor(seed / 2 ** 32) | 0;
@@ -34,7 +34,7 @@ export class Random {
     return sum >>> 0;
   }
 
-  /** A number from 0 up to but not including 1. A field, so that it can be handed around by itself. */
+  /** A number in [0, 1). It is a field so that it can be passed as a callback. */
   readonly next = (): number => (this.#step() >>> 5) / 2 ** 27;
 
   /** An integer from 0 up to but not including `bound`. */
@@ -47,12 +47,12 @@ export class Random {
     return low + this.next() * (high - low);
   }
 
-  /** An integer from `low` to `high`, both possible. */
+  /** An integer from `low` to `high`, inclusive. */
   integer(low: number, high: number): number {
     return low + this.below(high - low + 1);
   }
 
-  /** Between `low` and `high`, with every order of magnitude as likely as the others. */
+  /** A log-uniform number between `low` and `high`: every order of magnitude is equally likely. */
   magnitude(low: number, high: number): number {
     return low * (high / low) ** this.next();
   }
@@ -77,12 +77,15 @@ export class Random {
     return all;
   }
 
-  /** A time to wait, exponentially distributed: events that come by themselves, `mean` apart. */
+  /**
+   * An exponentially distributed delay: the gap between independent events that are `mean` apart on
+   * average.
+   */
   wait(mean: number): number {
     return -Math.log(1 - this.next()) * mean;
   }
 
-  /** A generator of its own, which depends on this one's state and on nothing drawn later. */
+  /** An independent generator that depends on this one's current state but not on later draws. */
   fork(): Random {
     return new Random(this.#step() * 2 ** 21 + (this.#step() >>> 11), this.#step());
   }

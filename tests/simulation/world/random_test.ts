@@ -5,7 +5,7 @@ function draw(random: Random, count: number): number[] {
   return Array.from({ length: count }, () => random.next());
 }
 
-Deno.test("Random gives the same numbers for the same seed, and others for another", () => {
+Deno.test("Random returns the same numbers for the same seed, and different ones for another", () => {
   assertEquals(draw(new Random(7), 20), draw(new Random(7), 20));
   assertNotEquals(draw(new Random(7), 20), draw(new Random(8), 20));
   assertNotEquals(draw(new Random(7), 20), draw(new Random(7 + 2 ** 32), 20));
@@ -22,7 +22,7 @@ Deno.test("Random.next() spreads evenly over [0, 1)", () => {
   for (const count of buckets) assert(count > 850 && count < 1_150, `${buckets}`);
 });
 
-Deno.test("Random.fork() is not disturbed by what is drawn from its parent later", () => {
+Deno.test("Random.fork() is unaffected by later draws from its parent", () => {
   const one = new Random(3);
   const other = new Random(3);
   const forkOfOne = one.fork();
@@ -31,7 +31,7 @@ Deno.test("Random.fork() is not disturbed by what is drawn from its parent later
   assertEquals(draw(forkOfOne, 10), draw(forkOfOther, 10));
 });
 
-Deno.test("Random.integer(), pick() and shuffle() stay within what they are given", () => {
+Deno.test("Random.integer(), pick() and shuffle() stay within their inputs", () => {
   const random = new Random(9);
   const seen = new Set<number>();
   for (let i = 0; i < 200; i++) seen.add(random.integer(3, 6));

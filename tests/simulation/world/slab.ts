@@ -1,19 +1,19 @@
 /**
- * Copies of bytes that share large blocks of memory: asking for a typed array of its own costs more than
- * copying the few hundred bytes that most packets and disk writes have.
+ * Copies bytes into large shared blocks. Allocating a typed array costs more than copying the few
+ * hundred bytes of a typical packet or disk write.
  *
  * @module
  */
 
 const slabBytes = 256 << 10;
 
-/** Copies of this size or more get memory of their own. */
+/** Copies of at least this size get their own allocation. */
 const bigBytes = 16 << 10;
 
 let slab = new Uint8Array(slabBytes);
 let used = 0;
 
-/** Copies `bytes` to where nothing else writes. */
+/** Returns a private copy of `bytes`. */
 export function copyOf(bytes: Uint8Array): Uint8Array {
   const { length } = bytes;
   if (length >= bigBytes) return bytes.slice();

@@ -16,9 +16,9 @@ export class Socket implements ByteStream {
   readonly process: Process;
   readonly remoteAddress: string;
   readonly #network: Network;
-  /** To the other end. */
+  /** The outgoing pipe. */
   pipe!: Pipe;
-  /** Repeats and delays frames, on streams between brokers. */
+  /** Duplicates and reorders frames on streams between brokers. */
   shuffler: FrameShuffler | undefined;
   #peer!: Socket;
   #received: Uint8Array[] = [];
@@ -44,7 +44,7 @@ export class Socket implements ByteStream {
     process.whenDead((cause) => this.#orphaned(cause));
   }
 
-  /** Makes a connection of two ends. */
+  /** Connects this socket to its peer. */
   join(peer: Socket): void {
     this.#peer = peer;
     peer.#peer = this;
@@ -52,7 +52,7 @@ export class Socket implements ByteStream {
     peer.pipe = new Pipe(this.#network, peer, this);
     this.#network.opened(this.pipe);
     this.#network.opened(peer.pipe);
-    // The end of a process that died while the connection was being made.
+    // The peer's process died during connection setup.
     if (!peer.process.alive) peer.close();
   }
 
@@ -80,7 +80,7 @@ export class Socket implements ByteStream {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    // With bytes unread, the system tells the other end that they got lost.
+    // Closing with unread bytes sends a reset, as an operating system does.
     this.pipe.send(this.#receivedBytes > 0 ? "reset" : "end");
     this.#received = [];
     this.#receivedBytes = 0;
@@ -90,7 +90,7 @@ export class Socket implements ByteStream {
     this.#writing = undefined;
   }
 
-  /** The connection broke at this end. */
+  /** Marks this end as broken. */
   fail(reason: string): void {
     if (this.#closed || this.#failure !== undefined) return;
     const { world } = this.#network;
@@ -102,7 +102,7 @@ export class Socket implements ByteStream {
     });
   }
 
-  /** Something came out of the pipe. */
+  /** Handles a packet from the incoming pipe. */
   arrived(packet: Packet): void {
     const { world } = this.#network;
     if (packet === "reset") return this.fail("Connection reset by peer");
@@ -112,7 +112,7 @@ export class Socket implements ByteStream {
       return this.process.deliver(() => this.#serveRead());
     }
     if (this.#closed || !this.process.alive) {
-      // Nobody is here to take it.
+      // No process is left to read it.
       this.#peer.pipe.stop();
       this.#peer.#resetBy(this);
       return;
@@ -125,12 +125,12 @@ export class Socket implements ByteStream {
     this.process.deliver(() => this.#serveRead());
   }
 
-  /** The pipe or the other end has taken something. */
+  /** Called when the pipe or the peer has freed buffer space. */
   roomMayBeThere(): void {
     if (this.#writing !== undefined) this.process.deliver(() => this.#serveWrite());
   }
 
-  /** The other end answers with a reset, again and again while the link back is down. */
+  /** Delivers the peer's reset, retrying while the return link is down. */
   #resetBy(peer: Socket, delayMs = 0): void {
     const { world } = this.#network;
     const from = peer.process.machine;
@@ -147,7 +147,7 @@ export class Socket implements ByteStream {
     this.#closed = true;
     this.#reading = undefined;
     this.#writing = undefined;
-    // Not yet joined: join() will see to it.
+    // Not yet joined. join() handles this case.
     if (this.pipe === undefined) return;
     if (cause === "killed") this.pipe.send(this.#receivedBytes > 0 ? "reset" : "end");
     // A machine without power sends nothing more.
@@ -198,12 +198,12 @@ export class Socket implements ByteStream {
     }
     const { bufferBytes } = this.#network.settings;
     const room = bufferBytes - this.pipe.bytes - this.#peer.#receivedBytes;
-    // As TCP does (RFC 1122, section 4.2.3.4): otherwise a full buffer would be filled up byte by byte
-    // for ever.
+    // Avoid silly window syndrome as TCP does (RFC 1122, section 4.2.3.4). Otherwise a full buffer
+    // would be refilled byte by byte forever.
     if (room < Math.min(writing.bytes.length, bufferBytes / 4)) return;
     this.#writing = undefined;
     const count = this.#network.short(Math.min(room, writing.bytes.length));
-    // A copy: the writer may use its buffer again.
+    // Copy, because the writer may reuse its buffer.
     if (count > 0) this.#send(copyOf(writing.bytes.subarray(0, count)));
     writing.resolve(count);
   }

@@ -1,6 +1,6 @@
 /**
- * Threads of a simulated process. All of them run in this one; messages between them are copied, keep their order, and
- * take a moment.
+ * The threads of a simulated process, which all run on one real thread. Messages between them are
+ * copied, stay in order and have a small latency.
  *
  * @module
  */
@@ -8,7 +8,7 @@
 import type { ThreadPort } from "../../../runtime/runtime.ts";
 import type { Process } from "./world.ts";
 
-/** How long a message may take, in milliseconds. */
+/** Maximum message latency, in milliseconds. */
 const TRAVEL_MS_MAX = 0.3;
 
 /** One end of the channel between two threads. */
@@ -16,7 +16,7 @@ class SimulatedPort implements ThreadPort {
   readonly #process: Process;
   #other: SimulatedPort | undefined;
   #received: ((message: unknown) => void) | undefined;
-  /** What has come before anybody listened. */
+  /** Messages that arrived before a listener was set. */
   readonly #early: unknown[] = [];
   #lastAtMs = 0;
 
@@ -53,7 +53,7 @@ class SimulatedPort implements ThreadPort {
   }
 }
 
-/** Starts a thread of a process, and returns the way to it. */
+/** Starts a thread in a process and returns the port to it. */
 export function startThread(process: Process, run: (port: ThreadPort) => void): ThreadPort {
   const here = new SimulatedPort(process);
   const there = new SimulatedPort(process);

@@ -1,9 +1,9 @@
 /**
  * Machines and the processes that run on them.
  *
- * A process has a clock, sockets and files, and no other way to the outside. Everything that happens to
- * it goes through {@linkcode Process.deliver}. So a dead process stays dead: nothing calls it again, and
- * its promises wait for ever. A paused process gets everything that happened meanwhile when it goes on.
+ * A process reaches the outside only through its clock, sockets and files. Every event reaches it
+ * through {@linkcode Process.deliver}. A dead process therefore stays dead: nothing calls it again,
+ * and its promises never settle. A paused process receives all missed events when it resumes.
  *
  * @module
  */
@@ -15,16 +15,16 @@ import { Counters } from "./counters.ts";
 import { EventHash } from "./event_hash.ts";
 import { Random } from "./random.ts";
 
-/** The wall clocks of a simulation start near here. */
+/** The wall clocks of a simulation start near this time. */
 export const EPOCH_MS = Date.UTC(2030, 0, 1);
 
-/** A timer may be this late, in milliseconds: event loops are. */
+/** Maximum lateness of a timer, in milliseconds, as in a real event loop. */
 const TIMER_LATE_MS_MAX = 0.5;
 
-/** Something that must not happen did. */
+/** A violated invariant. */
 export class Violation extends Error {
   override readonly name = "Violation";
-  /** What was broken, in a few words. */
+  /** A short name for the invariant. */
   readonly invariant: string;
   readonly atMs: number;
 
@@ -35,7 +35,7 @@ export class Violation extends Error {
   }
 }
 
-/** What all parts of one simulation share. */
+/** The state that all parts of one simulation share. */
 export class World {
   readonly timeline = new Timeline();
   readonly hash = new EventHash();
@@ -43,9 +43,9 @@ export class World {
   readonly seed: number;
   readonly random: Random;
   readonly #trace: ((line: string) => void) | undefined;
-  /** Gets every step of Raft on every node as JSON, if it is set. */
+  /** If set, receives every Raft step on every node as JSON. */
   raftTrace: WriteLine | undefined;
-  /** Since when there has been room on the disks of all nodes; `Infinity` while there is not. */
+  /** Since when all nodes have had free disk space, or `Infinity` while one has none. */
   roomSinceMs = 0;
 
   constructor(seed: number, trace?: (line: string) => void) {
@@ -58,24 +58,24 @@ export class World {
     return this.timeline.nowMs;
   }
 
-  /** Whether anybody reads what {@linkcode note} is given. */
+  /** Whether {@linkcode note} writes to a trace. */
   get tracing(): boolean {
     return this.#trace !== undefined;
   }
 
-  /** Writes a line to the trace, and into the hash. */
+  /** Writes a line to the trace and adds it to the hash. */
   note(text: string): void {
     this.hash.number(this.nowMs);
     this.hash.text(text);
     this.#trace?.(`${this.nowMs.toFixed(3).padStart(11)} ${text}`);
   }
 
-  /** A line for the trace alone. */
+  /** Writes a line to the trace only. */
   trace(text: () => string): void {
     this.#trace?.(`${this.nowMs.toFixed(3).padStart(11)} ${text()}`);
   }
 
-  /** An invariant is broken: the run ends. The violation may be thrown as well. */
+  /** Ends the run with a violation. Returns it so that the caller can also throw it. */
   violated(invariant: string, details: string): Violation {
     const violation = new Violation(invariant, details, this.nowMs);
     this.note(`VIOLATION ${violation.message}`);
@@ -84,7 +84,7 @@ export class World {
   }
 }
 
-/** A machine: a name in the network, a clock of its own, and the processes on it. */
+/** A machine with a network address, its own clock, and processes. */
 export class Machine {
   readonly world: World;
   /** Its address. */
@@ -93,7 +93,7 @@ export class Machine {
   wallOffsetMs: number;
   /** How fast this machine's clocks run. */
   readonly rate: number;
-  /** Without power nothing answers, not even to say that nobody is there. */
+  /** A machine without power does not respond at all, not even with a reset. */
   poweredOn = true;
   readonly #processes = new Set<Process>();
   #nextPort = 40_000;
@@ -105,12 +105,12 @@ export class Machine {
     this.rate = rate;
   }
 
-  /** What the clock on its wall says. */
+  /** Its wall-clock time. */
   get wallMs(): number {
     return Math.floor(EPOCH_MS + this.world.nowMs * this.rate + this.wallOffsetMs);
   }
 
-  /** The processes that run. */
+  /** The running processes. */
   get processes(): Iterable<Process> {
     return this.#processes;
   }
@@ -128,7 +128,7 @@ export class Machine {
   }
 }
 
-/** One life of a program. */
+/** One incarnation of a program. */
 export class Process {
   readonly machine: Machine;
   readonly name: string;
@@ -157,8 +157,8 @@ export class Process {
   }
 
   /**
-   * Runs code of the process: now, or when it goes on if it is paused, or never if it is dead. An
-   * exception would end a real process. Here it ends the simulation.
+   * Runs a callback in the process: immediately, on resume if it is paused, or never if it is dead.
+   * An exception, which would crash a real process, ends the simulation.
    */
   deliver(run: () => void): void {
     if (!this.#alive) return;
@@ -174,12 +174,12 @@ export class Process {
     }
   }
 
-  /** The process gets no time any more, as with SIGSTOP. */
+  /** Suspends the process, like SIGSTOP. */
   pause(): void {
     this.#paused = true;
   }
 
-  /** The process goes on: what it missed comes to it, one thing after the other. */
+  /** Resumes the process and delivers the missed events in order. */
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
@@ -187,7 +187,7 @@ export class Process {
     for (const run of this.#held.splice(0)) timeline.after(0, () => this.deliver(run));
   }
 
-  /** The process is over. Nothing of it runs ever again. */
+  /** Terminates the process. None of its code runs again. */
   die(cause: DeathCause): void {
     if (!this.#alive) return;
     this.#alive = false;
@@ -196,13 +196,19 @@ export class Process {
     for (const watcher of this.#deathWatchers.splice(0)) watcher(cause);
   }
 
-  /** Told when the process ends: sockets and files close themselves by this. */
+  /**
+   * Registers a callback for the death of the process. Sockets and files use it to close
+   * themselves.
+   */
   whenDead(watcher: (cause: DeathCause) => void): void {
     this.#deathWatchers.push(watcher);
   }
 }
 
-/** How a process ended: by itself or killed (the system cleans up behind it), or with its machine. */
+/**
+ * How a process ended: it exited or was killed, in which case the OS cleans up, or its machine lost
+ * power.
+ */
 export type DeathCause = "killed" | "powerLost";
 
 /** The clocks of a process. */
@@ -232,7 +238,7 @@ class ProcessClock implements Clock {
     const late = 0.05 + process.random.next() * TIMER_LATE_MS_MAX;
     const event = world.timeline.after(Math.max(0, ms) / rate + late, () => {
       process.deliver(() => {
-        // Called off while the process was paused.
+        // Canceled while the process was paused.
         if (!this.#timers.delete(id)) return;
         world.hash.number(world.nowMs);
         world.hash.text(process.name);

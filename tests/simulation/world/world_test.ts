@@ -9,7 +9,7 @@ function setUp() {
   return { world, machine, process };
 }
 
-Deno.test("a timer of a process fires once, about when it should", async () => {
+Deno.test("a process timer fires once, at about its due time", async () => {
   const { world, process } = setUp();
   const fired: number[] = [];
   process.clock.setTimeout(() => fired.push(world.nowMs), 10);
@@ -20,7 +20,7 @@ Deno.test("a timer of a process fires once, about when it should", async () => {
   assert(fired[0]! >= 10 && fired[0]! < 11);
 });
 
-Deno.test("a paused process misses nothing, and gets it when it goes on", async () => {
+Deno.test("a paused process receives all missed events when it resumes", async () => {
   const { world, process } = setUp();
   const fired: string[] = [];
   process.clock.setTimeout(() => fired.push(`a ${Math.floor(world.nowMs)}`), 10);
@@ -30,13 +30,13 @@ Deno.test("a paused process misses nothing, and gets it when it goes on", async 
   await world.timeline.pass(50);
   assertEquals(fired, []);
   process.resume();
-  // It was due while the process was paused, and is called off before it comes to it.
+  // The timer became due during the pause and is canceled before it is delivered.
   process.clock.clearTimeout(late);
   await world.timeline.pass(10);
   assertEquals(fired, ["a 50", "b 50"]);
 });
 
-Deno.test("nothing of a dead process ever runs again", async () => {
+Deno.test("a dead process never runs again", async () => {
   const { world, machine, process } = setUp();
   let runs = 0;
   process.clock.setTimeout(() => runs++, 10);
@@ -50,7 +50,7 @@ Deno.test("nothing of a dead process ever runs again", async () => {
   assertEquals([...machine.processes], []);
 });
 
-Deno.test("a wall clock jumps, a monotonic one does not", async () => {
+Deno.test("a wall clock jumps, but a monotonic clock does not", async () => {
   const { world, machine, process } = setUp();
   await world.timeline.pass(100);
   const before = process.clock.now();
