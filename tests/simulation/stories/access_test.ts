@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { Stage } from "./stage.ts";
 
-Deno.test("nothing gets into the log that the change before it forbids", async () => {
+Deno.test("a permission change blocks the commands that follow it in the log", async () => {
   let refused = 0;
   for (let seed = 1; seed <= 20; seed++) {
     const stage = new Stage(seed);
@@ -12,7 +12,7 @@ Deno.test("nothing gets into the log that the change before it forbids", async (
     const { token } = await stage.wait(admin.users.add("writer", ["publish"]));
     const { client } = await stage.connect(nodes, { name: "writer", token });
     await stage.wait(client.queue("queue").publish("first"));
-    // The leader gets these while the change is on its way through the log.
+    // The leader receives these while the change is still being committed.
     const change = admin.users.edit("writer", ["monitor"]);
     const publishes: Promise<unknown>[] = [];
     for (let i = 0; i < 40; i++) {

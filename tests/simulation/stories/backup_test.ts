@@ -1,5 +1,5 @@
 /**
- * Backups of a cluster in which messages go from queue to queue, while nodes die and connections break.
+ * Backups of a cluster whose messages move between queues while nodes crash and connections break.
  *
  * @module
  */
@@ -19,20 +19,20 @@ const QUEUES = ["a", "b", "c"];
 const MESSAGES = 60;
 const BACKUPS = 8;
 
-/** How long a request may take, in virtual milliseconds. */
+/** Request timeout, in virtual milliseconds. */
 const PATIENCE_MS = 15_000;
 
-/** Takes what is in a queue, and publishes it to the next one. */
+/** Consumes a queue and forwards its messages to the next one. */
 async function passOn(client: Client, from: string, to: string): Promise<void> {
   for await (const delivery of client.queue(from).consume({ prefetch: 5 })) {
     const [, number, round = 0] = /-(\d+)(?:-(\d+))? /.exec(delivery.text())!;
     const body = `copy-${number}-${Number(round) + 1} `;
-    // If its fate is unknown, the message comes again, or the next one does.
+    // If the outcome is unknown, either this message is redelivered or the forwarded one arrives.
     void delivery.ack({ publish: [{ queue: to, body }] }).catch(() => {});
   }
 }
 
-/** Makes a backup; `undefined` if the node dies from which it is read. */
+/** Takes a backup. Returns `undefined` if the source node crashes. */
 async function backUp(client: Client): Promise<Uint8Array | undefined> {
   const options = { queues: [], timeoutMs: PATIENCE_MS, signal: new AbortController().signal };
   const pieces: Uint8Array[] = [];
@@ -46,7 +46,7 @@ async function backUp(client: Client): Promise<Uint8Array | undefined> {
   }
 }
 
-/** Makes some backups. Gives how many were made. */
+/** Takes several backups and returns how many succeeded. */
 async function makeBackups(seed: number, trouble: (stage: Stage) => void): Promise<number> {
   const stage = new Stage(seed, { shards: 3, limits: { snapshotBytes: 20_000 } });
   const { cluster: { nodes, network }, world: { random } } = stage;
@@ -75,11 +75,11 @@ async function makeBackups(seed: number, trouble: (stage: Stage) => void): Promi
   return made;
 }
 
-Deno.test("each backup has each message once, wherever it is on its way", async () => {
+Deno.test("each backup contains each message once, even while messages are in transit", async () => {
   for (let seed = 1; seed <= 2; seed++) assertEquals(await makeBackups(seed, () => {}), BACKUPS);
 });
 
-Deno.test("the same goes when leaders die meanwhile, and when connections break", async () => {
+Deno.test("each backup contains each message once despite leader crashes and connection resets", async () => {
   let made = 0;
   for (let seed = 1; seed <= 4; seed++) {
     made += await makeBackups(seed, (stage) => {

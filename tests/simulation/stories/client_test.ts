@@ -1,5 +1,5 @@
 /**
- * Mistakes that the simulator has found, each as a story of its own.
+ * Regression scenarios for client bugs that the simulator found.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { Stage } from "./stage.ts";
 
-/** A cluster with a client on its leader that has published one message. */
+/** A cluster and a client that is connected to the leader and has published one message. */
 async function publisher(seed: number) {
   const stage = new Stage(seed);
   await stage.start();
@@ -18,12 +18,12 @@ async function publisher(seed: number) {
   return { stage, network: stage.cluster.network, leader, client, machine };
 }
 
-Deno.test("what is published after a time-out does not overtake what was sent before it", async () => {
+Deno.test("a publish after a timeout does not overtake earlier publishes", async () => {
   const seeds = 100;
   let confirmed = 0;
   for (let seed = 1; seed <= seeds; seed++) {
     const { stage, network, leader, client, machine } = await publisher(seed);
-    // The first is stored, but its answer does not come; the second does not arrive.
+    // The first is stored but its response is lost. The second never arrives.
     network.block(leader, machine);
     const first = stage.publish(client, "queue", 1_000);
     await stage.pass(200);
@@ -40,11 +40,11 @@ Deno.test("what is published after a time-out does not overtake what was sent be
     }
     await stage.end();
   }
-  // With none confirmed there would have been no order to break.
+  // Without confirmed messages, there would be no order to violate.
   assertEquals(confirmed, 2 * seeds);
 });
 
-Deno.test("what was sent behind a message that timed out in an outage is stored, and in order", async () => {
+Deno.test("messages sent after one that timed out in an outage are stored in order", async () => {
   for (let seed = 1; seed <= 10; seed++) {
     const { stage, network, leader, client, machine } = await publisher(seed);
     network.block(machine, leader);
@@ -63,7 +63,7 @@ Deno.test("what was sent behind a message that timed out in an outage is stored,
   }
 });
 
-Deno.test("a client that reaches a cut-off node first goes on to the others", async () => {
+Deno.test("a client that first reaches a partitioned node fails over to the others", async () => {
   const stage = new Stage(3);
   await stage.start();
   const [alone] = stage.followers;
@@ -71,7 +71,7 @@ Deno.test("a client that reaches a cut-off node first goes on to the others", as
   const { client, machine } = await stage.connect(stage.cluster.nodes, { name: "client" });
   await stage.wait(client.createQueue("queue"));
   await stage.wait(stage.publish(client, "queue"));
-  // The client can reach but one node, which hears nothing from the others any more.
+  // The client can reach only one node, which is partitioned from the others.
   stage.cut([machine], others.map((node) => node.machine));
   for (const other of others) stage.cluster.network.block(other.machine, alone!.machine);
   stage.reset(machine);
@@ -86,7 +86,7 @@ Deno.test("a client that reaches a cut-off node first goes on to the others", as
   await stage.end();
 });
 
-Deno.test("a client goes back to the only node in its reach when that was without a leader and restarted", async () => {
+Deno.test("a client reconnects to its only reachable node after that node was leaderless and restarted", async () => {
   const stage = new Stage(4);
   await stage.start();
   const [node, ...others] = stage.cluster.nodes;
@@ -104,7 +104,7 @@ Deno.test("a client goes back to the only node in its reach when that was withou
   await stage.end();
 });
 
-Deno.test("a consumer that comes back over another node gets what it has missed before anything new", async () => {
+Deno.test("a consumer that reconnects through another node gets missed deliveries before new ones", async () => {
   const stage = new Stage(5);
   await stage.start();
   const { nodes } = stage.cluster;
@@ -121,7 +121,7 @@ Deno.test("a consumer that comes back over another node gets what it has missed 
   })();
   await stage.wait(stage.publish(publisher, "queue"));
   await stage.pass(100);
-  // The leader does not notice that the client is gone, and goes on when that is back.
+  // The leader does not detect the disconnect, and resumes when the client is back.
   stage.cut([machine], [stage.leader.machine]);
   for (let i = 1; i < 400; i++) {
     if (i === 5) await stage.pass(8_900);
@@ -134,7 +134,7 @@ Deno.test("a consumer that comes back over another node gets what it has missed 
   await stage.end();
 });
 
-Deno.test("what is held at the end of a drain stays held, though more has come than goes out at once", async () => {
+Deno.test("messages leased at the end of a drain stay leased, even with a backlog larger than one send", async () => {
   const stage = new Stage(1);
   await stage.start();
   const { nodes } = stage.cluster;

@@ -1,5 +1,5 @@
 /**
- * Clocks that are set, on the node that leads.
+ * Scenario tests for clock jumps on the leader.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { Stage } from "./stage.ts";
 
 const DAY_MS = 86_400_000;
 
-/** A cluster in which messages wait for a date, live for a time, and are in work. */
+/** A cluster with messages that have a due date, a TTL or a lease. */
 async function setUp(seed: number) {
   const stage = new Stage(seed);
   const shards = new Map<number, Shard>();
@@ -43,7 +43,7 @@ async function setUp(seed: number) {
   return { stage, machine, held, count, client, nowMs: () => process.clock.now(), dueMs };
 }
 
-Deno.test("the clock of a leader is two days ahead for a second, or behind, and nothing ends early", async () => {
+Deno.test("nothing expires early when the leader's clock is briefly two days ahead or behind", async () => {
   for (const [seed, byMs] of [[1, 2 * DAY_MS], [2, -2 * DAY_MS], [3, 40_000]] as const) {
     const { stage, held, count, client, nowMs, dueMs } = await setUp(seed);
     const { machine } = stage.leader;
@@ -64,24 +64,24 @@ Deno.test("the clock of a leader is two days ahead for a second, or behind, and 
   }
 });
 
-Deno.test("all clocks are set, and the calendar follows, but no lease and no life ends by it", async () => {
+Deno.test("the cluster clock follows a jump of all clocks without expiring leases or TTLs", async () => {
   const { stage, machine, count, held } = await setUp(4);
   for (const node of stage.cluster.nodes) node.machine.wallOffsetMs += 3_600_000;
   stage.cluster.timeChecker.setByMs = 3_600_000;
   await stage.pass(50_000);
   assertEquals([machine().calendarAheadMs, count("party").delayed], [0, 1]);
-  // Nodes tell their clocks every 10 seconds, and believe a jump after a minute.
+  // Nodes exchange clock readings every 10 seconds and accept a jump after a minute.
   await stage.pass(25_000);
   const aheadMs = machine().calendarAheadMs;
   assert(Math.abs(aheadMs - 3_600_000) < 2_000, `the calendar is ${aheadMs} ms ahead`);
-  // The client has extended what it holds all the while.
+  // The client has kept extending its leases.
   const jobs = { ready: 3, delayed: 0, leased: 2, expired: 0, redelivered: 0 };
   assertEquals([count("jobs"), count("party").ready], [jobs, 1]);
   for (const { value } of held) await stage.wait(value!.ack());
   await stage.end();
 });
 
-Deno.test("a delay lasts as long as it should, while most clocks are wrong and nodes start anew", async () => {
+Deno.test("a delay keeps its duration while most clocks are wrong and nodes restart", async () => {
   for (const [seed, byMs] of [[5, 13_000], [6, -13_000]] as const) {
     const { stage, count, client } = await setUp(seed);
     const { world, cluster } = stage;
@@ -104,7 +104,7 @@ Deno.test("a delay lasts as long as it should, while most clocks are wrong and n
   }
 });
 
-Deno.test("the leader is lost just when the calendar follows clocks that were set, and no time is skipped", async () => {
+Deno.test("no time is skipped when the leader fails just as the cluster clock follows a jump", async () => {
   const { stage, machine, count, client, nowMs } = await setUp(7);
   const { cluster } = stage;
   const [leader, followers] = [stage.leader, stage.followers];
@@ -119,14 +119,14 @@ Deno.test("the leader is lost just when the calendar follows clocks that were se
   leader.kill();
   const beganMs = nowMs();
   await stage.until(() => cluster.leaders.length === 1 && stage.leader !== leader);
-  // A consumer had half of the messages in work when this began, and still has.
+  // A consumer had leased half of the messages at the start, and still has.
   await stage.until(() => machine().calendarAheadMs > 0);
   assertEquals([nowMs() - beganMs < 10_000, count("jobs").leased], [true, 2]);
   leader.start();
   await stage.wait(client.close());
 });
 
-Deno.test("a node that stands still again and again while it starts takes no right clock for a wrong one", async () => {
+Deno.test("a node that stalls repeatedly at startup does not mistake a correct clock for a wrong one", async () => {
   for (const runMs of [0.5, 1, 2]) {
     const said: string[] = [];
     const stage = new Stage(8, { trace: (line) => said.push(line) });
@@ -147,7 +147,7 @@ Deno.test("a node that stands still again and again while it starts takes no rig
   }
 });
 
-Deno.test("schedules go on when the clocks of all nodes were far ahead for a while, or behind", async () => {
+Deno.test("schedules keep firing after all clocks were temporarily far ahead or behind", async () => {
   for (const [seed, byMs] of [[10, 100 * DAY_MS], [11, -100 * DAY_MS]] as const) {
     const { stage, client, machine } = await setUp(seed);
     const { nodes, timeChecker } = stage.cluster;

@@ -1,5 +1,5 @@
 /**
- * What is on the disks of simulated nodes, and how to set one back to an older state.
+ * Helpers to inspect the disks of simulated nodes and roll them back.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { joinPath, parentPath, writeAll } from "../../../runtime/file_system.ts";
 import type { SimulatedNode } from "../cluster.ts";
 
-/** The name of a node's replica of a shard, as its disk has it. */
+/** The id of a node's replica of a shard, as stored on its disk. */
 export function replicaOf({ disk }: SimulatedNode, shard: number): number | undefined {
   const path = `data/shard-${shard}/configuration`;
   if (!disk.exists(path)) return undefined;
@@ -29,7 +29,7 @@ export function backUp({ disk }: SimulatedNode, directory = "data"): Map<string,
   return files;
 }
 
-/** Puts an old state of a node's disk in place of what it has. */
+/** Replaces the contents of a node's disk with an older state. */
 export function rollBack(node: SimulatedNode, files: ReadonlyMap<string, Uint8Array>): void {
   node.replaceDisk();
   node.isRolledBack = true;

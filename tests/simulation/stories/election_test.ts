@@ -1,5 +1,5 @@
 /**
- * Who leads where disks are slow, told as stories.
+ * Scenario tests for leader election with slow disks.
  *
  * @module
  */
@@ -7,9 +7,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { Stage } from "./stage.ts";
 
-// More than two syncs would mean that votes were given up while they were on their way.
+// More than two syncs would mean that an election timed out while votes were in flight.
 for (const syncMs of [200, 1_000]) {
-  Deno.test(`somebody leads as soon as votes are on disks that take ${syncMs} ms`, async () => {
+  Deno.test(`a leader is elected as soon as votes are synced to disks that take ${syncMs} ms`, async () => {
     const stage = new Stage(1);
     await stage.start();
     await stage.pass(500);
@@ -25,7 +25,7 @@ for (const syncMs of [200, 1_000]) {
   });
 }
 
-Deno.test("a leader whose disk cannot keep up lets another one lead", async () => {
+Deno.test("a leader whose disk cannot keep up transfers leadership", async () => {
   const stage = new Stage(2, { limits: { uncommittedBytesMax: 1_000_000 } });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "client" });
@@ -38,7 +38,7 @@ Deno.test("a leader whose disk cannot keep up lets another one lead", async () =
   await stage.end();
 });
 
-Deno.test("a message that takes a slow link for seconds costs no leader its place", async () => {
+Deno.test("a message that occupies a slow link for seconds causes no failover", async () => {
   const stage = new Stage(3);
   const { counters } = stage.world;
   await stage.start();
@@ -46,7 +46,8 @@ Deno.test("a message that takes a slow link for seconds costs no leader its plac
   await stage.wait(client.createQueue("queue"));
   const { settings } = stage.cluster.network;
   const terms = counters.get("raft: terms begun");
-  // So slow that pings get no answer for eight seconds: on the way in, and on the way to the followers.
+  // Slow enough that pings get no response for eight seconds, both inbound and toward the
+  // followers.
   stage.cluster.network.settings = { ...settings, bytesPerMs: 100 };
   const { state } = await stage.wait(stage.publish(client, "queue", 50_000, 800_000));
   assertEquals([state, counters.get("raft: terms begun")], ["confirmed", terms]);

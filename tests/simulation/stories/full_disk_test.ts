@@ -1,5 +1,5 @@
 /**
- * What becomes of a cluster whose disks get full, told as stories.
+ * Scenario tests for full disks.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Client } from "../../../client/mod.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Stage, type StageOptions } from "./stage.ts";
 
-/** Segments that give their space back soon, with no room reserved in them. */
+/** Small segments without preallocation, which free their space quickly. */
 const smallSegments = { segmentBytesMax: 100_000, reserveBytes: 0 };
 
 /** A cluster with a queue that has some messages. */
@@ -22,7 +22,7 @@ async function startStage(seed: number, options?: StageOptions) {
   return { stage, client };
 }
 
-/** Leaves room for acks, and for nothing that is published. */
+/** Leaves enough free space for acks but not for publishes. */
 function fill({ disk }: SimulatedNode, leaving = 2_500): void {
   disk.capacityBytes = disk.usedBytes + leaving;
 }
@@ -31,13 +31,13 @@ function empty({ disk }: SimulatedNode): void {
   disk.capacityBytes = Infinity;
 }
 
-/** Publishes, expecting that nobody takes it. */
+/** Publishes a message that must be rejected. */
 async function refusal(stage: Stage, client: Client): Promise<string> {
   const outcome = client.queue("queue").publish("nothing", { timeoutMs: 500 });
   return await stage.wait(outcome.then(() => "confirmed", (error) => error.message));
 }
 
-/** Acks so many messages. */
+/** Acks the given number of messages. */
 async function ackSome(stage: Stage, client: Client, count: number): Promise<void> {
   let acked = 0;
   const consuming = (async () => {
@@ -49,7 +49,7 @@ async function ackSome(stage: Stage, client: Client, count: number): Promise<voi
   await stage.wait(consuming);
 }
 
-/** Publishes messages of so many bytes until there is no room. */
+/** Publishes messages of the given size until the disks are full. */
 async function publishUntilFull(
   stage: Stage,
   client: Client,
@@ -65,7 +65,7 @@ async function publishUntilFull(
   return count;
 }
 
-Deno.test("with the disks of a majority nearly full nothing is published, and all is consumed", async () => {
+Deno.test("with a majority of disks nearly full, publishes are rejected and consumers drain the queue", async () => {
   const { stage, client } = await startStage(1);
   const [one, two] = stage.cluster.nodes;
   fill(one!);
@@ -85,7 +85,7 @@ Deno.test("with the disks of a majority nearly full nothing is published, and al
   await stage.end();
 });
 
-Deno.test("a leader whose disk is nearly full lets another one lead, and publishing goes on", async () => {
+Deno.test("a leader whose disk is nearly full transfers leadership, and publishing continues", async () => {
   const { stage, client } = await startStage(2);
   const { leader } = stage;
   fill(leader);
@@ -98,7 +98,7 @@ Deno.test("a leader whose disk is nearly full lets another one lead, and publish
   await stage.end();
 });
 
-Deno.test("a node whose disk is full to the last byte waits for room, and goes on", async () => {
+Deno.test("a node whose disk is completely full waits for free space and resumes", async () => {
   const { stage, client } = await startStage(3);
   for (const node of stage.cluster.nodes) fill(node, 0);
   const acking = client.queue("queue").consume({ prefetch: 1 });
@@ -118,7 +118,7 @@ Deno.test("a node whose disk is full to the last byte waits for room, and goes o
   await stage.end();
 });
 
-Deno.test("disks that take no more files refuse messages, and take all when there is room again", async () => {
+Deno.test("disks at their file limit reject messages, and accept all once space is free", async () => {
   const { stage, client } = await startStage(12, { storage: smallSegments });
   for (const { disk } of stage.cluster.nodes) disk.filesMax = 0;
   await stage.pass(500);
@@ -134,7 +134,7 @@ Deno.test("disks that take no more files refuse messages, and take all when ther
   await stage.end();
 });
 
-Deno.test("a cluster that was full to the last byte when it lost its power starts again", async () => {
+Deno.test("a cluster that lost power with completely full disks restarts", async () => {
   const { stage, client } = await startStage(4);
   for (const node of stage.cluster.nodes) {
     fill(node, 0);
@@ -150,8 +150,8 @@ Deno.test("a cluster that was full to the last byte when it lost its power start
   await stage.end();
 });
 
-Deno.test("a cluster that is full of its own messages has room again when they are consumed", async () => {
-  // All that is logged is far less than what a snapshot is otherwise taken for.
+Deno.test("a cluster filled by its own messages frees space when they are consumed", async () => {
+  // The whole log is far below the usual snapshot threshold.
   const { stage, client } = await startStage(5, {
     storage: smallSegments,
     diskReserveBytes: 400_000,
@@ -164,7 +164,7 @@ Deno.test("a cluster that is full of its own messages has room again when they a
   await stage.end();
 });
 
-Deno.test("a cluster has room again when few acks free much, and most of its state stays", async () => {
+Deno.test("a cluster frees space when a few acks release a lot and most of its state remains", async () => {
   const { stage, client } = await startStage(6, {
     storage: smallSegments,
     diskReserveBytes: 1_000_000,
@@ -181,7 +181,7 @@ Deno.test("a cluster has room again when few acks free much, and most of its sta
   await stage.end();
 });
 
-Deno.test("a leader whose disk is nearly full takes acks while the only node with room is away", async () => {
+Deno.test("a leader whose disk is nearly full accepts acks while the only node with free space is down", async () => {
   const { stage, client } = await startStage(7);
   const { leader, followers: [other, away] } = stage;
   for (let i = 0; i < 10; i++) await stage.wait(stage.publish(client, "queue"));
@@ -201,7 +201,7 @@ Deno.test("a leader whose disk is nearly full takes acks while the only node wit
 
 for (const restarts of [false, true]) {
   const name = restarts ? "a node that started again when it was full" : "a node that was full";
-  Deno.test(`${name} while the others went on has room again when all is consumed`, async () => {
+  Deno.test(`${name} while the others continued frees space once all messages are consumed`, async () => {
     const { stage, client } = await startStage(7, {
       storage: smallSegments,
       diskReserveBytes: 400_000,
@@ -216,14 +216,14 @@ for (const restarts of [false, true]) {
       full.losePower();
       full.start();
     }
-    // The acks that free its log lie behind publishes for which it has no room.
+    // The acks that free its log come after publishes for which it has no space.
     await ackSome(stage, client, 605);
     await stage.until(() => full.disk.freeBytes("") > 500_000);
     await stage.end();
   });
 }
 
-Deno.test("a node that is full while another one is away has room again when all is consumed", async () => {
+Deno.test("a node that is full while another is down frees space once all messages are consumed", async () => {
   const { stage, client } = await startStage(8, {
     storage: smallSegments,
     diskReserveBytes: 400_000,
@@ -240,7 +240,7 @@ Deno.test("a node that is full while another one is away has room again when all
   await stage.end();
 });
 
-Deno.test("disks of different sizes that got full all have room again when all is consumed", async () => {
+Deno.test("full disks of different sizes all free space once all messages are consumed", async () => {
   const { stage, client } = await startStage(9, {
     storage: smallSegments,
     diskReserveBytes: 400_000,
@@ -250,7 +250,7 @@ Deno.test("disks of different sizes that got full all have room again when all i
   await stage.pass(200);
   let count = 5;
   for (let confirmed = 10; confirmed > 0; count += confirmed) {
-    // Together they take more between two looks at the disk than there is left at the end.
+    // Together they write more between two disk checks than is left at the end.
     const publishing = Array.from({ length: 10 }, () => stage.publish(client, "queue", 500, 2_000));
     const records = await stage.wait(Promise.all(publishing));
     confirmed = records.filter(({ state }) => state === "confirmed").length;
@@ -260,12 +260,12 @@ Deno.test("disks of different sizes that got full all have room again when all i
   await stage.end();
 });
 
-Deno.test("a node that is nearly full writes what the others cannot confirm without it", async () => {
+Deno.test("a nearly full node writes the entries that the others cannot commit without it", async () => {
   const { stage, client } = await startStage(10, { diskReserveBytes: 400_000 });
   const [full, other] = stage.followers;
   fill(full!, 150_000);
   await stage.pass(500);
-  // They are both there and have room, but not for each other.
+  // Both are up and have free space, but cannot reach each other.
   stage.cut([stage.leader.machine], [other!.machine]);
   await ackSome(stage, client, 5);
   stage.cluster.network.healAll();
@@ -273,7 +273,7 @@ Deno.test("a node that is nearly full writes what the others cannot confirm with
   await stage.end();
 });
 
-Deno.test("a node that is nearly full helps one whose disk was replaced to get its vote", async () => {
+Deno.test("a nearly full node helps a node with a replaced disk become a voter", async () => {
   const { stage, client } = await startStage(11, { diskReserveBytes: 400_000 });
   const [full, wiped] = stage.followers;
   fill(full!, 150_000);

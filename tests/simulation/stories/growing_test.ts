@@ -1,5 +1,5 @@
 /**
- * A queue that gets more partitions, again and again, while it is in use.
+ * Scenario tests for repeatedly adding partitions to a queue that is in use.
  *
  * @module
  */
@@ -17,7 +17,8 @@ function publisher(stage: Stage, client: Client) {
   let number = 0;
   const publish = async () => {
     const key = `key-${number % 23}`;
-    // There are no unique messages with these keys: what has to wait for them may lose its place.
+    // These keys have no deduplicated messages, because a message that waits for one may be
+    // reordered.
     const kinds: MessageProperties[] = [{}, { key }, { key }, { unique: `text-${number}` }];
     const asked = kinds[number % kinds.length]!;
     const id = `message-${number}`;
@@ -32,7 +33,7 @@ function publisher(stage: Stage, client: Client) {
   };
   return {
     counts,
-    /** Publishes without waiting for answers. */
+    /** Publishes without waiting for responses. */
     async go(ms: number, eachMs = 4): Promise<void> {
       for (let passedMs = 0; passedMs < ms; passedMs += eachMs) {
         void publish();
@@ -42,7 +43,7 @@ function publisher(stage: Stage, client: Client) {
   };
 }
 
-Deno.test("a publisher keeps its order while its queue grows twice, moves, and loses its leaders", async () => {
+Deno.test("publisher order holds while a queue grows twice, moves and fails over", async () => {
   const stage = new Stage(1, { shards: 3 });
   await stage.start();
   const { client, machine } = await stage.connect(stage.cluster.nodes, { name: "publisher" });
@@ -56,7 +57,7 @@ Deno.test("a publisher keeps its order while its queue grows twice, moves, and l
   const { counts, go } = publisher(stage, client);
   await go(50);
   for (const partitions of [4, 7]) {
-    // It does not hear of the new partitions before it has filled batches for all old ones.
+    // The client fills batches for all old partitions before it learns of the new ones.
     stage.cut([machine], stage.cluster.nodes.map((node) => node.machine));
     const grown = stage.wait(worker.editQueue("orders", { partitions }));
     await go(100);
@@ -78,12 +79,12 @@ Deno.test("a publisher keeps its order while its queue grows twice, moves, and l
   await stage.end();
 });
 
-Deno.test("while a queue cannot end its growth, only what belongs to unique messages waits", async () => {
+Deno.test("while a queue cannot finish growing, only messages tied to a deduplication key wait", async () => {
   const stage = new Stage(4, { shards: 2 });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { requestTimeoutMs: 4_000 });
   await stage.wait(client.createQueue("orders"));
-  // Nobody takes this one.
+  // This message is never consumed.
   await stage.wait(stage.publish(client, "orders"));
   await stage.wait(client.editQueue("orders", { partitions: 3 }));
   const queue = client.queue("orders");
@@ -94,7 +95,7 @@ Deno.test("while a queue cannot end its growth, only what belongs to unique mess
     const options = isUnique ? { unique: text } : i % 2 === 0 ? { key: text } : {};
     void queue.publish(`message-${i + 100} `, options).then(({ partition }) => {
       outcomes.stored++;
-      // The old partition takes unique messages as ever.
+      // The old partition still accepts messages with a deduplication key.
       if (isUnique) assertEquals(partition, 0);
     }, () => {
       outcomes.late++;
@@ -107,7 +108,7 @@ Deno.test("while a queue cannot end its growth, only what belongs to unique mess
   await stage.wait(client.close());
 });
 
-Deno.test("a message is stored once within its time, while its queue grows, moves, and loses its leaders", async () => {
+Deno.test("deduplication windows hold while a queue grows, moves and fails over", async () => {
   const stage = new Stage(6, { shards: 3 });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "publisher" });
@@ -124,7 +125,8 @@ Deno.test("a message is stored once within its time, while its queue grows, move
     const more = Array.from({ length: 50 }, (_, i) => publishAgain(receipts.length + i));
     receipts.push(...await stage.wait(Promise.all(more)));
     await stage.wait(queue.purge());
-    // Nobody takes this one before the new partitions know the texts of the old ones.
+    // This message is not consumed until the new partitions have the deduplication keys of the old
+    // ones.
     await stage.wait(queue.publish(`message-${number++} `));
     const grown = client.editQueue("orders", { partitions });
     await stage.pass(20);

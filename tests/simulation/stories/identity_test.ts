@@ -1,5 +1,5 @@
 /**
- * Scenario tests for cloned disks, wiped founders and changed addresses.
+ * Scenario tests for cloned disks, wiped initial members and changed addresses.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * A node goes on alone after the others are lost, told as a story.
+ * Scenario tests for recovering a single node after the loss of the majority.
  *
  * @module
  */
@@ -17,7 +17,10 @@ import { EPOCH_MS, type Machine } from "../world/world.ts";
 import { backUp, rollBack } from "./disks.ts";
 import { Stage } from "./stage.ts";
 
-/** Does what `flowmq cluster recover` does, on a copy of the disk, as that needs a machine that runs. */
+/**
+ * Does what `flowmq cluster recover` does, on a copy of the disk, because the command needs a
+ * running machine.
+ */
 async function recover(node: SimulatedNode, nowMs: number): Promise<void> {
   const { disk, clock } = newDisk();
   const copy = { disk } as SimulatedNode;
@@ -29,7 +32,10 @@ async function recover(node: SimulatedNode, nowMs: number): Promise<void> {
   rollBack(node, backUp(copy));
 }
 
-/** Recovers a copy that the checkers do not watch: they would take the entries in doubt for committed too early. */
+/**
+ * Recovers a copy that the checkers do not watch. They would report the in-doubt entries as
+ * committed too early.
+ */
 async function recoverClone(stage: Stage, node: SimulatedNode, host: string | Machine) {
   const clone = new Clone(stage.cluster, node, host, new Random(node.id));
   const survivor = lookAtSurvivor(clone.disk, "data");
@@ -39,7 +45,7 @@ async function recoverClone(stage: Stage, node: SimulatedNode, host: string | Ma
   return clone;
 }
 
-Deno.test("the last node goes on with all that was confirmed, and the others end when they come back", async () => {
+Deno.test("the last node recovers all confirmed messages, and the others exit when they return", async () => {
   for (const seed of [1, 2, 3, 4, 5]) {
     const stage = new Stage(seed);
     await stage.start();
@@ -48,7 +54,7 @@ Deno.test("the last node goes on with all that was confirmed, and the others end
     for (let i = 0; i < 20; i++) await stage.wait(stage.publish(client, "queue"));
     // The leader has everything that was confirmed.
     const { leader, followers } = stage;
-    // What is in doubt would be kept, and the checkers take that for committed too early.
+    // In-doubt entries would be kept, and the checkers would report them as committed too early.
     await stage.until(() => stage.cluster.converged);
     for (const node of stage.cluster.nodes) node.losePower();
     await stage.pass(1_000);

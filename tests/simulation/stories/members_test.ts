@@ -1,5 +1,5 @@
 /**
- * Nodes that come and go while the cluster works, told as stories.
+ * Scenario tests for membership changes in a running cluster.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { EncodableCommand } from "../../../wire/mod.ts";
 import { ADMIN_TOKEN, type SimulatedNode } from "../cluster.ts";
 import { Stage, type StageOptions } from "./stage.ts";
 
-/** A cluster with a list of its nodes, and a queue that has a partition in each shard. */
+/** A cluster with a member list, and a queue that has a partition in each shard. */
 async function startStage(seed: number, options: StageOptions = {}) {
   const stage = new Stage(seed, { shards: 3, ...options });
   for (const node of stage.cluster.nodes) node.start();
@@ -33,14 +33,14 @@ function leaderOf({ cluster }: Stage, shard: number): Shard | undefined {
   return leading.sort((a, b) => b.term - a.term)[0];
 }
 
-/** Who leads the shards. */
+/** The leader of each shard. */
 function leaders(stage: Stage): number[] {
   const { shardCount } = stage.cluster.raftChecker;
   return Array.from({ length: shardCount }, (_, id) => leaderOf(stage, id)?.leader ?? 0)
     .filter((leader) => leader !== 0);
 }
 
-/** Who votes in all shards. */
+/** The voters of all shards. */
 function voters(stage: Stage): string {
   const { shardCount } = stage.cluster.raftChecker;
   const each = Array.from(
@@ -50,7 +50,7 @@ function voters(stage: Stage): string {
   return [...new Set(each)].join(" or ");
 }
 
-/** Has shard 0 change the list, as a request would. */
+/** Changes the member list through shard 0, as a request would. */
 async function change(stage: Stage, command: EncodableCommand): Promise<void> {
   await stage.until(() => leaderOf(stage, 0)?.hasBegunTerm === true);
   const outcome = await stage.wait(
@@ -68,7 +68,7 @@ async function remove(stage: Stage, node: SimulatedNode): Promise<void> {
   await change(stage, { kind: "removeNode", node: node.id });
 }
 
-Deno.test("a node that leaves hands over, gives up its votes, and ends", async () => {
+Deno.test("a leaving node transfers leadership, gives up its votes and exits", async () => {
   const { stage, publish } = await startStage(1);
   const [first] = stage.cluster.nodes;
   await remove(stage, first!);
@@ -82,7 +82,7 @@ Deno.test("a node that leaves hands over, gives up its votes, and ends", async (
   await stage.end();
 });
 
-Deno.test("three nodes become five and three again, while messages go through", async () => {
+Deno.test("a cluster grows from three nodes to five and shrinks back under traffic", async () => {
   const { stage, publish } = await startStage(6, { isSecured: true });
   const { cluster } = stage;
   const members = () => leaderOf(stage, 0)?.machine.members?.nodes ?? [];
@@ -106,7 +106,7 @@ Deno.test("three nodes become five and three again, while messages go through", 
   await stage.end();
 });
 
-Deno.test("one node becomes three, and goes itself", async () => {
+Deno.test("a single node grows to three nodes and then leaves", async () => {
   const { stage, publish } = await startStage(7, { nodes: 1 });
   const { cluster } = stage;
   cluster.addNode().start();
@@ -121,7 +121,7 @@ Deno.test("one node becomes three, and goes itself", async () => {
   await stage.end();
 });
 
-Deno.test("an idle client finds the others when the only node that it knew has gone", async () => {
+Deno.test("an idle client finds the other nodes after its only seed node has left", async () => {
   const { stage } = await startStage(8, { nodes: 1 });
   const { cluster } = stage;
   const [first] = cluster.nodes;
@@ -135,7 +135,7 @@ Deno.test("an idle client finds the others when the only node that it knew has g
   await stage.end();
 });
 
-Deno.test("a drained node leads nothing, and votes", async () => {
+Deno.test("a drained node leads no shard but still votes", async () => {
   const { stage, publish } = await startStage(2);
   const [, second, third] = stage.cluster.nodes;
   await change(stage, { kind: "drainNode", node: 1, isDrained: true });
@@ -143,7 +143,7 @@ Deno.test("a drained node leads nothing, and votes", async () => {
   const isFollowed = () => members()?.followed.every((one) => one === members()!.revision) ?? false;
   await stage.until(isFollowed);
   assertEquals([new Set(leaders(stage)).has(1), voters(stage)], [false, "1,2,3"]);
-  // Its vote counts, and if only it can lead for a moment, it does not go on with that.
+  // Its vote counts. If it is briefly the only possible leader, it does not keep the leadership.
   second!.kill();
   await stage.pass(2_000);
   await publish();
@@ -161,21 +161,21 @@ Deno.test("a drained node leads nothing, and votes", async () => {
   await stage.end();
 });
 
-Deno.test("a dead node is removed, and the others go on without it", async () => {
+Deno.test("a dead node is removed, and the others continue without it", async () => {
   const { stage, publish } = await startStage(3);
   const third = stage.cluster.nodes[2]!;
   third.kill();
   await remove(stage, third);
   await stage.until(() => voters(stage) === "1,2");
   await publish();
-  // It hears of that when it comes back, and harms nobody.
+  // It learns of its removal when it restarts, and does not disrupt the cluster.
   third.start();
   await stage.until(() => third.isGone);
   await publish();
   await stage.end();
 });
 
-Deno.test("a node that was cut off while it was removed disturbs nobody when it is back", async () => {
+Deno.test("a node removed while partitioned does not disrupt the cluster when it returns", async () => {
   const { stage, publish } = await startStage(4);
   const third = stage.cluster.nodes[2]!;
   const others = stage.cluster.nodes.filter((node) => node !== third);
@@ -183,7 +183,7 @@ Deno.test("a node that was cut off while it was removed disturbs nobody when it 
   await stage.until(() => leaders(stage).every((leader) => leader !== 3));
   await remove(stage, third);
   await stage.until(() => leaderOf(stage, 0)!.machine.members!.nodes.length === 2);
-  // It still believes to have its votes, and asks for more.
+  // It still considers itself a voter, and requests votes.
   assertEquals(stage.cluster.raftChecker.shards(1)[2]!.configuration.voters, [1, 2, 3]);
   const terms = () => [0, 1, 2].map((id) => leaderOf(stage, id)!.term);
   const before = terms();
@@ -194,7 +194,7 @@ Deno.test("a node that was cut off while it was removed disturbs nobody when it 
   await stage.end();
 });
 
-Deno.test("the fourth of four nodes has no vote, and is as well as the others", async () => {
+Deno.test("the fourth of four nodes is a healthy non-voter", async () => {
   const { stage, publish } = await startStage(5, { nodes: 4, raft: { restTicks: 50 } });
   await stage.until(() => voters(stage) === "1,2,3");
   const [first, second, , fourth] = stage.cluster.nodes;
@@ -207,7 +207,7 @@ Deno.test("the fourth of four nodes has no vote, and is as well as the others", 
   await stage.until(() =>
     [0, 1, 2].every((id) => raftChecker.shards(id).every((one) => one.isResting))
   );
-  // Its disk is replaced: it has all again, and no vote.
+  // After a disk replacement, it catches up and stays a non-voter.
   fourth!.replaceDisk();
   fourth!.start();
   await stage.pass(1_000);
@@ -216,7 +216,7 @@ Deno.test("the fourth of four nodes has no vote, and is as well as the others", 
   second!.kill();
   await publish();
   second!.start();
-  // When one of the three goes, it gets the vote.
+  // When one of the three voters leaves, it is promoted.
   await remove(stage, first!);
   await stage.until(() => first!.isGone);
   assertEquals(voters(stage), "2,3,4");
@@ -230,7 +230,7 @@ function listed(stage: Stage): string {
     .map(({ id, change }) => change === undefined ? id : `${id} ${change}`).join();
 }
 
-/** A node gets its number and never starts. */
+/** Adds a node that gets its id and never starts. */
 async function failJoin(stage: Stage): Promise<void> {
   const node = stage.cluster.addNode();
   node.isDead = true;

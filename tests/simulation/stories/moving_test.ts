@@ -1,5 +1,5 @@
 /**
- * A queue that moves from shard to shard while a client settles its messages in every way.
+ * Scenario tests for a queue that moves between shards while a client uses every settle operation.
  *
  * @module
  */
@@ -9,20 +9,23 @@ import type { Delivery } from "../../../client/mod.ts";
 import { CALM_NETWORK } from "../world/network.ts";
 import { Stage, type StageClient } from "./stage.ts";
 
-/** Where the two partitions go, one move after the other. They come back to shards that know the client already. */
+/**
+ * The target shards of the two partitions in each move. They return to shards that already know the
+ * client.
+ */
 const MOVES = [[1, 1], [0, 0], [1, 2], [0, 1], [2, 0], [0, 1]];
 
-/** How long a request may take, in virtual milliseconds. */
+/** Request timeout, in virtual milliseconds. */
 const PATIENCE_MS = 15_000;
 
 const LEASE_MS = 5_000;
 
-/** Settles messages, each in a way that follows from its number. */
+/** Settles messages, choosing the operation by message number. */
 class Worker {
   /** How many messages are done, and how many copies were published with their acks. */
   readonly counts = { done: 0, copies: 0 };
   readonly failures: unknown[] = [];
-  /** By partition: the newest message that has come. */
+  /** By partition: the newest message received. */
   readonly #newest = new Map<number, number>();
   readonly #release = Promise.withResolvers<void>();
 
@@ -37,7 +40,7 @@ class Worker {
     }
   }
 
-  /** Goes on with the messages that it has held from the beginning. */
+  /** Resumes the messages that it has kept leased since the start. */
   release(): void {
     this.#release.resolve();
   }
@@ -56,7 +59,7 @@ class Worker {
   }
 }
 
-/** Moves a queue again and again while it is in use, with some trouble each time. */
+/** Moves a queue repeatedly while it is in use, with a fault during each move. */
 async function useMovingQueue(
   seed: number,
   trouble: (stage: Stage, user: StageClient) => void,
@@ -92,7 +95,7 @@ async function useMovingQueue(
   // By then the leases of the messages that are held have been extended.
   await stage.pass(Math.max(0, beganMs + 1.5 * LEASE_MS - world.nowMs));
   worker.release();
-  // What the client did not get would come when its lease is over.
+  // A message that the client missed would be redelivered when its lease expires.
   await stage.pass(LEASE_MS / 2);
   assertEquals([failures, counts.done], [[], published], `seed ${seed}`);
   assertEquals(queueChecker.underWay(), 0);
@@ -101,17 +104,17 @@ async function useMovingQueue(
   await stage.end();
 }
 
-Deno.test("all that is said of the messages of a moving queue is answered, and each message comes", async () => {
+Deno.test("every settle on a moving queue gets a response, and every message is delivered", async () => {
   for (let seed = 1; seed <= 6; seed++) await useMovingQueue(seed, () => {});
 });
 
-Deno.test("the same goes for a client that loses its connections meanwhile", async () => {
+Deno.test("settles and deliveries on a moving queue survive connection resets", async () => {
   for (let seed = 1; seed <= 3; seed++) {
     await useMovingQueue(seed, (stage, { machine }) => stage.reset(machine));
   }
 });
 
-Deno.test("the same goes for shards that lose their leaders meanwhile", async () => {
+Deno.test("settles and deliveries on a moving queue survive failovers", async () => {
   for (let seed = 1; seed <= 3; seed++) {
     await useMovingQueue(seed, (stage) => {
       const node = stage.world.random.pick(stage.cluster.nodes);

@@ -11,7 +11,7 @@ import { Stage } from "./stage.ts";
 /** One turn applies 4,096 entries at most. */
 const ENTRIES = 20_000;
 
-Deno.test("a read waits until all is applied that was committed before it", async () => {
+Deno.test("a read waits until all earlier committed entries are applied", async () => {
   const stage = new Stage(1, { nodes: 1 });
   const { raftChecker } = stage.cluster;
   let shard: Shard | undefined;
@@ -27,7 +27,7 @@ Deno.test("a read waits until all is applied that was committed before it", asyn
   await stage.until(() => left === 0);
   leader.kill();
   shard = undefined;
-  // It leads before it has applied its log.
+  // It becomes leader before it has applied its log.
   leader.disk.syncMsMin = leader.disk.syncMsMax = 0.01;
   leader.start();
 

@@ -1,5 +1,5 @@
 /**
- * Queues that somebody removes while others are at work with them.
+ * Scenario tests for queues that are deleted while in use.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { assert, assertEquals } from "@std/assert";
 import { FlowMQError } from "../../../client/mod.ts";
 import { Stage } from "./stage.ts";
 
-Deno.test("whoever publishes to a queue that is removed again and again has each message stored once, in order", async () => {
+Deno.test("messages published to a repeatedly deleted queue are stored once and in order", async () => {
   let taken = 0;
   let doubts = 0;
   for (let seed = 1; seed <= 5; seed++) {
@@ -48,6 +48,6 @@ Deno.test("whoever publishes to a queue that is removed again and again has each
     await stage.wait(Promise.all([publisher, consumer, remover].map((client) => client.close())));
     await stage.end();
   }
-  // Most of them, or this would show little.
+  // Most publishes must succeed, or the test would prove little.
   assert(taken > 1_500 && doubts < 100, `${taken} were taken, ${doubts} in doubt`);
 });

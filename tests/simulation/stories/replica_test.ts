@@ -1,5 +1,5 @@
 /**
- * What becomes of nodes whose disks have forgotten something, told as stories.
+ * Scenario tests for nodes whose disks have lost data.
  *
  * @module
  */
@@ -28,39 +28,41 @@ async function startStage(seed: number) {
   return { stage, client };
 }
 
-/** The replicas that have a vote, as the leader sees it. */
+/** The voters, as the leader sees them. */
 function voters(stage: Stage): readonly number[] {
   const { raftChecker } = stage.cluster;
   const shard = raftChecker.shards(0).find((one) => one.leading);
-  // In a joint configuration a replica that is lost still counts.
+  // In a joint configuration, a lost replica still counts.
   return shard === undefined || isJoint(shard.configuration) ? [] : shard.configuration.voters;
 }
 
-/** Waits until a node has a vote under another name than its first. */
+/** Waits until a node is a voter under a new replica id. */
 async function waitForNewVote(stage: Stage, node: SimulatedNode): Promise<void> {
   await stage.until(() => voters(stage).some((id) => nodeOf(id) === node.id && id !== node.id));
   assertEquals(voters(stage).map(nodeOf).sort(), [1, 2, 3]);
 }
 
-Deno.test("a node whose disk was replaced comes back as a learner and is given the vote it had", async () => {
+Deno.test("a node whose disk was replaced rejoins as a learner and is promoted to voter", async () => {
   const { stage, client } = await startStage(1);
   const [wiped, other] = stage.followers;
   wiped!.replaceDisk();
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
   wiped!.start();
   await waitForNewVote(stage, wiped!);
-  // Its vote counts: without the other one nothing could be confirmed.
+  // Its vote counts, or nothing could be confirmed without the other follower.
   other!.kill();
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
   other!.start();
   await stage.end();
 });
 
-Deno.test("a node without a clock, whose disk is replaced again, is given its vote again", async () => {
-  // Found by seed 301058, where a clock went back to the very moment at which the last replica was named.
+Deno.test("a node without a clock is promoted again after a second disk replacement", async () => {
+  // Found by seed 301058, where a clock went back to the exact time from which the previous replica
+  // id derived.
   const { stage, client } = await startStage(13);
   const [wiped, other] = stage.followers;
-  // At a time before all that a replica can be named after, each new one begins with the same name.
+  // Before the earliest time that a replica id can encode, every new replica starts with the same
+  // id.
   wiped!.machine.wallOffsetMs = -1e12;
   for (let i = 0; i < 2; i++) {
     const before = voters(stage);
@@ -75,7 +77,7 @@ Deno.test("a node without a clock, whose disk is replaced again, is given its vo
   await stage.end();
 });
 
-Deno.test("after a power cut, nobody waits for a replica that was replaced before", async () => {
+Deno.test("after a power cut, the cluster does not wait for a replica that was replaced earlier", async () => {
   const { stage, client } = await startStage(12);
   const [wiped, other] = stage.followers;
   const { leader } = stage;
@@ -85,7 +87,7 @@ Deno.test("after a power cut, nobody waits for a replica that was replaced befor
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
   await stage.until(() => stage.cluster.converged);
   for (const node of stage.cluster.nodes) node.losePower();
-  // Two of the three that count now, but only one of the three from before.
+  // Two of the three current voters, but only one of the three previous voters.
   leader.start();
   wiped!.start();
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
@@ -93,11 +95,11 @@ Deno.test("after a power cut, nobody waits for a replica that was replaced befor
   await stage.end();
 });
 
-Deno.test("a node whose disk was replaced does not vote before the others have given it a vote", async () => {
+Deno.test("a node whose disk was replaced does not vote until it is promoted", async () => {
   const { stage, client } = await startStage(2);
   const [wiped, other] = stage.followers;
   const { leader } = stage;
-  // What is confirmed now is on the leader and the other one; then it is on the leader alone.
+  // Messages confirmed now are on the leader and the other follower, and later only on the leader.
   wiped!.kill();
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
   leader.kill();
@@ -112,7 +114,7 @@ Deno.test("a node whose disk was replaced does not vote before the others have g
   await stage.end();
 });
 
-Deno.test("a damaged log is given up, kept for the while, and replaced", async () => {
+Deno.test("a corrupt log is discarded, kept temporarily and replaced", async () => {
   const { stage, client } = await startStage(3);
   const [damaged] = stage.followers;
   damaged!.stop();
@@ -130,7 +132,7 @@ Deno.test("a damaged log is given up, kept for the while, and replaced", async (
   await stage.end();
 });
 
-Deno.test("a node with a damaged meta file gives up everything, and founds no cluster", async () => {
+Deno.test("a node with a corrupt meta file discards all its replicas and does not bootstrap a cluster", async () => {
   const { stage } = await startStage(4);
   for (const node of stage.cluster.nodes) {
     node.kill();
@@ -143,12 +145,12 @@ Deno.test("a node with a damaged meta file gives up everything, and founds no cl
   for (const { disk } of stage.cluster.nodes) assert(disk.exists("data/lost-shard-0"));
 });
 
-/** What a node's meta file says. */
+/** The contents of a node's meta file. */
 function meta({ disk }: SimulatedNode): string {
   return disk.exists("data/meta") ? new TextDecoder().decode(disk.readFile("data/meta")) : "";
 }
 
-Deno.test("a disk that was rolled back within a term is recognised by what it had acknowledged", async () => {
+Deno.test("a disk rollback within a term is detected from the entries that it had acknowledged", async () => {
   const { stage, client } = await startStage(5);
   const [rolledBack] = stage.followers;
   const backup = backUp(rolledBack!);
@@ -160,7 +162,7 @@ Deno.test("a disk that was rolled back within a term is recognised by what it ha
   await stage.end();
 });
 
-Deno.test("a disk that was rolled back to an earlier term is recognised by that", async () => {
+Deno.test("a disk rollback to an earlier term is detected from the term", async () => {
   const { stage } = await startStage(6);
   const [rolledBack] = stage.followers;
   const backup = backUp(rolledBack!);
@@ -224,7 +226,7 @@ for (const [by, laterCount] of [["appends", 1], ["a snapshot", 200]] as const) {
   });
 }
 
-Deno.test("a new cluster begins when all of its nodes are there, and not before", async () => {
+Deno.test("a new cluster bootstraps only when all of its nodes are up", async () => {
   const stage = new Stage(7);
   const [first, second, third] = stage.cluster.nodes;
   first!.start();
@@ -237,11 +239,11 @@ Deno.test("a new cluster begins when all of its nodes are there, and not before"
   await stage.end();
 });
 
-Deno.test("a founder that crashed before it knew is still one of them", async () => {
+Deno.test("an initial member that crashed before learning of the bootstrap is still an initial member", async () => {
   const stage = new Stage(8);
   const [first, second, third] = stage.cluster.nodes;
   for (const node of stage.cluster.nodes) node.start();
-  // The first has decided, and the last does not hear of it.
+  // The first node has decided, and the last does not learn of it.
   await stage.until(() => meta(first!).includes("founders"));
   third!.losePower();
   await stage.until(() => stage.cluster.leaders.length === 1);
@@ -251,7 +253,7 @@ Deno.test("a founder that crashed before it knew is still one of them", async ()
   assertEquals(voters(stage), [first!.id, second!.id, third!.id]);
 });
 
-Deno.test("a founder that crashed before it knew hears of it from a node that came later", async () => {
+Deno.test("an initial member that crashed before learning of the bootstrap learns of it from a later node", async () => {
   const stage = new Stage(9);
   const [first, second, third] = stage.cluster.nodes;
   for (const node of stage.cluster.nodes) node.start();
@@ -264,21 +266,21 @@ Deno.test("a founder that crashed before it knew hears of it from a node that ca
   first!.kill();
   third!.start();
   await stage.pass(5_000);
-  // With the second one's old vote lost, the cluster is whole again only if the third one has its own.
+  // The second node's old vote is lost, so the cluster recovers only if the third keeps its own.
   first!.start();
   await waitForNewVote(stage, second!);
   assert(voters(stage).includes(third!.id));
   await stage.end();
 });
 
-Deno.test("a founder that crashed while it made its replicas goes on under its first name", async () => {
+Deno.test("an initial member that crashed while creating its replicas keeps its original replica id", async () => {
   const stage = new Stage(10, { shards: 3 });
   const third = stage.cluster.nodes[2];
   for (const node of stage.cluster.nodes) node.start();
   await stage.until(() => third!.disk.exists("data/shard-1"));
   assert(!third!.disk.exists("data/shard-2"));
   for (const node of stage.cluster.nodes) node.losePower();
-  // Nobody has to tell it again.
+  // It does not need to learn of the bootstrap again.
   third!.start();
   await stage.until(() => third!.hasRun);
   await stage.start();
@@ -286,7 +288,7 @@ Deno.test("a founder that crashed while it made its replicas goes on under its f
   await stage.end();
 });
 
-Deno.test("a replica is later than the one before it, though the clock has gone back", async () => {
+Deno.test("a new replica id is higher than the previous one, even if the clock has gone back", async () => {
   const { stage } = await startStage(11);
   const [damaged] = stage.followers;
   for (const node of stage.cluster.nodes) node.kill();

@@ -1,5 +1,5 @@
 /**
- * A cluster with nothing to do, and what has to happen all the same.
+ * Scenario tests for a quiesced cluster and the work that it must still do.
  *
  * @module
  */
@@ -8,13 +8,13 @@ import { assert, assertEquals } from "@std/assert";
 import type { SimulatedNode } from "../cluster.ts";
 import { Stage } from "./stage.ts";
 
-/** How long it takes at most until a cluster rests, in milliseconds. */
+/** Maximum time until an idle cluster quiesces, in milliseconds. */
 const QUIET_MS = 15_000;
 
-/** How many clusters are put through faults. */
+/** Number of clusters that are tested with faults. */
 const RUNS = 10;
 
-/** A cluster at rest, with a queue, and a client of one node that does not lead. */
+/** A quiesced cluster with a queue, and a client connected to a follower. */
 async function setUp(seed: number) {
   const stage = new Stage(seed);
   await stage.start();
@@ -25,18 +25,19 @@ async function setUp(seed: number) {
   return { stage, client, process, heartbeats };
 }
 
-Deno.test("a cluster at rest sends no heartbeats, and keeps its leader", async () => {
+Deno.test("a quiesced cluster sends no heartbeats and keeps its leader", async () => {
   const { stage, heartbeats } = await setUp(1);
   const { leader } = stage;
   const [before, planned] = [heartbeats(), stage.world.timeline.planned];
   await stage.pass(60_000);
   assertEquals([heartbeats() - before, stage.leader], [0, leader]);
-  // A look, pings and their answers: what is planned are timers, packets and calls that end.
+  // One periodic check, pings and their responses. The events are timers, packets and call
+  // completions.
   const events = (stage.world.timeline.planned - planned) / 60;
   assert(events < 100, `${events} events a second`);
 });
 
-Deno.test("nodes at rest give back memory, and busy ones do not", async () => {
+Deno.test("quiesced nodes release memory, and busy nodes do not", async () => {
   const { stage, client } = await setUp(1);
   const count = () => stage.world.counters.get("memory: given back by a node at rest") ?? 0;
   const before = count();
@@ -50,7 +51,7 @@ Deno.test("nodes at rest give back memory, and busy ones do not", async () => {
   assertEquals(count() - before, 3 * 3);
 });
 
-Deno.test("a leader that dies at rest without a word is replaced in time", async () => {
+Deno.test("a quiesced leader that dies silently is replaced in time", async () => {
   for (let seed = 1; seed <= 10; seed++) {
     const { stage, client } = await setUp(seed);
     const { leader } = stage;
@@ -66,7 +67,7 @@ Deno.test("a leader that dies at rest without a word is replaced in time", async
   }
 });
 
-Deno.test("whoever needs a leader that has died at rest gets another one as fast as ever", async () => {
+Deno.test("a request to a dead quiesced leader causes a failover at the usual speed", async () => {
   for (let seed = 1; seed <= 10; seed++) {
     const { stage } = await setUp(seed);
     const { leader, followers: [follower] } = stage;
@@ -83,7 +84,7 @@ Deno.test("whoever needs a leader that has died at rest gets another one as fast
   }
 });
 
-Deno.test("followers that wake up with their leader miss it as soon as ever", async () => {
+Deno.test("followers that wake with their leader detect its failure at the usual speed", async () => {
   let slowestMs = 0;
   for (let seed = 1; seed <= 20; seed++) {
     const { stage } = await setUp(seed);
@@ -102,7 +103,7 @@ Deno.test("followers that wake up with their leader miss it as soon as ever", as
   assert(slowestMs < 700, `it took ${slowestMs} ms`);
 });
 
-Deno.test("between two messages nodes do little, and miss a leader as soon as ever", async () => {
+Deno.test("between two messages, nodes do little work and detect a leader failure at the usual speed", async () => {
   let slowestMs = 0;
   for (let seed = 1; seed <= 20; seed++) {
     const { stage, client, heartbeats } = await setUp(seed);
@@ -125,7 +126,7 @@ Deno.test("between two messages nodes do little, and miss a leader as soon as ev
   assert(slowestMs < 700, `it took ${slowestMs} ms`);
 });
 
-Deno.test("what is due while a cluster rests comes in time", async () => {
+Deno.test("work that becomes due in a quiesced cluster runs on time", async () => {
   const { stage, client, process, heartbeats } = await setUp(5);
   const queue = client.queue("queue");
   const next = queue.consume().next();
@@ -141,7 +142,7 @@ Deno.test("what is due while a cluster rests comes in time", async () => {
   await stage.wait(value!.ack());
 });
 
-/** What may happen to a cluster at rest; returns what ends it. */
+/** Faults for a quiesced cluster. Each returns a function that repairs it. */
 const FAULTS: readonly ((stage: Stage, node: SimulatedNode, other: SimulatedNode) => () => void)[] =
   [
     (_, node) => {
@@ -171,7 +172,7 @@ const FAULTS: readonly ((stage: Stage, node: SimulatedNode, other: SimulatedNode
     },
   ];
 
-Deno.test("whatever happens to one node of a cluster at rest, the others serve, and all rest again", async () => {
+Deno.test("a quiesced cluster keeps serving after any single-node fault, and quiesces again", async () => {
   for (let seed = 1; seed <= RUNS; seed++) {
     const { stage, heartbeats } = await setUp(seed);
     const { random } = stage.world;

@@ -1,5 +1,5 @@
 /**
- * A backup that comes back while something goes wrong.
+ * Scenario tests for restoring a backup under faults.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { Restoration } from "../../../client/manage/restoration.ts";
 import { FEATURE_LEVEL } from "../../../queue/mod.ts";
 import { Stage, type StageClient } from "./stage.ts";
 
-/** Restores a queue with four messages in two partitions, with some trouble at each request. */
+/** Restores a queue with four messages in two partitions, with a fault at each request. */
 async function restore(
   seed: number,
   trouble: (stage: Stage, user: StageClient, request: number) => void,
@@ -48,13 +48,13 @@ async function restore(
   await stage.end();
 }
 
-Deno.test("a backup comes back over connections that break", async () => {
+Deno.test("a restore survives connection resets", async () => {
   for (let seed = 1; seed <= 3; seed++) {
     await restore(seed, (stage, { machine }) => stage.reset(machine));
   }
 });
 
-Deno.test("a backup comes back though leaders crash", async () => {
+Deno.test("a restore survives leader crashes", async () => {
   for (let seed = 1; seed <= 3; seed++) {
     await restore(seed, ({ cluster: { nodes } }, _, request) => {
       const dead = nodes.filter((node) => !node.alive);

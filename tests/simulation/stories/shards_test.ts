@@ -1,5 +1,5 @@
 /**
- * Clusters that get more shards while something goes wrong, told as stories.
+ * Scenario tests for adding shards under faults.
  *
  * @module
  */
@@ -10,28 +10,28 @@ import type { SimulatedNode } from "../cluster.ts";
 import { backUp, replicaOf, rollBack } from "./disks.ts";
 import { Stage } from "./stage.ts";
 
-/** A cluster of three whose nodes all know what more shards are, and a client. */
+/** A three-node cluster whose feature level allows adding shards, and a client. */
 async function startStage(seed: number) {
   const stage = new Stage(seed);
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "operator" });
   await stage.wait(client.createQueue("queue"));
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
-  // The nodes tell each other what they understand.
+  // The nodes exchange their feature levels.
   await stage.wait(client.editCluster({ shards: 1 }));
   return { stage, client };
 }
 
-/** The numbers of a node's replicas; 0 stands for one that has taken the place of another. */
+/** The ids of a node's replicas. 0 stands for a replacement replica. */
 function lives(node: SimulatedNode, shards: readonly number[]): number[] {
   return shards.map((shard) => replicaOf(node, shard) ?? -1)
     .map((replica) => replica > NODE_ID_MAX ? 0 : replica);
 }
 
-Deno.test("a node whose disk is replaced while it founds shards does not found them again", async () => {
+Deno.test("a node whose disk is replaced while it bootstraps shards does not bootstrap them again", async () => {
   const { stage, client } = await startStage(1);
   const [wiped, other] = stage.followers;
-  // Without the other one the new shards need the wiped one to begin.
+  // With the other node down, the new shards need the wiped node to start.
   other!.kill();
   const adding = client.editCluster({ shards: 2 });
   await stage.until(() => replicaOf(wiped!, 1) === wiped!.id);
@@ -47,14 +47,14 @@ Deno.test("a node whose disk is replaced while it founds shards does not found t
   assertEquals(lives(other!, [0, 1]), [other!.id, other!.id]);
 });
 
-Deno.test("a disk that was rolled back to a time with fewer shards founds none", async () => {
+Deno.test("a disk rolled back to a time with fewer shards bootstraps none", async () => {
   const { stage, client } = await startStage(2);
   const [rolledBack] = stage.followers;
   const backup = backUp(rolledBack!);
   await stage.wait(client.editCluster({ shards: 3 }));
   await stage.until(() => stage.cluster.converged);
   assertEquals(lives(rolledBack!, [1, 2]), [rolledBack!.id, rolledBack!.id]);
-  // All start again, so that nobody remembers what the others have said.
+  // Restart all nodes, so that none remembers what the others have announced.
   for (const node of stage.cluster.nodes) node.kill();
   rollBack(rolledBack!, backup);
   for (const node of stage.cluster.nodes) node.start();
@@ -63,11 +63,11 @@ Deno.test("a disk that was rolled back to a time with fewer shards founds none",
   await stage.end();
 });
 
-Deno.test("a power cut while all nodes found shards does not keep these from beginning", async () => {
+Deno.test("new shards start despite a power cut while all nodes bootstrap them", async () => {
   const { stage, client } = await startStage(3);
   const { nodes } = stage.cluster;
   const adding = client.editCluster({ shards: 3 });
-  // Made, and not noted.
+  // The shard is created but not yet recorded.
   await stage.until(() => nodes.some(({ disk }) => disk.exists("data/shard-1")));
   for (const node of nodes) node.losePower();
   for (const node of nodes) node.start();
@@ -78,7 +78,7 @@ Deno.test("a power cut while all nodes found shards does not keep these from beg
   await stage.end();
 });
 
-Deno.test("a node with a replaced disk finds out how many shards there are, whatever it is told", async () => {
+Deno.test("a node with a replaced disk discovers the shard count regardless of its configuration", async () => {
   const stage = new Stage(4, { shards: 2 });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "operator" });

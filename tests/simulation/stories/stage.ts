@@ -1,6 +1,6 @@
 /**
- * A small simulated cluster for directed tests. All checkers are on, and only those faults happen that
- * the test asks for.
+ * A small simulated cluster for scenario tests. All checkers are enabled, and the only faults are
+ * those that the test injects.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { type ClusterSettings, SimulatedCluster, type SimulatedNode } from "../c
 import type { PublishRecord } from "../checkers/queue_checker.ts";
 import { Machine, type Process, World } from "../world/world.ts";
 
-/** How long a step of a story may take, in virtual milliseconds. */
+/** Timeout of one scenario step, in virtual milliseconds. */
 const STEP_MS_MAX = 60_000;
 
 /** A client on a machine of its own. */
@@ -20,12 +20,11 @@ export interface StageClient {
   readonly process: Process;
 }
 
-/** What may be different from one story to another. */
+/** The settings that a scenario can override. */
 export interface StageOptions extends Partial<ClusterSettings> {
   readonly trace?: (line: string) => void;
 }
 
-/** See the module comment. */
 export class Stage {
   readonly world: World;
   readonly cluster: SimulatedCluster;
@@ -52,19 +51,19 @@ export class Stage {
     return this.cluster.nodes.filter((node) => node !== this.leader);
   }
 
-  /** Lets time pass. */
+  /** Advances time by `ms`. */
   pass(ms: number): Promise<void> {
     return this.world.timeline.pass(ms);
   }
 
-  /** Lets time pass until something holds. */
+  /** Advances time until a condition holds. */
   async until(holds: () => boolean): Promise<void> {
     const deadlineMs = this.world.nowMs + STEP_MS_MAX;
     await this.world.timeline.run(() => holds() || this.world.nowMs > deadlineMs);
     if (!holds()) throw new Error("It did not come about in time");
   }
 
-  /** Lets time pass for a promise. */
+  /** Advances time until a promise settles. */
   async wait<T>(promise: Promise<T>): Promise<T> {
     let isOver = false;
     promise.then(() => isOver = true, () => isOver = true);
@@ -93,7 +92,7 @@ export class Stage {
     return { client, machine, process };
   }
 
-  /** Publishes a message of so many bytes, at least, watched by the checker. */
+  /** Publishes a message of at least the given size and reports it to the checker. */
   publish(
     client: Client,
     queue: string,
@@ -122,7 +121,7 @@ export class Stage {
     this.cluster.network.resetSome((a, b) => a === machine || b === machine);
   }
 
-  /** Checks what must hold at the end. */
+  /** Checks the end-of-run invariants. */
   async end(): Promise<void> {
     await this.until(() => this.cluster.converged);
     this.cluster.raftChecker.compareFinalStates();

@@ -1,5 +1,6 @@
 /**
- * What the status of a cluster says while nodes are cut off from each other, and clients reach all of them.
+ * Scenario tests for cluster status while nodes are partitioned from each other but reachable by
+ * clients.
  *
  * @module
  */
@@ -10,13 +11,13 @@ import { viewNodes } from "../../../cli/messages/cluster_view.ts";
 import type { SimulatedNode } from "../cluster.ts";
 import { Stage, type StageOptions } from "./stage.ts";
 
-/** How long it takes at most until a leader knows that a node is cut off, in milliseconds. */
+/** Maximum time until a leader detects a partitioned node, in milliseconds. */
 const NOTICED_MS = 3_000;
 
-/** How long it takes until the nodes know why they are not connected, in milliseconds. */
+/** Time until the nodes have a connection error to report, in milliseconds. */
 const REASON_MS = 10_000;
 
-/** A cluster at work, and its health as somebody sees it who asks one node first. */
+/** A running cluster, and its health as seen by a client that queries a given node first. */
 async function setUp(seed: number, options: StageOptions = {}) {
   const stage = new Stage(seed, options);
   await stage.start();
@@ -45,7 +46,7 @@ function brief({ isHealthy, faultTolerance, leaderless, nodes }: ClusterHealth) 
 
 const well = { isHealthy: true, faultTolerance: 1, leaderless: 0, states: "up, up, up" };
 
-/** What may be between a follower and the others. */
+/** Ways to partition a follower from the others. */
 const cuts: Record<string, (stage: Stage, from: SimulatedNode, to: SimulatedNode) => void> = {
   "from all others": (stage, from, to) => stage.cut([from.machine], [to.machine]),
   "so that nobody hears it": ({ cluster }, from, to) => {
@@ -57,7 +58,7 @@ const cuts: Record<string, (stage: Stage, from: SimulatedNode, to: SimulatedNode
 };
 
 for (const [how, cut] of Object.entries(cuts)) {
-  Deno.test(`a node that is cut off ${how} does not count as up, whoever is asked`, async () => {
+  Deno.test(`a node that is cut off ${how} is not reported as up by any node`, async () => {
     for (let seed = 1; seed <= 5; seed++) {
       const { stage, client, health } = await setUp(seed, { isSecured: false });
       const { nodes, network } = stage.cluster;
@@ -69,14 +70,14 @@ for (const [how, cut] of Object.entries(cuts)) {
       const cutOff = { isHealthy: false, faultTolerance: 0, leaderless: 0, states };
       for (const first of nodes) {
         let seen = brief(await health(first));
-        // Here even short frames come in pieces at times, and a piece is a sign of life.
+        // Even short frames sometimes arrive in pieces here, and a piece counts as a sign of life.
         for (let i = 0; i < 3 && seen.states !== states; i++) {
           await stage.pass(700);
           seen = brief(await health(first));
         }
         assertEquals([seed, seen], [seed, cutOff]);
       }
-      // By then the connections are given up, and dials have failed.
+      // By then the connections have timed out and dials have failed.
       await stage.pass(REASON_MS);
       const { obstacle } = (await health(alone)).nodes[alone.id - 1]!;
       assertMatch(
@@ -92,7 +93,7 @@ for (const [how, cut] of Object.entries(cuts)) {
   });
 }
 
-Deno.test("two followers that do not reach each other: the leader may not fail", async () => {
+Deno.test("status warns that the leader must not fail when two followers cannot reach each other", async () => {
   const { stage, health } = await setUp(1);
   const [a, b] = stage.followers as [SimulatedNode, SimulatedNode];
   stage.cut([a.machine], [b.machine]);
@@ -102,12 +103,13 @@ Deno.test("two followers that do not reach each other: the leader may not fail",
   assertEquals(seen.gaps.map(({ nodes }) => nodes), [[a.id, b.id]]);
 });
 
-Deno.test("a node that only the leader of one shard misses is cut off", async () => {
+Deno.test("a node that only one shard's leader cannot reach is reported as cut off", async () => {
   for (let seed = 1;; seed++) {
     const { stage, health } = await setUp(seed, { shards: 4 });
     const { raftChecker, nodes } = stage.cluster;
     const leaders = nodes.filter(({ id }) => raftChecker.leads(id));
-    // Wanted are shards that several nodes lead, and a node that one of these does not hear.
+    // The test needs shards led by several nodes, and a node that one of those leaders does not
+    // receive from.
     if (leaders.length < 2) continue;
     stage.cluster.network.block(leaders[0]!.machine, leaders[1]!.machine);
     await stage.pass(NOTICED_MS);

@@ -8,7 +8,7 @@ import { assert } from "@std/assert";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import { Stage } from "./stage.ts";
 
-Deno.test("a leader has not begun its term before it has applied what others were told is stored", async () => {
+Deno.test("a leader does not begin its term until it has applied all confirmed entries", async () => {
   let early = 0;
   for (let seed = 1; seed <= 8; seed++) {
     const stage = new Stage(seed);
@@ -38,7 +38,7 @@ Deno.test("a leader has not begun its term before it has applied what others wer
     });
     leader.start();
     await stage.end();
-    // Whoever leads no longer begins anew.
+    // A deposed leader starts over.
     const [deposed] = [...shards.values()].filter(({ leading }) => leading);
     const node = stage.cluster.nodes.find(({ id }) => shards.get(id) === deposed)!;
     stage.cut(

@@ -1,5 +1,5 @@
 /**
- * What those see who watch queues: the last hour, and what changes.
+ * Scenario tests for watching queues: the last hour's trend and incremental updates.
  *
  * @module
  */
@@ -17,7 +17,7 @@ async function setUp(seed: number) {
   return { stage, client };
 }
 
-Deno.test("the last hour is told minute by minute, and begins anew with another leader", async () => {
+Deno.test("the last hour is reported per minute, and restarts after a failover", async () => {
   const { stage, client } = await setUp(1);
   await stage.wait(client.createQueue("orders", { partitions: 2 }));
   await stage.wait(client.createQueue("mails"));
@@ -31,7 +31,7 @@ Deno.test("the last hour is told minute by minute, and begins anew with another 
   await work(4);
   const orders = await stage.wait(client.trend("orders"));
   assertEquals(new Set(orders.map(({ atMs }) => atMs % MINUTE_MS)), new Set([0]));
-  // The leaders have not seen the first minute from its beginning.
+  // The leaders did not observe the whole first minute.
   assert(orders.length >= 2 && orders.length <= 4, JSON.stringify(orders));
   for (const [i, minute] of orders.entries()) {
     assert(Math.abs(minute.published - 12) <= 1, JSON.stringify(orders));
@@ -50,13 +50,13 @@ Deno.test("the last hour is told minute by minute, and begins anew with another 
   await stage.end();
 });
 
-/** A report without what only those get who watch. */
+/** A report without the fields that only watchers get. */
 function plain({ partitions, ...report }: QueueReport): unknown {
   const withoutAge = (one: object) => ({ ...one, oldestAtMs: undefined, progressAtMs: undefined });
   return { ...withoutAge(report), partitions: partitions.map(withoutAge) };
 }
 
-Deno.test("who watches queues sees the same as who asks for all of them, whatever happens", async () => {
+Deno.test("watching queues gives the same result as listing them, under any change", async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const { stage, client } = await setUp(seed);
     const live = client.liveReports();
@@ -89,7 +89,7 @@ Deno.test("who watches queues sees the same as who asks for all of them, whateve
   }
 });
 
-/** Takes a message, and leaves again. */
+/** Consumes one message and closes the consumer. */
 async function consume(client: Client, queue: string): Promise<void> {
   await using consumer = client.queue(queue).consume({ drain: true });
   for await (const delivery of consumer) {

@@ -1,5 +1,5 @@
 /**
- * Queues that end when nobody has consumed from them for a time.
+ * Scenario tests for queues that are deleted after a period without consumers.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { assert } from "@std/assert";
 import type { Client } from "../../../client/mod.ts";
 import { Stage } from "./stage.ts";
 
-/** Who comes so shortly before the end of a queue may come too late. */
+/** A consumer that arrives this shortly before a queue expires may be too late. */
 const LATE_MS = 1_000;
 
 /** A queue that is used now and then. */
@@ -19,14 +19,14 @@ interface Used {
   isGone: boolean;
 }
 
-Deno.test("no unused queue goes before its time, whoever leads, and each goes in the end", async () => {
+Deno.test("an unused queue is deleted eventually and never early, across failovers", async () => {
   let uses = 0;
   for (let seed = 1; seed <= 4; seed++) {
     const stage = new Stage(seed, { shards: 3 });
     const { world, cluster } = stage;
     for (const node of cluster.nodes) node.start();
     const { client } = await stage.connect(cluster.nodes, { name: "client" });
-    // The cluster takes the setting once all nodes have met.
+    // The cluster accepts the setting once all nodes have connected to each other.
     await stage.pass(3_000);
     const endMs = world.nowMs + 60_000;
     const queues: Used[] = [];
@@ -77,13 +77,13 @@ Deno.test("no unused queue goes before its time, whoever leads, and each goes in
   assert(uses > 50, `${uses}`);
 });
 
-/** Is a consumer for a moment, or asks once. */
+/** Opens a consumer briefly, or receives once. */
 async function useOnce(client: Client, queue: string, byReceiving: boolean): Promise<void> {
   if (byReceiving) return void await client.queue(queue).receive({ waitMs: 100 });
   for await (const delivery of client.queue(queue).consume({ drain: true })) await delivery.ack();
 }
 
-/** The queues, as the replica has them that has applied the most. */
+/** The queues on the replica that has applied the most entries. */
 function newestCatalog({ cluster }: Stage) {
   const machines = cluster.raftChecker.shards(0).map(({ machine }) => machine);
   return machines.reduce((a, b) => a.appliedIndex > b.appliedIndex ? a : b).catalog!;

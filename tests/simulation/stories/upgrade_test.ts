@@ -1,5 +1,5 @@
 /**
- * Upgrades that an operator holds off, told as stories.
+ * Scenario tests for upgrades whose finalization an operator defers.
  *
  * @module
  */
@@ -9,7 +9,10 @@ import type { Shard } from "../../../broker/shard/shard.ts";
 import { FEATURE_LEVEL } from "../../../queue/mod.ts";
 import { Stage } from "./stage.ts";
 
-/** A cluster in which a follower holds the upgrade off, and the feature level of each shard on each node. */
+/**
+ * A cluster in which a follower defers finalization, and the feature level of each shard on each
+ * node.
+ */
 async function setUp(seed: number) {
   const stage = new Stage(seed, { shards: 2 });
   const { cluster } = stage;
@@ -29,7 +32,7 @@ async function setUp(seed: number) {
   return { stage, client, holder: holder!, levels, isAt };
 }
 
-/** The node that leads shard 0 is lost, and comes back when another one leads. */
+/** Stops the leader of shard 0 and restarts it after the failover. */
 async function changeLeader(stage: Stage): Promise<void> {
   const { cluster } = stage;
   await stage.until(() => cluster.leaders.length > 0);
@@ -40,7 +43,7 @@ async function changeLeader(stage: Stage): Promise<void> {
   await stage.pass(3_000);
 }
 
-Deno.test("a feature level that one node holds off is not raised, whoever leads, until that is finished", async () => {
+Deno.test("a feature level that one node defers is not raised by any leader until the upgrade is finalized", async () => {
   for (const seed of [1, 2, 3]) {
     const { stage, client, holder, levels, isAt } = await setUp(seed);
     for (let i = 0; i < 3; i++) await changeLeader(stage);
@@ -57,7 +60,7 @@ Deno.test("a feature level that one node holds off is not raised, whoever leads,
     assertEquals(levels(), [FEATURE_LEVEL - 1]);
 
     await stage.wait(client.finishUpgrade());
-    // It is written down: the next leader goes on with it, and so does the node that held it off.
+    // Finalization is persisted, so the next leader and the node that deferred it both honor it.
     await changeLeader(stage);
     await stage.until(isAt(FEATURE_LEVEL));
     holder.kill();
