@@ -213,7 +213,7 @@ export class Nemesis {
   readonly #outageMsMax: number;
   /** The minority of nodes whose disks may lose synced data. */
   readonly unreliable: readonly SimulatedNode[];
-  /** A different minority of nodes, whose clocks may be set to any time. */
+  /** An independently drawn minority of nodes, whose clocks may be set to any time. */
   readonly badClocks: readonly SimulatedNode[];
   #active = true;
 

@@ -142,8 +142,8 @@ async function play(world: World, options: RunOptions): Promise<void> {
   const isWhole = cluster.nodes.every(({ isForgetful }) => !isForgetful);
   const breakable = isWhole ? cluster.nodes : nemesis.unreliable;
   const hasBegun = cluster.nodes.every(({ hasRun }) => hasRun);
-  // That holds until the first leader is elected. If a disk loses the member list before then, no
-  // message is lost, but an operator must bootstrap the cluster again.
+  // It needs them until the first leader is elected. If a disk loses the member list before then,
+  // no message is lost, but an operator must bootstrap the cluster again.
   if (!isWhole && !cluster.raftChecker.hasBegun) return world.counters.add("cluster: never began");
   const areSome = hasBegun && random.chance(0.3);
   // With an operator, no node stays broken: membership changes complete only when all nodes are up.

@@ -200,7 +200,7 @@ Deno.test("a leader whose disk is nearly full accepts acks while the only node w
 });
 
 for (const restarts of [false, true]) {
-  const name = restarts ? "a node that started again when it was full" : "a node that was full";
+  const name = restarts ? "a node that restarted when it was full" : "a node that was full";
   Deno.test(`${name} while the others continued frees space once all messages are consumed`, async () => {
     const { stage, client } = await startStage(7, {
       storage: smallSegments,

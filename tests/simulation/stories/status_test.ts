@@ -93,7 +93,7 @@ for (const [how, cut] of Object.entries(cuts)) {
   });
 }
 
-Deno.test("status warns that the leader must not fail when two followers cannot reach each other", async () => {
+Deno.test("status reports no fault tolerance when two followers cannot reach each other", async () => {
   const { stage, health } = await setUp(1);
   const [a, b] = stage.followers as [SimulatedNode, SimulatedNode];
   stage.cut([a.machine], [b.machine]);

@@ -153,7 +153,7 @@ Deno.test("SimulatedDisk.kill() ends handles, locks and syncs, and loses nothing
   assert(!next.crash(() => 0).exists("x"));
 });
 
-Deno.test("SimulatedDisk prevents taking a file that is being read", () => {
+Deno.test("SimulatedDisk grants no exclusive lock on a file that has shared locks", () => {
   const { disk } = newDisk();
   const file = write(disk, "x", filled(700, 1));
   const readers = [disk.open("x", create), disk.open("x", create)];
