@@ -1,9 +1,9 @@
 /**
  * Authenticates requests, and gives each token a client of the cluster.
  *
- * Each client goes through this node, which relays its requests to the leaders. So a request gets what its user may have,
- * by the same rules as over the client protocol. A token is checked before it gets a client: a wrong one holds nothing
- * but its own connection.
+ * Each client connects through this node, which relays its requests to the leaders, so HTTP
+ * requests are authorized by the same rules as the client protocol. A token is verified before it
+ * gets a client, so an invalid one uses no resources beyond its connection.
  *
  * @module
  */
@@ -16,7 +16,7 @@ import { hashToken } from "../wire/format/token_hash.ts";
 import type { HttpRequest } from "./common/host.ts";
 import type { Exchange } from "./transport/exchange.ts";
 
-/** Beyond this number, the client that has been unused longest is closed. One that is in use never is. */
+/** Beyond this number, the least recently used client is closed, unless it is in use. */
 const CLIENTS_KEPT = 256;
 
 /** How often unused clients are closed, in milliseconds. */
@@ -33,7 +33,7 @@ interface Entry {
   readonly client: Promise<Client>;
   /** The requests that use it. */
   readonly users: Set<Exchange>;
-  /** Since the last sweep. */
+  /** Whether it was used since the last sweep. */
   wasUsed: boolean;
 }
 
@@ -79,7 +79,7 @@ export class Clients {
     return await this.#connect(token, `http ${exchange.remoteAddress}`);
   }
 
-  /** Closes all clients, which may wait so long for responses. */
+  /** Closes all clients, waiting up to `timeoutMs` for pending responses. */
   async close(timeoutMs: number): Promise<void> {
     this.#isClosed = true;
     if (this.#timer !== undefined) this.#runtime.clock.clearTimeout(this.#timer);
@@ -113,7 +113,7 @@ export class Clients {
     return entry;
   }
 
-  /** @param name What the node calls the connection. */
+  /** @param name The connection name that the node reports. */
   async #connect(token: string, name: string): Promise<Client> {
     if (this.#isClosed) throw new FlowMQError("The node stops", { code: ErrorCode.shuttingDown });
     const { clock, random, secureRandom } = this.#runtime;
@@ -159,7 +159,7 @@ function hashOf(token: string): string | undefined {
   return token === "" ? undefined : hashToken(token);
 }
 
-/** The token of `Authorization: Bearer`; empty where there is none. */
+/** The token in `Authorization: Bearer`, or an empty string. */
 export function tokenOf({ headers }: HttpRequest): string {
   const authorization = headers.get("authorization");
   return authorization === null ? "" : /^Bearer +(\S+) *$/i.exec(authorization)?.[1] ?? "";

@@ -1,17 +1,18 @@
 /**
- * Which pages of browsers may use the port: its own, and those of the origins that `--http-origin` names.
+ * Restricts browser access to the port's own origin and the origins in `--http-origin`.
  *
- * A browser sends what any page tells it to, also to a node on a private network, which the page could not reach by
- * itself. Without users the node would do all of it. A browser says where a page is from, by headers that no page can
- * change: `Origin` and `Sec-Fetch-Site`. There are two gaps.
+ * Any web page can make a browser send requests, even to a node on a private network, and a cluster
+ * without users would execute them. Browsers identify the page with `Origin` and `Sec-Fetch-Site`,
+ * which a page cannot forge. Two gaps remain:
  *
- * - Over plain HTTP, a page can have an image or a frame loaded from here without either header, and people follow
- *   links. It cannot look into them, as the answer forbids that, and nothing must change by such a request
+ * - Over plain HTTP, images, frames and followed links arrive without either header. The response
+ *   headers prevent the page from reading the result, and such a request must never change state
  *   (`sqs/protocol/caller.ts`).
- * - Whoever has a domain can make its name point to this node. Then a page of theirs has the origin of this port. So a
- *   browser has to call the node by an address or by a name that it has, unless everybody needs a login anyway.
+ * - DNS rebinding: the owner of a domain can point it at this node, which gives their page the
+ *   port's origin. A browser must therefore use an IP address or a known host name of the node,
+ *   unless authentication is required anyway.
  *
- * Programs other than browsers send neither header, and may call the node what they like.
+ * Other clients send neither header and can use any host name.
  *
  * @module
  */
@@ -19,20 +20,20 @@
 import type { HttpRequest, RequestHeaders } from "./common/host.ts";
 import { refusal } from "./common/problem.ts";
 
-/** What the guard knows of its node. */
+/** The node settings that the guard needs. */
 export interface GuardHost {
-  /** What `--http-origin` names. */
+  /** The values of `--http-origin`. */
   readonly origins: readonly string[];
-  /** What others call the machine of this node. */
+  /** The host names of this node. */
   readonly names: readonly string[];
-  /** Whether nobody needs a login. */
+  /** Whether the cluster allows access without authentication. */
   isOpen(): boolean;
 }
 
-/** Without a dot, a name is not one that anybody can buy. */
+/** A name without a dot cannot be registered publicly. */
 const OWN_HOST = /^(\d+\.\d+\.\d+\.\d+|\[.*\]|([^.]+\.)*localhost|[^.]*)$/;
 
-/** See the module comment. */
+/** Rejects cross-origin browser requests unless `--http-origin` allows the origin. */
 export class Guard {
   readonly #isOpen: () => boolean;
   readonly #origins: ReadonlySet<string>;
@@ -45,7 +46,7 @@ export class Guard {
     this.#names = new Set([...names, ...named].map((name) => name.toLowerCase()));
   }
 
-  /** Has a request answered, unless it is of a page that gets nothing. */
+  /** Calls `answer` unless the request comes from a disallowed web page. */
   async answer(request: HttpRequest, answer: () => Promise<Response>): Promise<Response> {
     const { headers } = request;
     const origin = headers.get("origin");
@@ -55,7 +56,7 @@ export class Guard {
     if (refused !== undefined) return refused;
     const isNamed = origin !== null && this.#origins.has(origin);
     const response = isNamed && preflight(request) || await answer();
-    // The answer to a WebSocket is no page.
+    // A WebSocket handshake response is not a document.
     if (response.status === 101) return response;
     for (const [name, value] of isNamed ? sharedWith(origin) : KEPT) {
       response.headers.set(name, value);
@@ -69,25 +70,25 @@ export class Guard {
     site: string | null,
   ): Response | undefined {
     const { protocol, host, hostname } = new URL(url);
-    // A certificate says whose name it is.
+    // Over HTTPS, the certificate verifies the host name.
     const isOwnName = protocol === "https:" || OWN_HOST.test(hostname) || this.#names.has(hostname);
     if (!isOwnName && this.#isOpen()) {
       return refuse(origin ?? `http://${host}`, "the node does not know that it is called so");
     }
     if (site === "same-origin" || site === "none") return undefined;
     if (origin !== null) {
-      // A proxy may have encrypted what comes here in plain text.
+      // A proxy may have terminated TLS.
       const isOwn = origin === `https://${host}` || origin === `${protocol}//${host}`;
       return isOwn || this.#origins.has(origin) ? undefined : refuse(origin);
     }
-    // Somebody may have followed a link to this port.
+    // The user may have followed a link to this port.
     const isVisit = method === "GET" && headers.get("sec-fetch-mode") === "navigate" &&
       headers.get("sec-fetch-dest") === "document";
     return site === null || isVisit ? undefined : refuse("another origin");
   }
 }
 
-/** Other pages may neither look into an answer nor show it as a part of themselves. */
+/** These headers prevent other origins from reading or embedding a response. */
 const KEPT = [
   ["cross-origin-resource-policy", "same-origin"],
   ["x-content-type-options", "nosniff"],
@@ -102,7 +103,7 @@ function sharedWith(origin: string): [string, string][] {
   ];
 }
 
-/** Answers a browser that asks whether a page may send a request. */
+/** Responds to a CORS preflight request. */
 function preflight({ headers, method }: HttpRequest): Response | undefined {
   const asked = headers.get("access-control-request-method");
   if (method !== "OPTIONS" || asked === null) return undefined;
@@ -117,9 +118,9 @@ function preflight({ headers, method }: HttpRequest): Response | undefined {
 }
 
 /**
- * Whether a request without `Origin` and `Sec-Fetch-Site` is of a browser: over plain HTTP they are left out. A page can
- * change the languages, but not leave them out. Node.js and Deno send some as well, and besides what a browser does not
- * send over plain HTTP.
+ * Detects a browser request over plain HTTP, which has no `Origin` or `Sec-Fetch-Site`. A page can
+ * change `Accept-Language` but cannot remove it. Node.js and Deno send it too, but with a header
+ * that browsers omit over plain HTTP.
  */
 function isPlainlyOfBrowser(headers: RequestHeaders): boolean {
   return headers.has("accept-language") && !headers.has("sec-fetch-mode") &&

@@ -1,5 +1,5 @@
 /**
- * Brings each request to the part of the port that answers it. A part is loaded when it is first asked for.
+ * Routes each request to its handler. Handlers are loaded on first use.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import {
 import { describeProblem, notFound, problemResponse } from "./common/problem.ts";
 import type { Guard } from "./guard.ts";
 
-/** The parts, by the paths that they answer; the first that fits counts. */
+/** Handlers by path pattern. The first match wins. */
 const PARTS: readonly [RegExp, (host: HttpHost) => Promise<Handler>][] = [
   [
     /^\/(v1\/(?!socket$)|openapi\.json$)/,
@@ -46,7 +46,7 @@ function isOfSqs({ method, url, headers }: HttpRequest, path: string): boolean {
     /[?&](?:Action|QueueUrl|QueueName|MessageBody|X-Amz-[\w-]+)=/i.test(url);
 }
 
-/** Answers all requests of a port. An error that is no bug becomes an answer that describes it. */
+/** Creates the port's top-level handler, which converts expected errors to error responses. */
 export function makeHandler(host: HttpHost, guard: Guard): Handler {
   const loaded = new Map<RegExp, Promise<Handler>>();
   let sqs: Promise<Handler> | undefined;

@@ -1,5 +1,5 @@
 /**
- * The HTTP port of a node: an API for those without a client, health, metrics, and the client module itself.
+ * The HTTP port of a node: the HTTP API, health checks, metrics and the client module.
  *
  * @module
  */

@@ -1,5 +1,6 @@
 /**
- * The HTTP port of a node: joins its connections to the handlers, and counts and logs their requests.
+ * The HTTP server of a node: passes requests from its connections to the handlers, and counts and
+ * logs them.
  *
  * @module
  */
@@ -32,9 +33,9 @@ import { Scheduler } from "./transport/scheduler.ts";
 export interface HttpOptions {
   readonly listen: Address;
   readonly tls?: Renewable<ServerTls> | undefined;
-  /** The origins whose pages may use the port, besides its own. */
+  /** The allowed browser origins, in addition to the port's own. */
   readonly origins?: readonly string[] | undefined;
-  /** What others call the machine of the node. */
+  /** The host names of the node. */
   readonly names?: readonly string[] | undefined;
   readonly messageBytesMax?: number | undefined;
   /** The memory that all requests and responses may hold together. */
@@ -45,7 +46,7 @@ export interface HttpOptions {
   readonly log: Logger;
 }
 
-/** A port that takes requests. */
+/** A listening HTTP server. */
 export interface HttpServer {
   readonly address: Address;
   /** Ends all requests. */
@@ -54,7 +55,7 @@ export interface HttpServer {
 
 type Runtime = Pick<NodeRuntime, "clock" | "random" | "secureRandom">;
 
-/** How long requests may take to end when the node stops, in milliseconds. */
+/** The grace period for requests at shutdown, in milliseconds. */
 const CLOSE_MS = 2_000;
 
 /** How often the time limits are checked, in milliseconds. */
@@ -72,7 +73,7 @@ const PROBE_PATHS: ReadonlySet<string> = new Set(["/livez", "/readyz"]);
 /**
  * Opens the port of a node.
  *
- * @throws {ListenError} If the address cannot be had.
+ * @throws {ListenError} If the address cannot be bound.
  */
 export function serveHttp(node: RunningNode, runtime: Runtime, options: HttpOptions): HttpServer {
   return new Server(node, runtime, options);
@@ -91,7 +92,7 @@ class Server implements HttpServer, Transport {
   readonly #handler: Handler;
   readonly #closing = new AbortController();
   readonly #closePort: () => Promise<void>;
-  /** Each with the promise of its end. */
+  /** Open connections, each with a promise that resolves when it closes. */
   readonly #connections = new Map<HttpConnection, Promise<unknown>>();
   #timer: TimerId | undefined;
   #hasWarnedOfHttp2 = false;
@@ -140,7 +141,7 @@ class Server implements HttpServer, Transport {
     }
     const ended = Promise.all([
       closed,
-      // Most of the time is left to send the results of requests that this ends.
+      // Leave most of the grace period for sending the results of the aborted requests.
       this.#clients.close(CLOSE_MS / 4),
       ...this.#connections.values(),
     ]);

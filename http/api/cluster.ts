@@ -13,17 +13,17 @@ import * as shapes from "../common/shapes.ts";
 
 const tag = "Cluster";
 
-/** A node that takes longer to answer is shown without details, in milliseconds. */
+/** The timeout for a node's status, in milliseconds. A slower node is shown without details. */
 const PATIENCE_MS = 2_000;
 
-/** All nodes, or one of them: what each tells, and whether it joins or leaves, as far as that is known. */
+/** The status of all nodes or one node, with its membership state if known. */
 async function nodesJson(
   client: Client,
   nodes: readonly NodeInfo[],
   { timeoutMs = PATIENCE_MS, signal }: WaitOptions,
 ): Promise<shapes.Node[]> {
   const wait = { timeoutMs: Math.min(timeoutMs, PATIENCE_MS), signal };
-  // Without a majority nobody knows.
+  // Membership is unknown without a quorum.
   const members = client.nodes(wait).catch(() => []);
   return await Promise.all(nodes.map(async (node) => {
     const object = await nodeJson(client, node, wait);
@@ -34,7 +34,7 @@ async function nodesJson(
   }));
 }
 
-/** What a node tells, or why it does not. */
+/** The status of a node, or the reason why it is unavailable. */
 async function nodeJson(
   client: Client,
   { id: nodeId, address }: NodeInfo,

@@ -72,7 +72,7 @@ const precondition = {
 /**
  * Checks that at least one of the queues exists. A queue that the user cannot see may exist.
  *
- * @throws {QueueNotFoundError} For the first of them.
+ * @throws {QueueNotFoundError} For the first queue, if none exists.
  */
 export async function requireOneOf(
   client: Client,
@@ -98,7 +98,7 @@ function requireQueue(client: Client, queue: string, wait: WaitOptions): Promise
   return requireOneOf(client, [queue, deadLetterQueueOf(queue)], wait);
 }
 
-/** The dead letters of a queue; none before the first message has died. */
+/** The dead letters of a queue; empty until the first message is dead-lettered. */
 async function* deadLettersOf(
   client: Client,
   queue: string,

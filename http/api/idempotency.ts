@@ -14,7 +14,8 @@ import { RequestError } from "../common/problem.ts";
 /**
  * Publishes a message at most once per key.
  *
- * @param options Those of the query. HTTP headers are not in the fingerprint, because trace ids change with each retry.
+ * @param options The options from the query string. HTTP headers are not in the fingerprint,
+ *   because trace ids change with each retry.
  */
 export async function publishOnce(
   host: HttpHost,

@@ -14,7 +14,7 @@ const CHUNK_LENGTH = 32 * 1024;
 /**
  * Responds with `{"NAME":[…]}`. An error before the first item fails the request; a later one aborts the response.
  *
- * @param max The most items that the response has.
+ * @param max The maximum number of items in the response.
  * @param hold Counts the memory of the unsent text, and may throw.
  */
 export async function jsonList<Name extends string, T, Json extends object>(

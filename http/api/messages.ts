@@ -19,19 +19,19 @@ import * as shapes from "../common/shapes.ts";
 
 const tag = "Messages";
 
-/** The most that a list has. */
+/** The maximum length of a list. */
 export const max = wholeNumber("The most to list. Usual: 100.", {
   minimum: 1,
   maximum: httpLimits.messagesMax,
 });
 
-/** How much of each body a list has. */
+/** How much of each body a list includes. */
 export const preview = wholeNumber(
   "The most bytes of each body: of a longer one only the beginning is listed, and how long it is.",
   { minimum: 0 },
 );
 
-/** The id of the message that a path names: its parts are those of the id. */
+/** Builds a message id from the path parameters. */
 function idOf(
   { queue, partition, offset }: { queue: string; partition: string; offset: string },
 ): string {

@@ -1,5 +1,5 @@
 /**
- * The HTTP API: everything that the client can do.
+ * The HTTP API, which covers all client operations.
  *
  * @module
  */
@@ -20,7 +20,7 @@ import { scheduleOperations } from "./schedules.ts";
 import { userOperations } from "./users.ts";
 import { watch } from "./watch.ts";
 
-/** All there is. The first that fits answers a request, so what is used most comes first. */
+/** The first matching operation handles a request, so the most frequent ones come first. */
 const OPERATIONS = [
   publishMessage,
   ...receivingOperations,
@@ -37,13 +37,16 @@ const OPERATIONS = [
 /** The route and the result type of each operation. */
 export type Api = NonNullable<(typeof OPERATIONS)[number]["types"]>;
 
-/** What each path looks like, with a group for each name in it. Some programs write a colon as `%3A`. */
+/**
+ * A regular expression for each path, with a group per parameter. Some clients encode a colon as
+ * `%3A`.
+ */
 const ROUTES = OPERATIONS.map((operation) => {
   const pattern = operation.path.replaceAll(":", "(?::|%3[Aa])").replaceAll(/\{\w+\}/g, "([^/]+)");
   return { operation, pattern: new RegExp(`^${pattern}$`) };
 });
 
-/** Makes what answers the requests. */
+/** Creates the request handler. */
 export function apiHandler(host: HttpHost): Handler {
   return async (request) => {
     const path = pathOf(request);

@@ -1,5 +1,5 @@
 /**
- * Writes `/openapi.json`: the table of operations as OpenAPI 3.1 describes it.
+ * Generates `/openapi.json` (OpenAPI 3.1) from the table of operations.
  *
  * @module
  */
@@ -14,7 +14,6 @@ const DESCRIPTION =
 
 type Components = Record<string, JsonSchema>;
 
-/** Describes operations. */
 export function describeApi(
   operations: readonly Operation[],
   version: string,

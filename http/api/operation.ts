@@ -30,17 +30,17 @@ import { nameOfPathPart } from "../../text/path_part.ts";
 import { decodeText } from "./text_decoding.ts";
 import { type Warn, Warnings } from "./warnings.ts";
 
-/** A request whose parts are read. */
+/** A parsed request. */
 export interface Call<Path extends string, Query, Body> {
   readonly request: HttpRequest;
   readonly host: HttpHost;
-  /** The cluster, in the name of whoever has sent the request. */
+  /** A client authenticated as the caller. */
   readonly client: Client;
-  /** The parts of the path that stand in braces, as text. */
+  /** The path parameters. */
   readonly path: { readonly [Name in NamesIn<Path>]: string };
   readonly query: Query;
   readonly body: Body;
-  /** How long the cluster may take for an answer; ends when whoever has asked goes away. */
+  /** The timeout for cluster requests, and a signal that aborts when the caller disconnects. */
   readonly wait: WaitOptions;
   readonly warn: Warn;
 }
@@ -71,12 +71,12 @@ type ResultOf<A> = {
 /** A response whose body is a `T` in JSON. */
 export type JsonResponse<T> = Response & { readonly result?: T };
 
-/** A row of the table. */
+/** An entry in the table of operations. */
 export interface Operation {
-  /** Its name in programs that are made from `/openapi.json`. */
+  /** The `operationId`, which names the operation in generated clients. */
   readonly id: string;
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-  /** With names in braces, as OpenAPI has it. */
+  /** An OpenAPI path template, with parameters in braces. */
   readonly path: string;
   readonly tag: string;
   readonly summary: string;
@@ -87,7 +87,7 @@ export interface Operation {
   /** Descriptions of the request headers that it reads, by name. */
   readonly headers?: { readonly [name: string]: string };
   readonly isBodyOptional?: boolean;
-  /** What the request holds, by content type. */
+  /** The request body, by content type. */
   readonly takes?: Content;
   readonly answers: Answers;
   run(request: HttpRequest, host: HttpHost, path: readonly string[]): Promise<Response>;
@@ -133,7 +133,7 @@ const timeout = duration(
   httpLimits.timeoutMsMax,
 );
 
-/** Makes a row of the table. */
+/** Declares an operation. */
 export function operation<
   Method extends Operation["method"],
   Path extends string,
@@ -187,7 +187,7 @@ export function operation<
   };
 }
 
-/** What every query may say. */
+/** The query parameter that every operation accepts. */
 type Timed = { readonly timeout?: number };
 
 class ReadCall implements Call<string, Timed, unknown> {
@@ -279,7 +279,7 @@ export function streamedResponse(
   });
 }
 
-/** Answers that it is done. */
+/** An empty success response. */
 export function done(): Response {
   return new Response(null, { status: 204 });
 }

@@ -1,6 +1,6 @@
 /**
- * What stands in the query of a request: each parameter is described for `/openapi.json`, and reads its text. Names and
- * forms are those of the flags of `flowmq`.
+ * Query parameters. Each has a description for `/openapi.json` and a parser. Names and formats
+ * match the flags of `flowmq`.
  *
  * @module
  */
@@ -17,10 +17,10 @@ export interface Parameter<T> {
   readonly description: string;
   readonly schema: JsonSchema;
   /**
-   * Reads a value.
+   * Parses a value.
    *
-   * @param before What it had, if it is there again.
-   * @throws {SyntaxError} Whose message says why it cannot be one.
+   * @param before The previous value, if the parameter is repeated.
+   * @throws {SyntaxError} With the reason why the value is invalid.
    */
   read(text: string, before: T | undefined): T;
 }
@@ -29,7 +29,7 @@ export interface Parameter<T> {
 // deno-lint-ignore no-explicit-any
 export type Parameters = { readonly [name: string]: Parameter<any> };
 
-/** What a request says: a parameter that it leaves out is not there. */
+/** The parsed query. Omitted parameters are absent. */
 export type ValuesOf<P extends Parameters> = {
   readonly [Name in keyof P]?: P[Name] extends Parameter<infer T> ? T : never;
 };
@@ -38,7 +38,7 @@ export function text(description: string): Parameter<string> {
   return { description, schema: { type: "string" }, read: (text) => text };
 }
 
-/** A text that may be there again and again. */
+/** A repeatable string. */
 export function texts(description: string): Parameter<readonly string[]> {
   return {
     description,
@@ -64,7 +64,7 @@ export function wholeNumber(
   };
 }
 
-/** A time span, in milliseconds once it is read. */
+/** A duration, parsed to milliseconds. */
 export function duration(description: string, maximumMs = Infinity): Parameter<number> {
   return {
     description,
@@ -77,7 +77,7 @@ export function duration(description: string, maximumMs = Infinity): Parameter<n
   };
 }
 
-/** A moment, in milliseconds since 1970 once it is read. */
+/** A point in time, parsed to milliseconds since 1970. */
 export function time(description: string): Parameter<number> {
   return {
     description,
@@ -86,7 +86,7 @@ export function time(description: string): Parameter<number> {
   };
 }
 
-/** The same for one in the past, which may also be given as how long ago it was. */
+/** A time in the past, which can also be given as a duration before now. */
 export function pastTime(description: string): Parameter<number> {
   return {
     description,
@@ -137,7 +137,7 @@ export function yesOrNo(description: string): Parameter<boolean> {
   };
 }
 
-/** `NAME:VALUE`, as often as it is wanted. */
+/** A repeatable `NAME:VALUE`. */
 export function headers(description: string): Parameter<Readonly<Record<string, string>>> {
   return {
     description,
@@ -150,7 +150,7 @@ export function headers(description: string): Parameter<Readonly<Record<string, 
   };
 }
 
-/** `NAME=VALUE`, as often as it is wanted. */
+/** A repeatable `NAME=VALUE`. */
 export function tags(description: string): Parameter<Readonly<Record<string, string>>> {
   return {
     description,

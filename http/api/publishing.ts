@@ -28,7 +28,7 @@ const OPTION_HEADERS = [
   "flowmq-ttl",
 ];
 
-/** What a message can be published with: the flags of `flowmq pub`. */
+/** The publish options, which match the flags of `flowmq pub`. */
 const query = {
   key: text("Messages with the same key go to the same partition, so they keep their order."),
   header: headers("A header of the message, as NAME:VALUE; may be repeated."),
@@ -54,7 +54,7 @@ const query = {
   ),
 };
 
-/** The options of the client, where parameters have other names. */
+/** Client option names for the parameters that are named differently. */
 const OPTIONS: Readonly<Record<string, string>> = {
   delay: "delayMs",
   ttl: "ttlMs",

@@ -37,7 +37,7 @@ const GAPS = "Minutes before the leader of a shard changed last are left out.";
 
 const trendAnswer = jsonAnswer("Oldest first", shapes.trend);
 
-/** A queue as it is told. */
+/** The JSON representation of a queue. */
 function queueJson(report: QueueReport): QueueReport {
   return { ...report, consumers: consumersOf(report) };
 }

@@ -1,5 +1,5 @@
 /**
- * Receiving messages, and settling them: at any node, by the ids of their leases.
+ * Receives and settles messages. A lease id can be settled on any node.
  *
  * @module
  */
@@ -30,14 +30,14 @@ const tag = "Messages";
 
 const leaseMax = COMMAND_BOUNDS.looseLeaseMsMax;
 
-/** A message as the answer: its body is that of the answer, and headers say the rest. */
+/** Responds with the message body, and puts the metadata in headers. */
 function messageResponse(message: LeasedMessage, warn: Warn): Response {
   const { id, leaseId, leaseEndsAtMs, deliveryCount, publishedAt, key } = message;
   const headers = {
     ...headersTo(message.headers, warn),
     "flowmq-lease": leaseId,
     "flowmq-lease-ends-at": new Date(leaseEndsAtMs).toISOString(),
-    // Names and keys may have any letters.
+    // Names and keys can contain non-ASCII characters.
     "flowmq-id": encodeURI(id),
     ...(key === undefined ? {} : { "flowmq-key": encodeURIComponent(key) }),
     "flowmq-delivery-count": String(deliveryCount),

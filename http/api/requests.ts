@@ -1,5 +1,5 @@
 /**
- * Requests to workers, answered with what they answer.
+ * Request/reply: publishes a request and responds with the worker's reply.
  *
  * @module
  */

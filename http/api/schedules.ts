@@ -1,5 +1,5 @@
 /**
- * Operations on schedules, which publish a message again and again.
+ * Operations on schedules, which publish recurring messages.
  *
  * @module
  */
@@ -32,7 +32,7 @@ const fields = {
   "uniqueUntil?": annotate(word("delivery"), "Deduplicate only until that message is delivered."),
 };
 
-/** The options of a schedule, as the client takes them. */
+/** Converts a request body to the client's schedule options. */
 function optionsOf<T extends TypeOf<typeof fields>>({ bodyBase64, ...options }: T, warn: Warn) {
   if (bodyBase64 !== undefined && options.body !== undefined) {
     warn("field-ignored", "body is ignored because bodyBase64 is set");

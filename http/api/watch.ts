@@ -1,6 +1,6 @@
 /**
- * A stream of numbers for whoever watches: queues with their counts and rates, and nodes. After the first event it has
- * only what has changed. It ends with whoever reads it, and asks the cluster nothing while nobody does.
+ * A live stream of queue counts, rates and node status. After the first event, it sends only
+ * changes. The cluster is polled only while a client is reading.
  *
  * @module
  */
@@ -13,13 +13,13 @@ import { type WatchEvent, watchEvent } from "../common/shapes.ts";
 import { operation, streamedResponse } from "./operation.ts";
 import { duration } from "./parameters.ts";
 
-/** How often there are events, unless somebody wants them less often, in milliseconds. */
+/** The default and minimum interval between events, in milliseconds. */
 const EVERY_MS = 1_000;
 
 /** A longer timer overflows, and fires at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** Those who watch with the same token see the same. */
+/** Watchers with the same token share their overviews. */
 const overviewsOf = new WeakMap<Client, Overviews>();
 
 function overviewsFor(client: Client): Overviews {
@@ -28,10 +28,10 @@ function overviewsFor(client: Client): Overviews {
   return overviews;
 }
 
-/** By an overview and the one before, which somebody has seen: what has changed, as JSON. */
+/** Caches the JSON diff for each pair of an overview and its predecessor. */
 const written = new WeakMap<Overview, WeakMap<object, string>>();
 
-/** Stands for the overview before the first one. */
+/** The predecessor of the first overview. */
 const NOTHING = {};
 
 function eventOf(before: Overview | undefined, now: Overview): string {
@@ -61,14 +61,14 @@ function writeEvent(before: Overview | undefined, now: Overview): string {
 
 const encoder = new TextEncoder();
 
-/** Sends events to one who watches. */
+/** Sends events to one watcher. */
 class Watch implements UnderlyingDefaultSource<Uint8Array> {
   readonly #request: HttpRequest;
   readonly #host: HttpHost;
   readonly #everyMs: number;
   readonly #isForBrowser: boolean;
   #pauseMs = 0;
-  /** What was sent last. */
+  /** The last overview sent. */
   #before: Overview | undefined;
   #endPause: (() => void) | undefined;
   #isOver = false;
@@ -107,7 +107,7 @@ class Watch implements UnderlyingDefaultSource<Uint8Array> {
       event = JSON.stringify(
         { at: new Date().toISOString(), error, ...cluster } satisfies WatchEvent,
       );
-      // Nothing changes that but another token.
+      // Retrying cannot fix an invalid token.
       isLast = error.status === 401;
     }
     if (this.#isOver) return;

@@ -23,7 +23,8 @@ export async function readBytes(request: HttpRequest, bytesMax: number): Promise
   request.limitRead?.("body");
   const body = new Collector(request, Math.min(announced, bytesMax));
   for await (const chunk of request.body ?? []) {
-    // With all their memory, large uploads finish and free it. Growing side by side, they would all run out.
+    // Allocating the full size lets large uploads finish and free their memory. Growing
+    // concurrently, they would all run out.
     const isLarge = body.bytes.length + chunk.length >= LARGE_BYTES && announced !== Infinity;
     if (isLarge && body.capacity < announced) await body.reserve(announced);
     body.add(chunk);

@@ -1,5 +1,5 @@
 /**
- * What the parts of the HTTP port are given, and what they give.
+ * The interfaces between the HTTP port and its handlers.
  *
  * @module
  */
@@ -14,19 +14,19 @@ import type { HttpStats } from "./stats.ts";
 export interface HttpHost {
   readonly node: RunningNode;
   readonly log: Logger;
-  /** What key, headers and body of one message may add up to. */
+  /** The maximum total size of a message's key, headers and body. */
   readonly messageBytesMax: number;
-  /** Aborted when the port closes: answers that would go on for long end then. */
+  /** Aborted when the port closes, which ends long-running responses. */
   readonly closed: AbortSignal;
   readonly stats: HttpStats;
   /**
-   * A client of the cluster that has logged in as the request says. It is shared, and stays open at least until the
-   * response has ended.
+   * A client authenticated with the request's token. It is shared, and stays open at least until
+   * the response has ended.
    *
    * @throws {FlowMQError} With code `loginRequired` or `loginFailed`.
    */
   clientFor(request: HttpRequest): Promise<Client>;
-  /** The same for a token; an empty one is none. */
+  /** Like `clientFor()`, with an explicit token. An empty string means no token. */
   clientOf(token: string, request: HttpRequest): Promise<Client>;
   /**
    * A private client, which the caller closes. Administrative operations need one: its connection has the request's
@@ -58,7 +58,10 @@ export interface RequestHeaders extends Iterable<[string, string]> {
   keys(): Iterable<string>;
 }
 
-/** Which time limits hold while the body is read: for a whole body, for one line of a stream, or none between lines. */
+/**
+ * Which timeouts apply while the body is read: for a whole body, for one line of a stream, or none
+ * between lines.
+ */
 export type ReadLimits = "body" | "line" | "none";
 
 /** A request. A standard `Request` is one without limits, which is enough for tests. */
@@ -71,9 +74,10 @@ export interface HttpRequest {
   /** Aborted when the client disconnects, or the request is evicted. */
   readonly signal: AbortSignal;
   /**
-   * Counts memory that the handler holds; a negative number releases some. The end of the response releases all.
+   * Accounts for memory that the handler holds; a negative number releases memory. All of it is
+   * released when the response ends.
    *
-   * @throws {LimitError} If the port has too little left.
+   * @throws {LimitError} If the port's memory limit would be exceeded.
    */
   hold?(bytes: number): void;
   /** Like `hold()`, but waits a moment for other requests to release memory. */
@@ -101,15 +105,15 @@ export type Upgrade = (
   connection: PortConnection,
 ) => Promise<unknown>;
 
-/** Who sends a request. */
+/** The connection that a request came from. */
 export interface Sender {
-  /** The address of the other end, as `host:port`. */
+  /** The remote address, as `host:port`. */
   readonly remoteAddress: string;
   /** Set by a handler that responds with 101. */
   upgrade?: Upgrade | undefined;
 }
 
-/** Answers requests. */
+/** A request handler. */
 export type Handler = (request: HttpRequest, from: Sender) => Response | Promise<Response>;
 
 /** The path of a request, as it was sent. */

@@ -22,9 +22,9 @@ import type * as shapes from "./shapes.ts";
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * Describes a delivery for programs.
+ * Converts a delivery to JSON.
  *
- * @param bodyBytesMax With more than this, only the beginning of the body is told.
+ * @param bodyBytesMax Longer bodies are truncated.
  */
 export function deliveryJson(
   delivery: Delivery | LeasedMessage | PeekedMessage,
@@ -45,7 +45,7 @@ export function deliveryJson(
 }
 
 /**
- * A body in JSON, with no bit lost: `body` where it is UTF-8, else `bodyBase64`.
+ * Encodes a body losslessly: as `body` if it is valid UTF-8, otherwise as `bodyBase64`.
  *
  * @example
  * ```ts
@@ -56,7 +56,7 @@ export function deliveryJson(
  * assertEquals(bodyOf(new TextEncoder().encode("née"), 2), { body: "n", bodyBytes: 4 });
  * ```
  *
- * @param bytesMax With more than this, only the beginning of the body is told, and how long it is.
+ * @param bytesMax A longer body is truncated, and its full length is reported.
  */
 export function bodyOf(
   body: Uint8Array,
@@ -75,7 +75,7 @@ export function bodyOf(
   }
 }
 
-/** Describes a message for programs, as {@linkcode deliveryJson} does. */
+/** Converts a message to JSON, like {@linkcode deliveryJson}. */
 export function messageJson(
   message: PeekedMessage,
   bodyBytesMax?: number,
@@ -111,7 +111,7 @@ function blockJson(
   };
 }
 
-/** Something that happened to a message. */
+/** Converts a history event to JSON. */
 export function happeningJson(
   id: string,
   happening: MessageHappening,
@@ -120,7 +120,10 @@ export function happeningJson(
   return { id, what, at: isoOf(atMs), index, client: clientName, sessionId, ...rest };
 }
 
-/** A dead letter. `place` says where it is, or what keeps it from arriving. */
+/**
+ * Converts a dead letter to JSON. `place` is its location, or the reason why it is still in
+ * transit.
+ */
 export function deadLetterJson<Place extends object>(
   letter: IncomingMessage,
   place: Place,
@@ -136,7 +139,7 @@ export function deathJson({ death }: Pick<IncomingMessage, "death">): Serializab
     message: formatMessageId(death),
     reason: death.reason,
     deliveries: death.deliveryCount,
-    // Whoever can publish to a dead-letter queue can write any text there.
+    // Untrusted: any client that can publish to a dead-letter queue can set this header.
     ...(Number.isNaN(death.atMs) ? {} : { died: isoOf(death.atMs) }),
     published: death.publishedAtMs === undefined ? undefined : isoOf(death.publishedAtMs),
     detail: death.detail,
@@ -144,19 +147,18 @@ export function deathJson({ death }: Pick<IncomingMessage, "death">): Serializab
   };
 }
 
-/** A schedule of a queue. */
 export function scheduleJson(queue: string, schedule: ScheduleInfo): shapes.Schedule {
   const { nextMs, lastMs, timing, ...rest } = schedule;
   const isoOrNull = (ms: number) => ms === 0 ? null : isoOf(ms);
   return { queue, ...rest, ...timing, nextAt: isoOrNull(nextMs), lastAt: isoOrNull(lastMs) };
 }
 
-/** A user, with what there is to know of the tokens. */
+/** Converts a user and its token metadata to JSON. */
 export function userJson({ name, allow, tokens }: UserRecord): shapes.User {
   return { name, allow, tokens: tokens.map(tokenJson) };
 }
 
-/** What there is to know of a token. */
+/** Converts token metadata to JSON. */
 export function tokenJson(token: TokenRecord): shapes.User["tokens"][number] {
   const { label = null, createdAtMs, endsAtMs, accessKeyId } = token;
   return {
@@ -168,7 +170,7 @@ export function tokenJson(token: TokenRecord): shapes.User["tokens"][number] {
   };
 }
 
-/** The digits by which people name a token. */
+/** The hash prefix that identifies a token to users. */
 export function tokenId({ hash }: TokenRecord): string {
   return hash.slice(0, 12);
 }

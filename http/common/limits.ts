@@ -1,38 +1,41 @@
 /**
- * How much a request may ask for. `--message-bytes-max` of the node limits messages.
+ * Request limits. The node's `--message-bytes-max` limits the message size.
  *
  * @module
  */
 
 export const httpLimits = {
-  /** What a request may hold that is no message. */
+  /** The maximum size of a request body that is not a message. */
   jsonBytesMax: 256 * 1024,
-  /** How many messages one request can receive or look at, or settle. */
+  /** The most messages that one request can receive, peek or settle. */
   messagesMax: 1_000,
-  /** How long a request can wait for messages: less than proxies wait for an answer. */
+  /** The maximum long-poll time, which is below typical proxy timeouts. */
   waitMsMax: 50_000,
-  /** How long the cluster may take for an answer, unless the request says otherwise. */
+  /** The default timeout for cluster requests. */
   timeoutMsDefault: 10_000,
-  /** The longest that a request can say. */
+  /** The maximum timeout that a request can set. */
   timeoutMsMax: 300_000,
-  /** How long an `Idempotency-Key` counts, unless the request says otherwise. */
+  /** The default deduplication window of an `Idempotency-Key`. */
   keyMsDefault: 300_000,
   /** The request line and the headers. */
   headBytesMax: 128 * 1024,
   headersMax: 256,
-  /** What all requests and responses hold together, unless `--http-buffer-bytes` says otherwise. */
+  /** The default of `--http-buffer-bytes`: the memory for all requests and responses. */
   bufferBytesDefault: 64 * 1024 * 1024,
-  /** Messages of a stream that are not confirmed yet: beyond that, no more of the stream is read. */
+  /** Unconfirmed messages of a stream. Beyond this, the port applies backpressure. */
   unconfirmedMax: 1_024,
-  /** The same in bytes. */
+  /** The same limit in bytes. */
   unconfirmedBytesMax: 8 * 1024 * 1024,
-  /** Answers to a stream that its sender has not read yet: with more, the request ends. */
+  /** Unread results of a stream. Beyond this, the request ends. */
   unreadBytesMax: 16 * 1024 * 1024,
-  /** Headers of a message that are in one header of the answer; longer ones are in JSON only. */
+  /**
+   * The size limit for message headers in one response header. Longer ones are available only in
+   * JSON.
+   */
   headerBytesMax: 8 * 1024,
 } as const;
 
-/** How long the port waits for a client, in milliseconds. */
+/** Client timeouts, in milliseconds. */
 export interface Timeouts {
   /** For the head of a request, from its first byte or from the start of the connection. */
   readonly headMs: number;

@@ -1,8 +1,9 @@
 /**
- * Waits until all requests have begun that have come in by now, so that what they ask for travels together.
+ * Waits until all requests that have arrived have started, so that their cluster operations are
+ * batched.
  *
- * Each request is an event of its own, and the client sends what it has at the end of each event. A log entry for every
- * message takes twice the time that the HTTP takes.
+ * Each request is a separate event, and the client flushes at the end of each event. One log entry
+ * per message would take twice as long as the HTTP handling itself.
  *
  * @module
  */

@@ -1,9 +1,9 @@
 /**
- * The cluster at a glance: queues with their numbers, nodes and shards, as somebody may see them. It is made for
- * `/v1/watch`, `flowmq top` and the dashboard, which look again and again.
+ * A cluster overview of queue statistics, nodes and shards, limited to what the user may see.
+ * `/v1/watch`, `flowmq top` and the dashboard poll it.
  *
- * All who look with the same client share what it was told. Each overview has the very objects of the one before, where
- * nothing has changed: so it takes hardly any time to find out what has.
+ * Callers with the same client share results. An overview reuses the unchanged objects of the
+ * previous one, so finding changes is cheap.
  *
  * @module
  */
@@ -15,25 +15,31 @@ import { type Finding, findingsOf, findingsOfMap } from "../../health/findings.t
 import { conditionOf, consumersOf } from "../../health/queue_health.ts";
 import type { ClusterNumbers, NodeNumbers, QueueNumbers } from "./shapes.ts";
 
-/** How old an overview may be, in milliseconds. */
+/** The maximum age of an overview, in milliseconds. */
 const FRESH_MS = 1_000;
 
-/** The numbers of very many queues take long to get. They may keep the cluster busy for this part of the time. */
+/**
+ * Statistics for many queues are slow to collect. They may keep the cluster busy for this fraction
+ * of the time.
+ */
 const SHARE = 0.1;
 
-/** How often nodes are asked how they are, in milliseconds. An overview gets no older, whatever the queues take. */
+/**
+ * The polling interval for node status, in milliseconds. An overview is refreshed at least this
+ * often, however slow the queue statistics are.
+ */
 const NODES_MS = 5_000;
 
-/** Timers may end so much too early. */
+/** Tolerance for timers that fire early. */
 const EARLY_MS = 20;
 
-/** A node that takes longer to answer is shown without details, in milliseconds. */
+/** The timeout for a node's status, in milliseconds. A slower node is shown without details. */
 const PATIENCE_MS = 2_000;
 
-/** How long shards may take to count what is in their queues, in milliseconds. */
+/** The timeout for queue statistics, in milliseconds. */
 const QUEUES_MS = 5_000;
 
-/** Rates are told only if the overview before is no older than so many times its life. */
+/** Rates are reported only if the previous overview is at most this many lifetimes old. */
 const LIVES_MAX = 10;
 
 const COUNTS = [
@@ -48,25 +54,25 @@ const COUNTS = [
 ] as const;
 
 export interface Overview extends ClusterNumbers {
-  /** When it was made: the date, and by `performance.now()`, which nobody sets. */
+  /** The creation time, by the wall clock and by the monotonic `performance.now()`. */
   readonly atMs: number;
   readonly monotonicMs: number;
-  /** How long it took to count what is in the queues, and until when they are not counted again. */
+  /** How long the queue statistics took, and until when they are cached. */
   readonly tookMs: number;
   readonly countedUntilMs: number;
-  /** There is no newer overview before, by `performance.now()`. */
+  /** The earliest time of the next overview, by `performance.now()`. */
   readonly untilMs: number;
-  /** By their names. */
+  /** By queue name. */
   readonly queues: ReadonlyMap<string, QueueNumbers>;
 }
 
-/** What nodes have told of themselves, and which of them belong to the cluster. */
+/** Node statuses and cluster membership. */
 interface Told {
   readonly statuses: ReadonlyMap<number, NodeStatus>;
   readonly members: ReadonlyMap<number, ClusterNode>;
 }
 
-/** Looks at a cluster for all who want to see it with the same client. */
+/** Polls the cluster for all callers that share a client. */
 export class Overviews {
   readonly #client: Client;
   readonly #now: () => number;
@@ -81,7 +87,7 @@ export class Overviews {
   /** Rounds of status requests, counted so that a slow one does not overwrite a newer one. */
   readonly #rounds = { started: 0, applied: 0 };
 
-  /** @param now Tells the time, as `performance.now()` does. */
+  /** @param now A monotonic clock, like `performance.now()`. */
   constructor(client: Client, now: () => number = () => performance.now()) {
     this.#client = client;
     this.#now = now;
@@ -89,9 +95,9 @@ export class Overviews {
   }
 
   /**
-   * The newest overview; another one than `before`, which somebody has seen already.
+   * Returns the newest overview that differs from `before`, which the caller has already seen.
    *
-   * @param timeoutMs How long shards may take to count their messages.
+   * @param timeoutMs The timeout for queue statistics.
    */
   async get(before?: Overview, timeoutMs: number = QUEUES_MS): Promise<Overview> {
     if (this.#coming !== undefined) return await this.#coming;
@@ -107,7 +113,9 @@ export class Overviews {
     }
   }
 
-  /** The nodes and shards alone: a node tells that by itself, also while shards have no leader. */
+  /**
+   * Only the nodes and shards. A node can report these locally, even while shards have no leader.
+   */
   async cluster(): Promise<ClusterNumbers> {
     const { nodes, shards } = await this.#client.metadata({ timeoutMs: PATIENCE_MS });
     const nowMs = this.#now();
@@ -115,7 +123,7 @@ export class Overviews {
     if (nowMs - this.#askedAtMs >= NODES_MS || map !== this.#askedMap) {
       this.#askedAtMs = nowMs;
       this.#askedMap = map;
-      // Nobody waits for nodes that do not answer.
+      // Not awaited, because a node may be unresponsive.
       void this.#askNodes(nodes);
     }
     const leaderless = shards.filter(({ leader }) => leader === 0).map(({ id }) => id);
@@ -136,13 +144,13 @@ export class Overviews {
       const untilMs = Math.min(before.countedUntilMs, startMs + NODES_MS);
       return { ...before, ...await this.cluster(), atMs: Date.now(), untilMs };
     }
-    // Meanwhile nodes tell how they are.
+    // Node statuses are fetched in the meantime.
     await this.cluster();
     const reports = await this.#reports.next({ timeoutMs });
     const cluster = await this.cluster();
     const monotonicMs = this.#now();
     const tookMs = monotonicMs - startMs;
-    // Now and then it takes longer, as all queues are listed anew.
+    // Ignore a single slow round: all queues are occasionally listed again.
     const lifeMs = Math.max(FRESH_MS, Math.min(tookMs, before?.tookMs ?? 0) / SHARE);
     const passedMs = monotonicMs - (before?.monotonicMs ?? -Infinity);
     const seconds = passedMs < LIVES_MAX * lifeMs ? passedMs / 1_000 : Infinity;
@@ -182,19 +190,19 @@ export class Overviews {
   }
 }
 
-/** Joins what a node knows of all others with what they have told. */
+/** Merges the cluster metadata with the statuses that the nodes reported. */
 function assess(
   nodes: readonly NodeInfo[],
   leaderless: readonly number[],
   told: Told | undefined,
 ): { nodes: Omit<NodeNumbers, "leads">[]; findings: Finding[] } {
   const known = nodes.map(({ id, address, connected }) => ({ id, address, connected }));
-  // Perhaps the user may not know.
+  // The user may lack permission to read node status.
   if (told === undefined || told.statuses.size === 0) {
     return { nodes: known, findings: findingsOfMap(nodes, leaderless) };
   }
   const health = healthOf(nodes.map(({ id, address, connected: isConnected }) => {
-    // What it told before it was gone is old.
+    // The last status of a disconnected node is stale.
     const status = isConnected ? told.statuses.get(id) : undefined;
     return { id, address, status, isConnected, isReachable: true, refusal: undefined };
   }));
@@ -218,7 +226,7 @@ function assess(
   return { nodes: detailed, findings: findingsOf({ ...health, leaderless }, Date.now()) };
 }
 
-/** The numbers of a queue: the same object as before, if they are the same. */
+/** The statistics of a queue. Returns the previous object if nothing changed. */
 function numbersOf(
   report: QueueReport,
   before: QueueNumbers | undefined,
@@ -226,7 +234,7 @@ function numbersOf(
   nowMs: number,
 ): QueueNumbers {
   const rateOf = (name: "published" | "acked") => {
-    // A queue that was made anew counts from 0 again.
+    // The counters of a recreated queue restart at 0.
     const change = before === undefined ? 0 : Math.max(0, report[name] - before[name]);
     return change === 0 ? 0 : Math.round(change / seconds * 10) / 10;
   };

@@ -1,18 +1,21 @@
 /**
- * Parts of the port that are made from other sources than the program: `packaging/compile.ts` packs them into it.
+ * Build artifacts that `packaging/compile.ts` embeds in the executable.
  *
  * @module
  */
 
-/** What was packed, as JSON that is compressed by Brotli. A node that runs from its sources makes it, which takes some seconds. */
+/**
+ * An embedded artifact, stored as Brotli-compressed JSON. A node that runs from source builds it on
+ * demand, which takes a few seconds.
+ */
 export class Packed<T> {
   readonly #packed: string;
   readonly #script: string;
   #loaded: Promise<T> | undefined;
 
   /**
-   * @param packed A name between dollar signs: it is replaced by what is packed.
-   * @param script Prints the JSON: a file of `packaging/`.
+   * @param packed A placeholder between dollar signs, which the build replaces with the artifact.
+   * @param script The script in `packaging/` that prints the JSON.
    */
   constructor(packed: string, script: string) {
     this.#packed = packed;
@@ -20,9 +23,9 @@ export class Packed<T> {
   }
 
   /**
-   * Unpacks it, once.
+   * Returns the artifact, unpacking it on first use.
    *
-   * @throws {Error} If it cannot be made.
+   * @throws {Error} If it cannot be built.
    */
   async get(): Promise<T> {
     this.#loaded ??= this.#load();

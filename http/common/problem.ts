@@ -1,5 +1,5 @@
 /**
- * Errors as HTTP tells them: `application/problem+json`, by RFC 9457.
+ * HTTP error responses as `application/problem+json` (RFC 9457).
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { ErrorCode, type ErrorName, errorName } from "../../wire/format/error_co
 import { type HttpRequest, pathOf } from "./host.ts";
 import type { Problem } from "./shapes.ts";
 
-/** The titles that RFC 9457 wants: those of the status codes. */
+/** RFC 9457 titles: the reason phrases of the status codes. */
 export const TITLES: Readonly<Record<number, string>> = {
   400: "Bad Request",
   401: "Unauthorized",
@@ -33,7 +33,7 @@ export const TITLES: Readonly<Record<number, string>> = {
   504: "Gateway Timeout",
 };
 
-/** The status codes of errors. One that is not here is a bug: 500. */
+/** Status codes by error name. An unlisted error is a bug and returns 500. */
 const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   queueNameInvalid: 400,
   settingsInvalid: 400,
@@ -80,14 +80,14 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   sessionConflict: 503,
 };
 
-/** How the client refuses a value. Errors of the language have other words. */
+/** Matches the client's validation errors, as opposed to built-in JavaScript errors. */
 const REFUSAL =
   /^Cannot (publish|use|make|find|bring|receive|settle|ack|nack|reject|extend|move|add a schedule) |: of what was given, /;
 
-/** How many seconds to wait before trying again, after 429 and 503. */
+/** The `Retry-After` value for 429 and 503, in seconds. */
 const RETRY_AFTER_S = 1;
 
-/** A request that cannot be carried out as it is. Its message is for whoever has sent it. */
+/** An invalid request. The error message is returned to the caller. */
 export class RequestError extends Error {
   override readonly name = "RequestError";
 
@@ -103,7 +103,9 @@ export class RequestError extends Error {
 /** The reason for requests that a stopping node ends. */
 export const SHUTTING_DOWN = "The node is shutting down: retry on another node";
 
-/** Describes an error. If it is a bug, the log gets the details, and the description has none of them. */
+/**
+ * Converts an error to a problem. For a bug, the details are logged and left out of the response.
+ */
 export function describeProblem(error: unknown, request: HttpRequest, log: Logger): Problem {
   const known = knownProblem(error);
   if (known !== undefined) return known;
@@ -130,7 +132,7 @@ function knownProblem(error: unknown): Problem | undefined {
   const name = errorName(error.code) ?? "internal";
   const status = STATUS[name];
   if (status === undefined) return undefined;
-  // The client that has closed is the node's own.
+  // The closed client is the node's internal one.
   const detail = name === "clientClosed" ? SHUTTING_DOWN : detailOf(name, error.message);
   const described = problem(status, name, detail);
   return error.maybeApplied ? { ...described, maybeApplied: true } : described;
@@ -161,7 +163,7 @@ const BUG: Problem = problem(
   "The node failed to answer because of a bug; its log says more",
 );
 
-/** Answers with a problem. */
+/** Builds a problem response. */
 export function problemResponse(
   described: Problem,
   headers: Record<string, string> = {},
@@ -180,7 +182,7 @@ export function problemResponse(
   });
 }
 
-/** Answers that a request is refused. */
+/** Builds a response that rejects a request. */
 export function refusal(
   status: number,
   name: ErrorName,
@@ -190,7 +192,7 @@ export function refusal(
   return problemResponse(problem(status, name, detail), headers);
 }
 
-/** Answers that there is nothing at a path. */
+/** Builds a 404 response for a path. */
 export function notFound(path: string): Response {
   const detail = `There is no ${path} here: /openapi.json has all that there is`;
   return refusal(404, "unknownRequest", detail);

@@ -15,7 +15,9 @@ export interface SourceMessage {
   readonly properties?: MessageProperties;
 }
 
-/** The fields that are read. All others that `flowmq` prints are about the old message, not the new one. */
+/**
+ * The fields that are read. The other fields that `flowmq` prints describe the original message.
+ */
 const fields: readonly (keyof Delivery)[] = [
   "body",
   "bodyBase64",
@@ -42,17 +44,19 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
 ];
 
 /**
- * Reads a message, printed by `flowmq sub --json` or written by hand. A field that would be lost is refused.
+ * Parses a message from `flowmq sub --json` or written by hand. A field that would be lost is
+ * rejected.
  *
  * @param onIgnored Called for each unknown field of a record that has an `offset`, and so passes as a printed message.
- * @throws {SyntaxError} If it is no message.
+ * @throws {SyntaxError} If the input is not a message.
  */
 export function publishedMessage(
   object: unknown,
   onIgnored: (field: string) => void,
 ): SourceMessage {
   if (!isJsonObject(object)) throw new SyntaxError("it is no JSON object");
-  // Our own lines have an offset, and fields to be ignored. By hand, an unknown field is a mistake.
+  // Printed messages have an offset and fields to ignore. In hand-written input, an unknown field
+  // is a mistake.
   if (!("offset" in object)) refuseOthers("field", object, fields);
   else {
     const known: readonly string[] = fields;
@@ -80,7 +84,7 @@ export function publishedMessage(
   };
 }
 
-/** A delay counts from the time at which the message was published first, where that is known. */
+/** A delay is measured from the original publish time, if known. */
 function propertiesOf(
   { delayMs, atMs, ...others }: MessageOptions,
   publishedAtMs: number,
@@ -128,7 +132,7 @@ function withoutNulls<T extends object>(object: T): Partial<T> {
   return Object.fromEntries(entries) as Partial<T>;
 }
 
-/** The options of one message: its own, and those for all messages, which count more. */
+/** Merges a message's own options with those for all messages, which take precedence. */
 export function withProperties(
   { properties }: SourceMessage,
   options: PublishMessageOptions,

@@ -7,7 +7,10 @@
 import type { LeasedMessage, Queue } from "../../client/mod.ts";
 import type { HttpRequest } from "./host.ts";
 
-/** Releases the leases if the client has gone, or the port refuses the response or cuts it off. A release uses up no attempt. */
+/**
+ * Releases the leases if the client disconnects, or the port rejects or truncates the response. A
+ * release does not count as an attempt.
+ */
 export function releaseIfUnsent(
   request: HttpRequest,
   queue: Queue,

@@ -1,5 +1,5 @@
 /**
- * The files of the dashboard, made from `dashboard/`.
+ * The dashboard's static files, built from `dashboard/`.
  *
  * @module
  */
@@ -8,16 +8,16 @@ import { createHash } from "node:crypto";
 import { gzipSync } from "node:zlib";
 import { Packed } from "../common/packed.ts";
 
-/** Its sources become one script and one style sheet. */
+/** The sources are bundled into one script and one style sheet. */
 export type DashboardFiles = Readonly<
   Record<"page.html" | "icon.svg" | "main.js" | "main.css", string>
 >;
 
-/** A file as it is sent: all browsers take gzip. */
+/** A gzip-compressed file. All browsers accept gzip. */
 export interface ServedFile {
   readonly type: string;
   readonly gzipped: Uint8Array<ArrayBuffer>;
-  /** Changes with the file. */
+  /** The ETag. */
   readonly tag: string;
 }
 
@@ -33,9 +33,9 @@ const packed = new Packed<DashboardFiles>("$Dashboard$", "dashboard.ts");
 let served: ReadonlyMap<string, ServedFile> | undefined;
 
 /**
- * The files by their names. They are compressed once, and only if somebody opens the pages.
+ * The files by name. They are compressed once, on first use.
  *
- * @throws {Error} If they cannot be made.
+ * @throws {Error} If they cannot be built.
  */
 export async function dashboardFiles(): Promise<ReadonlyMap<string, ServedFile>> {
   if (served !== undefined) return served;

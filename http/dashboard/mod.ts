@@ -1,6 +1,6 @@
 /**
- * The dashboard: pages for people at `/`, and a hint for programs. The pages are nothing secret: all that they show comes
- * from the API, which asks for a token where the cluster has users.
+ * Serves the dashboard at `/` to browsers, and a hint to other clients. The static files are
+ * public. All data comes from the API, which requires a token if the cluster has users.
  *
  * @module
  */
@@ -10,8 +10,8 @@ import { notFound, refusal } from "../common/problem.ts";
 import { dashboardFiles, type ServedFile } from "./files.ts";
 
 /**
- * What the pages may do: run their own script, and ask this node. So a text of a message stays a text, whatever it says,
- * and nothing goes to another host.
+ * The Content Security Policy allows only the dashboard's own script and requests to this node, so
+ * message content cannot execute and nothing is sent to another host.
  */
 const POLICY = [
   "default-src 'none'",
@@ -35,7 +35,7 @@ const HINT = `This is a node of FlowMQ. People see its dashboard here, in a brow
 /metrics          numbers for Prometheus
 `;
 
-/** Makes what answers the requests. */
+/** Creates the request handler. */
 export function dashboardHandler({ log }: HttpHost): Handler {
   return async (request) => {
     const { method, headers } = request;
@@ -76,7 +76,7 @@ async function answerWith(
     "content-security-policy": POLICY,
     "referrer-policy": "no-referrer",
     "cross-origin-opener-policy": "same-origin",
-    // It may be another one after an upgrade: the browser asks each time, and gets nothing if it is not.
+    // An upgrade can change the file, so the browser revalidates it on every load.
     "cache-control": "no-cache",
     etag: tag,
     vary: "accept, accept-encoding",

@@ -1,28 +1,27 @@
 /**
- * Writes metrics in the text format of Prometheus, and in that of OpenMetrics for those who ask for it.
+ * Writes metrics in the Prometheus text format, or in OpenMetrics on request.
  *
  * @module
  */
 
 import type { HttpRequest } from "../common/host.ts";
 
-/** What a metric is: a number that only grows, one that goes up and down, or numbers counted in classes. */
 export type MetricType = "counter" | "gauge" | "histogram";
 
-/** One number of a metric. */
+/** One sample of a metric. */
 export interface Sample {
   readonly value: number;
   readonly labels?: Readonly<Record<string, string | number>>;
-  /** Of a histogram: which of its numbers this is. */
+  /** The series suffix of a histogram sample. */
   readonly part?: "_bucket" | "_sum" | "_count";
 }
 
-/** A metric, and all that there is to say of it now. */
+/** A metric and its current samples. */
 export interface Metric {
-  /** With all that belongs to it, such as `_total`. */
+  /** The full name, including suffixes such as `_total`. */
   readonly name: string;
   readonly type: MetricType;
-  /** What it counts, in a sentence without a full stop. */
+  /** The help text, without a final period. */
   readonly help: string;
   readonly samples: readonly Sample[];
 }
@@ -51,7 +50,7 @@ export function counter(name: string, help: string, value: number): Metric {
 const PROMETHEUS = "text/plain; version=0.0.4; charset=utf-8";
 const OPEN_METRICS = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/** Answers with metrics, in the format that the request prefers. */
+/** Responds with metrics in the format that the request prefers. */
 export function metricsResponse({ headers }: HttpRequest, metrics: readonly Metric[]): Response {
   const isOpen = headers.get("accept")?.includes("application/openmetrics-text") === true;
   const text = metrics.map((metric) => textOf(metric, isOpen)).join("") + (isOpen ? "# EOF\n" : "");
@@ -60,7 +59,7 @@ export function metricsResponse({ headers }: HttpRequest, metrics: readonly Metr
 
 function textOf({ name, type, help, samples }: Metric, isOpen: boolean): string {
   if (samples.length === 0) return "";
-  // In OpenMetrics, `_total` belongs to the number and not to the name.
+  // In OpenMetrics, `_total` is part of the sample name, not the metric family name.
   const title = isOpen && type === "counter" ? name.replace(/_total$/, "") : name;
   const lines = samples.map(({ value, labels = {}, part = "" }) => {
     const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escape(text)}"`);
@@ -71,7 +70,7 @@ function textOf({ name, type, help, samples }: Metric, isOpen: boolean): string 
 
 const ESCAPES: Readonly<Record<string, string>> = { "\\": "\\\\", '"': '\\"', "\n": "\\n" };
 
-/** Text of users stays within its quotes. */
+/** Escapes a label value, which may be user input. */
 function escape(text: string | number): string {
   return String(text).replace(/[\\"\n]/g, (character) => ESCAPES[character]!);
 }

@@ -1,8 +1,8 @@
 /**
  * Health and metrics of a node.
  *
- * Whoever reaches the port learns whether the node is well. All else is for those who may see the status of the cluster:
- * everybody while there are no users, and then users with the permission `monitor`.
+ * Health checks are public. Everything else requires the `monitor` permission, unless the cluster
+ * has no users.
  *
  * @module
  */
@@ -17,13 +17,13 @@ import { nodeMetrics, partitionMetrics } from "./metrics.ts";
 import { portMetrics } from "./port_metrics.ts";
 import { allIsWell, type Check, liveness, readiness } from "./readiness.ts";
 
-/** How many partitions can be measured one by one at a time. */
+/** The maximum number of partitions with individual metrics in one request. */
 const PARTITIONS_MAX = 1_000;
 
 /** With more names than this, it is quicker to list all queues. */
 const NAMES_MAX = 20;
 
-/** How long the cluster may take to say who somebody is, and which queues there are, in milliseconds. */
+/** The timeout for authentication and queue lookups, in milliseconds. */
 const ANSWER_MS = 5_000;
 
 type Serve = (host: HttpHost, request: HttpRequest, query: URLSearchParams) => Promise<Response>;
@@ -88,7 +88,7 @@ async function seesAllQueues(client: Client): Promise<boolean> {
   return allow.some((permission) => /^\w+(=\*)?$/.test(permission));
 }
 
-/** Finds the partitions of some queues, as far as the user of a client may know of these. */
+/** Finds the partitions of the matching queues that the client's user may see. */
 async function partitionsOf(client: Client, patterns: readonly string[]): Promise<number[]> {
   const options = { timeoutMs: ANSWER_MS };
   if (patterns.length > NAMES_MAX || patterns.some((pattern) => pattern.includes("*"))) {
@@ -107,7 +107,7 @@ async function partitionsOf(client: Client, patterns: readonly string[]): Promis
   return [...new Set(found.flat().map(({ partitionId }) => partitionId))];
 }
 
-/** Makes what answers the requests. */
+/** Creates the request handler. */
 export function healthHandler(host: HttpHost): Handler {
   return async (request) => {
     const path = pathOf(request);
@@ -148,9 +148,9 @@ async function mayMonitor(host: HttpHost, request: HttpRequest): Promise<boolean
 }
 
 /**
- * Asks the node for its status as the sender of the request: the node knows who may see that.
+ * Authorizes the caller by requesting the node status on its behalf.
  *
- * @throws {FlowMQError} If the sender may not.
+ * @throws {FlowMQError} If the caller lacks permission.
  */
 async function checkMayMonitor(host: HttpHost, request: HttpRequest): Promise<void> {
   await (await host.clientFor(request)).nodeStatus(undefined, { timeoutMs: ANSWER_MS });

@@ -1,5 +1,5 @@
 /**
- * Whether a node can serve clients, and whether it still works at all.
+ * Readiness and liveness checks.
  *
  * @module
  */
@@ -7,26 +7,26 @@
 import type { RunningNode } from "../../broker/mod.ts";
 import type { NodeStatus } from "../../wire/mod.ts";
 
-/** Something that was looked at. */
+/** The result of one check. */
 export interface Check {
-  /** Whether it is as it should be; absent for what does not matter by itself. */
+  /** Whether the check passed; absent for informational entries. */
   readonly isWell?: boolean;
-  /** What it is, and how. */
+  /** A description of the check and its result. */
   readonly text: string;
 }
 
-/** A disk that has not finished any write for so long has failed, in milliseconds. */
+/** A disk that completes no write for this many milliseconds is considered failed. */
 const STALLED_MS = 30_000;
 
-/** How long a thread may take to answer, in milliseconds: a probe does not wait much longer. */
+/** The timeout for a thread to respond, in milliseconds. Probes do not wait much longer. */
 const SILENT_MS = 5_000;
 
-/** Whether nothing is wrong. */
+/** Whether no check failed. */
 export function allIsWell(checks: readonly Check[]): boolean {
   return checks.every(({ isWell }) => isWell !== false);
 }
 
-/** Looks whether a node takes part in all shards: others can then do with it as with any other node. */
+/** Checks that the node is an active member of every shard. */
 export function readiness(status: NodeStatus): Check[] {
   const { nodeId, waitsFor, shards, peers = [], takesPart } = status;
   if (waitsFor !== undefined) {
@@ -49,14 +49,14 @@ export function readiness(status: NodeStatus): Check[] {
   if (takesPart === false && allIsWell(checks)) {
     checks.push({ isWell: false, text: "the node has yet to catch up" });
   }
-  // A node can serve without one of the others, and whoever looks for a cause wants to know.
+  // A disconnected peer does not fail readiness, but is listed for diagnosis.
   const lost = peers.filter(({ isConnected }) => !isConnected).map((peer) => ({
     text: peer.obstacle ?? `node ${peer.nodeId} does not answer`,
   }));
   return [...checks, ...lost];
 }
 
-/** Looks whether all threads of a node answer, and its disk finishes what it is given. */
+/** Checks that all threads respond and that disk writes complete. */
 export async function liveness(node: RunningNode): Promise<Check[]> {
   const silent = Symbol();
   const { promise: late, resolve } = Promise.withResolvers<typeof silent>();
@@ -66,7 +66,7 @@ export async function liveness(node: RunningNode): Promise<Check[]> {
   if (threads === silent) return [{ isWell: false, text: "a thread of the node does not answer" }];
   const shards = threads.flatMap(({ shards }) => shards);
   const stalledMs = Math.max(0, ...shards.map(({ writes }) => writes.stalledMs));
-  // While a disk is full, writes wait for room.
+  // On a full disk, writes wait for free space.
   const isStalled = stalledMs > STALLED_MS && !node.status().isDiskLow;
   return [
     { isWell: true, text: "the node answers" },

@@ -1,5 +1,5 @@
 /**
- * The client as a node gives it out: `connect()` without an address goes to that node.
+ * The client module that a node serves. `connect()` without an address connects to that node.
  *
  * @module
  */
@@ -16,7 +16,7 @@ export function connect(
   return connectTo(servers, options);
 }
 
-/** The HTTP port that a module is from; `undefined` if it is from elsewhere. */
+/** The HTTP port that served the module; `undefined` if it was loaded from elsewhere. */
 function nodeOf(url: string): string | undefined {
   return /^(https?:\/\/.+)\/client\/\d[^\/]*\.js$/.exec(url)?.[1];
 }

@@ -1,5 +1,5 @@
 /**
- * The client module, as programs import it from a node. It is nothing secret, so that nobody has to log in for it.
+ * Serves the client module for import by URL. It is public and requires no authentication.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { refusal } from "../common/problem.ts";
 import { type ClientModules, clientModules } from "./versions.ts";
 
-/** Makes what answers the requests. */
+/** Creates the request handler. */
 export function moduleHandler({ log }: HttpHost): Handler {
   return async (request) => {
     const { method } = request;
@@ -32,7 +32,7 @@ export function moduleHandler({ log }: HttpHost): Handler {
     const { newest, versions } = modules;
     const path = pathOf(request);
     if (path === "/client.js") {
-      // Relative, for proxies that have the port at another path.
+      // Relative, because a proxy may mount the port under another path.
       const headers = { location: `client/${newest}.js`, "cache-control": "no-store" };
       return new Response(null, { status: 302, headers });
     }

@@ -1,6 +1,6 @@
 /**
- * The clients that this node gives out: that of its own version, and those of all released ones before it. So nothing
- * changes for programs that import one of these when the cluster is upgraded.
+ * The client modules that this node serves: its own version and all earlier releases, so a cluster
+ * upgrade does not affect programs that import one of them.
  *
  * @module
  */
@@ -11,11 +11,10 @@ import { Packed } from "../common/packed.ts";
 export interface ClientModule {
   readonly code: string;
   readonly types: string;
-  /** Whether it never changes again. */
+  /** Released versions are immutable. */
   readonly isReleased: boolean;
 }
 
-/** See the module comment. */
 export interface ClientModules {
   /** The version of this node. */
   readonly newest: string;
@@ -25,9 +24,9 @@ export interface ClientModules {
 const packed = new Packed<ClientModules>("$ClientModules$", "client_module.ts");
 
 /**
- * The modules.
+ * Returns the bundled client modules.
  *
- * @throws {Error} If they cannot be made.
+ * @throws {Error} If they cannot be built.
  */
 export function clientModules(): Promise<ClientModules> {
   return packed.get();

@@ -17,7 +17,7 @@ const CONNECTION_BYTES = 32 * 1024;
 
 const UPGRADE = { connection: "upgrade", upgrade: "websocket" } as const;
 
-/** Makes what answers the requests. */
+/** Creates the request handler. */
 export function socketHandler({ node }: HttpHost): Handler {
   return async ({ method, headers }, from) => {
     const key = headers.get("sec-websocket-key");

@@ -1,8 +1,8 @@
 /**
- * The API of Amazon SQS: programs that speak it use FlowMQ by another address.
+ * The Amazon SQS API. SQS clients use FlowMQ by changing their endpoint.
  *
- * Both protocols come to one port. `protocol/shapes.ts` says what each action takes and answers, `operations.ts` what it
- * does.
+ * One port serves both the JSON and the query protocol. `protocol/shapes.ts` declares the input and
+ * output of each action, and `operations.ts` implements it.
  *
  * @module
  */
@@ -18,10 +18,10 @@ import { isAdministrative, OPERATIONS } from "./operations.ts";
 import { readForm, readQueryInput, xmlAnswer, xmlError } from "./protocol/query_protocol.ts";
 import { type ActionName, ACTIONS, shapeOf } from "./protocol/shapes.ts";
 
-/** A letter of a message can take six of JSON, and nine of a form. */
+/** Escaping can expand a character sixfold in JSON and ninefold in a form. */
 const ESCAPED_MAX = 9;
 
-/** Makes what answers the requests. */
+/** Creates the request handler. */
 export function sqsHandler(host: HttpHost): Handler {
   return (request, from) => answer(request, host, from);
 }
@@ -73,7 +73,7 @@ function knownAction(name: string | null, service: string = "sqs"): ActionName {
   throw new SqsError("InvalidAction", `The action ${name} is not valid for this endpoint.`);
 }
 
-/** Checks that all is there that the action needs. A request may come to the address of its queue. */
+/** Checks the required parameters. The request path can supply the queue URL. */
 function checkNeeds(action: ActionName, input: Record<string, unknown>, path: string): void {
   const { needs = [] } = shapeOf(action);
   for (const name of needs) {

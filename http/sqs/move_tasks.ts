@@ -1,5 +1,6 @@
 /**
- * Move tasks: dead letters that go back, or to another queue, while nobody waits. They are the redrives of FlowMQ.
+ * Message move tasks, which move dead letters to their source or another queue in the background.
+ * They map to FlowMQ redrives.
  *
  * @module
  */
@@ -20,7 +21,7 @@ import { queueNameOfArn } from "./protocol/queue_url.ts";
 import { isFifoName } from "./queues/fifo.ts";
 import { findQueue, someQueue } from "./queues/find_queues.ts";
 
-/** How many messages a task may move in a second, and how many tasks an answer can have. */
+/** The maximum move rate per second, and the maximum number of tasks in a response. */
 const RATE_MAX = 500;
 const RESULTS_MAX = 10;
 
@@ -31,7 +32,7 @@ const STATUS: { readonly [State in RedriveState]: string } = {
   failed: "FAILED",
 };
 
-/** What a handle stands for. */
+/** The contents of a task handle. */
 interface Task {
   readonly taskId: string;
   readonly sourceArn: string;
@@ -105,7 +106,7 @@ function resultOf(call: Call, SourceArn: string, redrive: RedriveInfo) {
     ...(ratePerSecond === undefined ? {} : { MaxNumberOfMessagesPerSecond: ratePerSecond }),
     ApproximateNumberOfMessagesMoved: moved,
     ApproximateNumberOfMessagesToMove: total,
-    // There is no other reason.
+    // The only possible failure reason.
     ...(state === "failed" ? { FailureReason: "AWS.SimpleQueueService.NonExistentQueue" } : {}),
     StartedTimestamp: startedAtMs,
   };
@@ -138,7 +139,7 @@ function taskOf(handle: string): Task {
     const { taskId, sourceArn } = JSON.parse(text);
     if (typeof taskId === "string" && typeof sourceArn === "string") return { taskId, sourceArn };
   } catch {
-    // It is none of ours.
+    // Not a handle that FlowMQ issued.
   }
   throw badHandle();
 }

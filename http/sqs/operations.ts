@@ -1,5 +1,5 @@
 /**
- * What each action of the SQS API does.
+ * The implementations of the SQS actions.
  *
  * @module
  */

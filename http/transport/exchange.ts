@@ -47,7 +47,7 @@ export interface Channel {
    */
   start(response: Response, length: number | undefined): void;
   write(bytes: Uint8Array, isLast: boolean): Promise<void>;
-  /** Breaks the response off, so that the client cannot take it for complete. */
+  /** Aborts the response, so that the client cannot mistake it for a complete one. */
   destroy(): void;
 }
 
@@ -64,14 +64,17 @@ export interface RequestHead {
 /** Responses are written in pieces of this size: each piece that the client takes counts as progress. */
 const PIECE_BYTES = 64 * 1024;
 
-/** An upload waits for memory until no other one has got any for the first time, and at most for the second. In milliseconds. */
+/**
+ * An upload stops waiting for memory once no upload has been admitted for the first duration, or at
+ * the latest after the second. In milliseconds.
+ */
 const RESERVE_MS = 3_000;
 const RESERVE_MS_MAX = 20_000;
 const RESERVE_RETRY_MS = 100;
 
 const NO_BYTES = new Uint8Array();
 
-/** The client has gone: the reason of the request's signal, and the error of reads. */
+/** The abort reason and read error when the client disconnects. */
 export const DISCONNECTED: Error = new DOMException("The client has disconnected", "AbortError");
 
 /** A request, from its head to the last byte of its response. */
@@ -82,9 +85,9 @@ export class Exchange implements HttpRequest, Sender {
   readonly headBytes: number;
   readonly connection: PortConnection;
   readonly account: MemoryAccount;
-  /** Who has logged in. */
+  /** The authenticated user. */
   user: string | undefined;
-  /** Of the response, once it has begun. */
+  /** The response status, once the response has started. */
   status: number | undefined;
   sentBytes = 0;
   /** The first limit or error that the request has met, or `DISCONNECTED`. */
@@ -97,7 +100,7 @@ export class Exchange implements HttpRequest, Sender {
   readonly #hasBody: boolean;
   #abort: AbortController | undefined;
   #isAborted = false;
-  /** Why no more of the body is read. */
+  /** Why reading the body has stopped. */
   #readError: Error | undefined;
   #failRead: ((error: Error) => void) | undefined;
   #readEndMs = Infinity;
@@ -178,7 +181,7 @@ export class Exchange implements HttpRequest, Sender {
     if (refusal !== undefined) throw this.failure = new LimitError("connections", refusal);
     this.user = user;
     const { account } = this;
-    // A signed request logs in after its upload, which has to fit its user's share all the same.
+    // A signed request is authenticated after its upload, which must still fit its user's share.
     const moved = this.#hasReserved && account.owner !== this.connection.owner ? account.bytes : 0;
     account.hold(-moved);
     account.owner = this.connection.owner!;

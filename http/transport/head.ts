@@ -1,5 +1,5 @@
 /**
- * The heads of requests and responses: what the parser leaves to its caller.
+ * The request and response header handling that the parser leaves to its caller.
  *
  * @module
  */

@@ -165,7 +165,8 @@ export class Http1Connection implements HttpConnection, Channel {
 
   start({ status, headers }: Response, length: number | undefined): void {
     let head = statusLine(status, this.#transport.clock.now());
-    // A stream of lines is answered before it is read. Otherwise the client will not send its body.
+    // A streamed response starts before the request body is read. Without this, the client would
+    // never send the body.
     if (this.#awaitsContinue && length === undefined) head = `HTTP/1.1 100 Continue\r\n\r\n${head}`;
     else if (this.#awaitsContinue) this.#keepsAlive = false;
     this.#awaitsContinue = false;
@@ -391,7 +392,7 @@ export class Http1Connection implements HttpConnection, Channel {
     this.#exchange?.fail(DISCONNECTED);
   }
 
-  /** Answers a request that has no handler, and ends the connection. */
+  /** Responds with an error without calling a handler, and closes the connection. */
   async #reject(error: LimitError): Promise<void> {
     this.#transport.rejected(error);
     this.#deadlineMs = this.#transport.clock.monotonic() + this.#transport.timeouts.headMs;

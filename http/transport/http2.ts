@@ -1,6 +1,6 @@
 /**
- * An HTTP/2 connection, for clients that speak nothing else. `node:http2` does the framing and flow control, and each
- * stream is an exchange with the same limits as a request over HTTP/1.1.
+ * An HTTP/2 connection, for clients that support only HTTP/2. `node:http2` does the framing and
+ * flow control, and each stream is an exchange with the same limits as a request over HTTP/1.1.
  *
  * @module
  */

@@ -9,7 +9,10 @@ import { FairShare, type Holder, isStalled } from "../../runtime/fair_share.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import { LimitError } from "../common/limit_error.ts";
 
-/** A request may always hold this much, so small ones such as `/livez` are never refused. Connections are limited. */
+/**
+ * A request can always hold this much, so small ones such as `/livez` are never rejected. The
+ * connection limit bounds the total.
+ */
 const EXEMPT_BYTES = 8 * 1024;
 
 /** The part of the limit that one user may hold. The rest is for others, also while nothing can be evicted. */
@@ -22,12 +25,12 @@ const OVERDRAFT = 1.25;
 const UPLOAD_RESERVE = 0.125;
 
 /**
- * What memory is wanted for. A response that has begun cannot be refused with a status. A large upload can wait: while it
- * is `patient`, it cuts off no response that is being read.
+ * The purpose of an allocation. A response that has started cannot be rejected with a status. A
+ * large upload can wait: while it is `patient`, it evicts no response that is being read.
  */
 export type Claim = "request" | "begun response" | "upload" | "patient upload";
 
-/** The owner of all requests without a login. */
+/** The owner of all unauthenticated requests. */
 const ANONYMOUS = "";
 
 /** The memory of one port. */
@@ -52,7 +55,7 @@ export class MemoryLimit {
     return this.#accounts.total + bytes <= this.bytesMax / 2;
   }
 
-  /** @param evict Ends the holder, which has to release its memory then. */
+  /** @param evict Aborts the holder, which must then release its memory. */
   open(evict: (error: LimitError) => void): MemoryAccount {
     return new MemoryAccount(this, evict);
   }
@@ -131,15 +134,15 @@ export class MemoryAccount implements Holder {
   }
 
   /**
-   * Counts more bytes, or fewer.
+   * Adjusts the account by `bytes`, which may be negative.
    *
-   * @throws {LimitError} If more do not fit.
+   * @throws {LimitError} If an increase does not fit.
    */
   hold(bytes: number, claim?: Claim): void {
     if (!this.tryHold(bytes, claim)) throw this.#limit.fullError();
   }
 
-  /** The same, and returns whether they fit. */
+  /** Like `hold()`, but returns whether the bytes fit. */
   tryHold(bytes: number, claim: Claim = this.isResponding ? "begun response" : "request"): boolean {
     if (this.#isClosed) return true;
     const size = this.#bytes + bytes;

@@ -1,9 +1,9 @@
 /**
  * Limits how long the HTTP port occupies the event loop, which it shares with Raft and the client port.
  *
- * A socket that always has data resolves its reads without a turn of the loop, and hundreds of connections can become
- * ready at once. So every step of work asks first. Once a time slice is used up, steps wait for later turns, and users
- * are served round-robin.
+ * A socket that always has data resolves its reads without a turn of the loop, and hundreds of
+ * connections can become ready at once. Every step of work therefore calls the scheduler first.
+ * Once a time slice is used up, steps wait for later turns, and users are served round-robin.
  *
  * @module
  */
@@ -13,8 +13,8 @@ import type { Clock } from "../../runtime/runtime.ts";
 const SLICE_MS = 5;
 
 /**
- * After this many slices in a row that leave steps waiting, the port is overloaded, and rests as long as it works. That
- * leaves CPU time to Raft and to other processes.
+ * After this many consecutive slices that leave steps waiting, the port is overloaded and pauses
+ * for as long as it works. That leaves CPU time to Raft and to other processes.
  */
 const OVERLOAD_SLICES = 8;
 

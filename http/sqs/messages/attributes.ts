@@ -1,8 +1,8 @@
 /**
- * Attributes of messages: an attribute is a header, and a header is an attribute.
+ * Maps SQS message attributes to message headers and back.
  *
- * Names that begin with `aws.` cannot be those of attributes. So headers with such names say what a header cannot: the
- * types of attributes that are no plain text, and the trace.
+ * Attribute names cannot begin with `aws.`, so headers with that prefix store the extra data: the
+ * types of non-string attributes, and the trace header.
  *
  * @module
  */
@@ -32,27 +32,27 @@ const TYPE_MAX = 256;
 
 const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i;
 
-/** An attribute as digests need it. */
+/** An attribute in the form that the digest needs. */
 interface Value {
   readonly type: string;
   readonly value: string | Uint8Array;
 }
 
-/** Attributes by their names, as requests and answers have them. */
+/** Attributes by name, as in requests and responses. */
 export type MessageAttributes = Readonly<Record<string, MessageAttribute>>;
 
-/** What the attributes of a message come to. */
+/** The result of validating message attributes. */
 export interface CheckedAttributes {
   readonly headers: MessageHeaders;
   readonly digest: string;
-  /** What they count for the size of the message: names, types and values. */
+  /** Their contribution to the message size: names, types and values. */
   readonly bytes: number;
 }
 
 /**
- * Checks the attributes that a message is sent with, and makes headers of them.
+ * Validates message attributes and converts them to headers.
  *
- * @throws {SqsError} If one of them cannot be.
+ * @throws {SqsError} If an attribute is invalid.
  */
 export function checkAttributes(attributes: MessageAttributes): CheckedAttributes | undefined {
   const names = Object.keys(attributes);
@@ -119,37 +119,37 @@ function checkAttribute(name: string, attribute: MessageAttribute): Value {
   return { type, value };
 }
 
-/** Says which attributes a receiver has asked for; `undefined` if none. */
+/** Builds a filter for the requested attributes; `undefined` if none are requested. */
 export function attributeFilter(
   names: readonly string[] = [],
 ): ((name: string) => boolean) | undefined {
   if (names.length === 0) return undefined;
   const whole = new Set(names);
   if (whole.has("All") || whole.has("*")) return () => true;
-  // `.*` is the one with no prefix.
+  // `.*` has the empty prefix.
   const prefixes = new Set(
     names.filter((name) => name.endsWith(".*")).map((name) => name.slice(0, -2)),
   );
   return (name) => whole.has(name) || prefixes.size > 0 && hasPrefix(name, prefixes);
 }
 
-/** There may be very many prefixes, and a name of an attribute is short. */
+/** Iterates over the name, which is short, because there can be many prefixes. */
 function hasPrefix(name: string, prefixes: ReadonlySet<string>): boolean {
   for (let end = 0; end <= name.length; end++) if (prefixes.has(name.slice(0, end))) return true;
   return false;
 }
 
-/** Attributes for an answer, with their digest. */
+/** The attributes of a response, with their digest. */
 export interface ShownAttributes {
   readonly MessageAttributes: MessageAttributes;
   readonly MD5OfMessageAttributes: string;
 }
 
 /**
- * Shows headers as attributes: those whose names attributes can have.
+ * Converts the headers whose names are valid attribute names to attributes.
  *
- * @param isWanted Says which of them.
- * @returns Nothing if there are none of them.
+ * @param isWanted Selects the attributes.
+ * @returns `undefined` if none are selected.
  */
 export function showAttributes(
   headers: MessageHeaders,
@@ -186,7 +186,7 @@ function writeType(name: string, type: string): string {
   return /^[!-~]+$/.test(type) ? `${name}=${type}` : `${name}*=${encodeURIComponent(type)}`;
 }
 
-/** Whoever publishes without SQS can write any text there. */
+/** Untrusted: a publisher that does not use SQS can set this header to anything. */
 function readTypes(text = ""): ReadonlyMap<string, string> {
   const types = new Map<string, string>();
   for (const one of text.split(" ")) {

@@ -1,5 +1,5 @@
 /**
- * Batches: each entry succeeds or fails by itself.
+ * Batch actions. Each entry succeeds or fails independently.
  *
  * @module
  */
@@ -15,7 +15,7 @@ interface Entry {
   readonly Id?: string | undefined;
 }
 
-/** What became of an entry that failed. */
+/** The result of a failed entry. */
 interface FailedEntry {
   readonly Id: string;
   readonly SenderFault: boolean;
@@ -23,17 +23,18 @@ interface FailedEntry {
   readonly Message: string;
 }
 
-/** What became of all entries. A list without items is left out. */
+/** The results of a batch. Empty lists are omitted. */
 export interface BatchResult<Result> {
   readonly Successful?: (Result & { readonly Id: string })[];
   readonly Failed?: FailedEntry[];
 }
 
 /**
- * Does the same with each entry, all at once: what they ask of the cluster travels together.
+ * Runs `act` on all entries concurrently, so that their cluster operations are batched.
  *
- * @param act Has said all that the entry asks for when it first waits, so that entries keep their order.
- * @throws {SqsError} If it is no batch. If the cluster has failed with all entries, so that the SDK tries again.
+ * @param act Must issue all its operations before its first `await`, so that entries stay in order.
+ * @throws {SqsError} If the batch is invalid, or if every entry failed with a cluster error, so
+ *   that the SDK retries.
  */
 export async function answerBatch<E extends Entry, Result extends object>(
   { request, host }: Call,
@@ -69,7 +70,7 @@ function isOfSender({ SenderFault }: FailedEntry): boolean {
 /**
  * Checks the number of entries, and their ids.
  *
- * @param name What the query protocol calls an entry.
+ * @param name The name of an entry in the query protocol.
  */
 export function checkEntries<E extends Entry>(
   entries: readonly E[] | undefined,

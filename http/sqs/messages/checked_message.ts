@@ -1,5 +1,5 @@
 /**
- * Checks messages that are sent by SQS, and makes ordinary messages of them.
+ * Validates SQS messages and converts them to FlowMQ messages.
  *
  * @module
  */
@@ -14,27 +14,27 @@ import { badContents, isSqsText } from "./sqs_text.ts";
 
 const DELAY_S_MAX = 900;
 
-/** How long SQS remembers deduplication ids. */
+/** The SQS deduplication window. */
 const DEDUPLICATION_MS = 300_000;
 
 const FIFO_ID = /^[!-~]{1,128}$/;
 
-/** A message that can be sent. */
+/** A validated message. */
 export interface CheckedMessage {
   readonly message: OutgoingMessage<Uint8Array>;
-  /** As SQS counts them. */
+  /** The size by SQS rules. */
   readonly bytes: number;
-  /** What the answer says of it besides its place. */
+  /** The digests for the response. */
   readonly digests: SentMessage;
 }
 
 const encoder = new TextEncoder();
 
 /**
- * Checks a message.
+ * Validates a message.
  *
- * @param trace The trace that the request belongs to; the message can name another one.
- * @throws {SqsError} If SQS would refuse it.
+ * @param trace The trace header of the request. The message can override it.
+ * @throws {SqsError} If SQS would reject the message.
  */
 export function checkMessage(
   given: MessageToSend,
@@ -134,7 +134,7 @@ function fifoOptions(
   return { key, unique, uniqueForMs: DEDUPLICATION_MS };
 }
 
-/** Reads the deduplication id from the text by which a message is unique. No id has a space in it. */
+/** Extracts the deduplication id from a deduplication key. Ids contain no spaces. */
 export function deduplicationIdOf(unique: string, key = ""): string {
   return unique.startsWith(`${key} `) ? unique.slice(key.length + 1) : unique;
 }

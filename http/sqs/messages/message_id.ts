@@ -1,12 +1,12 @@
 /**
- * The ids that messages have in SQS. They follow from where a message is: nothing is stored for them.
+ * SQS message ids. They are derived from a message's location and are not stored.
  *
  * @module
  */
 
 import { hash } from "node:crypto";
 
-/** Where a message is. */
+/** The location of a message. */
 interface Place {
   /** Unique in the cluster. */
   readonly partitionId: number;
@@ -14,8 +14,8 @@ interface Place {
 }
 
 /**
- * Writes the id of a message: a UUID of version 8. Its beginning is the partition, its end the offset, both in hexadecimal
- * digits. Between them stands the cluster, as programs may keep the ids of messages from several.
+ * Formats a message id as a version 8 UUID: the partition, the cluster and the offset, in
+ * hexadecimal. The cluster is included because applications may store ids from several clusters.
  *
  * @example
  * ```ts
@@ -46,7 +46,7 @@ function hex(number: number, digits: number): string {
 
 let known = { clusterId: "", digits: "" };
 
-/** Seven digits: a node belongs to one cluster. */
+/** The seven digits that identify the cluster. A node belongs to only one cluster. */
 function digitsOf(clusterId: string): string {
   if (known.clusterId !== clusterId) {
     known = { clusterId, digits: hash("md5", clusterId).slice(0, 7) };

@@ -1,5 +1,5 @@
 /**
- * What the SQS API does with messages.
+ * SQS actions on messages.
  *
  * @module
  */

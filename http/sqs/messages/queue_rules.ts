@@ -1,5 +1,5 @@
 /**
- * What a queue asks of its messages.
+ * The validation and deduplication rules that a queue applies to SQS messages.
  *
  * @module
  */
@@ -13,18 +13,17 @@ import { deduplicationWarning, isDeduplicatedByGroup, isFifo, queueInfo } from "
 
 export { MESSAGE_BYTES_MAX as BYTES_MAX } from "../queues/attributes.ts";
 
-/** See the module comment. */
 export interface QueueRules {
   readonly isFifo: boolean;
-  /** How large a message can be: its body, and the names, types and values of its attributes. */
+  /** The size limit for the body plus the names, types and values of the attributes. */
   readonly bytesMax: number;
-  /** Whether the body decides over duplicates where a message has no deduplication id. */
+  /** Whether a message without a deduplication id is deduplicated by its body. */
   readonly isContentBased: boolean;
-  /** Whether the deduplication ids of one group have nothing to do with those of others. */
+  /** Whether deduplication ids are scoped to the message group. */
   readonly isDeduplicatedByGroup: boolean;
 }
 
-/** Finds the rules of the queue that a request is about. */
+/** Looks up the rules of the request's queue. */
 export async function queueRules({ client, host, queue: { name } }: Call): Promise<QueueRules> {
   const queue = await queueInfo(client, name, { timeoutMs: httpLimits.timeoutMsDefault });
   const { tags } = queue.settings;

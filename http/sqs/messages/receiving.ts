@@ -33,7 +33,8 @@ export const receiving = {
       max,
       waitMs,
       leaseMs,
-      // An older handle is good for the messages of a standard queue, and not for those of a FIFO queue.
+      // Receipt handles from earlier deliveries stay valid for standard queues, but not for FIFO
+      // queues.
       ...(isFifo ? { keyRuns: true } : { shared: true }),
       ...call.wait,
     });

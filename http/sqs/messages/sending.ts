@@ -55,13 +55,16 @@ export const sending = {
   },
 } satisfies Partial<Operations>;
 
-/** Makes what sends the messages of a request. Those of one turn travel together, in their order. */
+/**
+ * Returns a function that sends the messages of a request. Messages sent in one turn of the event
+ * loop are batched in order.
+ */
 function senderFor({ client, host, queue }: Call, { isFifo }: QueueRules) {
   const wait = { timeoutMs: httpLimits.timeoutMsDefault };
   return async ({ message, digests }: CheckedMessage): Promise<SentMessage> => {
     const { body, ...options } = message;
     const { partition, offset } = await queue.publish(body, { ...options, ...wait, create: false });
-    // The client knows it by now.
+    // Cached by the client at this point.
     const { partitions } = await coreOf(client).queues.find(queue.name, wait);
     return {
       MessageId: messageId(host.node.clusterId, { partitionId: partitions[partition]!.id, offset }),
@@ -71,7 +74,7 @@ function senderFor({ client, host, queue }: Call, { isFifo }: QueueRules) {
   };
 }
 
-/** Other services of Amazon say in this header to which trace a request belongs. */
+/** Other AWS services pass the request's trace in this header. */
 function traceOf({ request }: Call): string | undefined {
   return request.headers.get("x-amzn-trace-id") ?? undefined;
 }

@@ -1,5 +1,5 @@
 /**
- * Says what becomes of messages that were received: `DeleteMessage`, `ChangeMessageVisibility`, and both in batches.
+ * Settles received messages: `DeleteMessage`, `ChangeMessageVisibility` and their batch forms.
  *
  * @module
  */
@@ -49,7 +49,7 @@ export const settling = {
   },
 } satisfies Partial<Operations>;
 
-/** Says what becomes of a message, and returns whether its lease was good for that. */
+/** Settles a message and returns whether its lease was valid. */
 type Settle = (settle: LeaseSettle) => Promise<boolean>;
 
 async function remove(settle: Settle, handle = ""): Promise<void> {
@@ -72,7 +72,10 @@ async function changeVisibility(settle: Settle, handle = "", seconds?: number): 
   );
 }
 
-/** Makes what settles the messages of a request. What is said at once takes one call of the client. */
+/**
+ * Returns a function that settles the messages of a request. Concurrent settles share one client
+ * call.
+ */
 function settlerFor(queue: Queue): Settle {
   const settles: LeaseSettle[] = [];
   let settled: Promise<SettleResult[]> | undefined;
@@ -86,7 +89,7 @@ function settlerFor(queue: Queue): Settle {
       return (await settled)[at]!.status === "ok";
     } catch (error) {
       if (!hasCode(error, ErrorCode.partitionNotFound)) throw error;
-      // One of them is a lease of another queue, and nothing is done yet.
+      // One lease belongs to another queue, and nothing has been settled yet.
       if (settles.length === 1) throw noHandle(leaseId);
       return await settlerFor(queue)(settle);
     }
@@ -105,9 +108,9 @@ function badHandle(handle: string, reason: string): SqsError {
 }
 
 /**
- * Reads how long nobody else gets a message.
+ * Converts a visibility timeout to a lease duration.
  *
- * @throws {SqsError} If SQS knows no such time.
+ * @throws {SqsError} If it is outside the SQS range.
  */
 export function leaseMsOf(seconds: number): number {
   if (seconds >= 0 && seconds <= VISIBILITY_S_MAX) return Math.max(1, seconds * 1_000);

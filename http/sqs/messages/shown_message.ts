@@ -1,5 +1,5 @@
 /**
- * Shows messages of a queue as SQS does.
+ * Converts received messages to the SQS format.
  *
  * @module
  */
@@ -21,10 +21,13 @@ import { deduplicationIdOf } from "./checked_message.ts";
 import { messageId, sequenceNumber } from "./message_id.ts";
 import { isSqsText } from "./sqs_text.ts";
 
-/** The attribute that says that a body is in Base64, as it is no text of SQS. Mails have a header of this name. */
+/**
+ * Marks a body that is Base64-encoded because it is not valid SQS text. Named after the MIME
+ * header.
+ */
 const BODY_ENCODING = "content-transfer-encoding";
 
-/** A message, and where it is. */
+/** A message and its location. */
 interface Seen {
   readonly message: LeasedMessage;
   readonly id: string;
@@ -33,7 +36,9 @@ interface Seen {
   arnOf(queue: string): string;
 }
 
-/** What SQS itself knows of a message; `undefined` where this one has no such thing. */
+/**
+ * The SQS system attributes. Each getter returns `undefined` if the message lacks the attribute.
+ */
 const SYSTEM: Readonly<Record<string, (seen: Seen) => string | undefined>> = {
   SenderId: () => ACCOUNT,
   SentTimestamp: ({ message, death }) => String(death?.publishedAtMs ?? message.publishedAtMs),
@@ -53,7 +58,7 @@ const SYSTEM: Readonly<Record<string, (seen: Seen) => string | undefined>> = {
   DeadLetterQueueSourceArn: ({ death, arnOf }) => death && arnOf(death.queue),
 };
 
-/** Makes what shows the messages of one answer. */
+/** Returns a function that converts the messages of one response. */
 export function messageView(
   call: Call<InputOf<"ReceiveMessage">>,
   isFifo: boolean,
@@ -80,7 +85,9 @@ export function messageView(
   };
 }
 
-/** What became of a message, if the cluster has written that: senders can write any text into these headers. */
+/**
+ * The dead-letter headers, if the cluster wrote them. Senders can set these headers to anything.
+ */
 function deathOf(headers: MessageHeaders): DeathNote | undefined {
   const death = deathNoteOf(headers);
   if (death === undefined) return undefined;
@@ -91,7 +98,10 @@ function deathOf(headers: MessageHeaders): DeathNote | undefined {
   return isReal ? death : undefined;
 }
 
-/** Where a message is, and a dead letter was before. Letters from before 0.3.0 do not tell that. */
+/**
+ * The location of a message, or the original location of a dead letter. Dead letters from before
+ * 0.3.0 do not record it.
+ */
 function firstPlaceOf(
   { leaseId }: LeasedMessage,
   { partitionId, offset }: Partial<DeathNote> = {},
@@ -100,7 +110,7 @@ function firstPlaceOf(
   return { partitionId, offset };
 }
 
-/** The body, if SQS takes it for text. */
+/** The body, if it is valid SQS text. */
 function textOf(message: LeasedMessage): string | undefined {
   try {
     const text = message.text();
@@ -110,12 +120,13 @@ function textOf(message: LeasedMessage): string | undefined {
   }
 }
 
-/** Which system attributes a receiver has asked for. */
+/** The requested system attributes. */
 function systemAttributes(
   { AttributeNames: old = [], MessageSystemAttributeNames: names = [] }: InputOf<"ReceiveMessage">,
   isJson: boolean,
 ): readonly string[] {
-  // Both lists have the same names. The query protocol takes the new one only where there is no old one.
+  // Both lists accept the same names. The query protocol uses the new list only if the old one is
+  // empty.
   const wanted = isJson ? [...old, ...names] : old.length > 0 ? old : names;
   if (wanted.includes("All")) return Object.keys(SYSTEM);
   return [...new Set(wanted)].filter((name) => Object.hasOwn(SYSTEM, name));
@@ -126,7 +137,7 @@ function attributesIn(names: readonly string[], seen: Seen): Pick<MessageToRecei
   const attributes: Record<string, string> = {};
   for (const name of names) {
     const value = SYSTEM[name]!(seen);
-    // A key of other publishers may have characters that XML cannot have.
+    // A key from a non-SQS publisher may contain characters that XML does not allow.
     if (value !== undefined && isSqsText(value)) attributes[name] = value;
   }
   return { Attributes: attributes };

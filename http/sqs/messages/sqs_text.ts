@@ -1,5 +1,5 @@
 /**
- * What SQS takes for text: the characters that XML can have.
+ * Valid SQS text: the characters that XML allows.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { SqsError } from "../protocol/errors.ts";
 const OTHER = /[^\t\n\r\u0020-\uD7FF\uE000-\uFFFD\u{10000}-\u{10FFFF}]/u;
 
 /**
- * Whether SQS takes a text.
+ * Whether a string is valid SQS text.
  *
  * @example
  * ```ts
@@ -24,7 +24,7 @@ export function isSqsText(text: string): boolean {
   return !OTHER.test(text);
 }
 
-/** The error for a body that is no text of SQS. */
+/** The error for a body with invalid characters. */
 export function badContents(): SqsError {
   return new SqsError(
     "InvalidMessageContents",

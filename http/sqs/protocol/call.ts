@@ -1,5 +1,5 @@
 /**
- * What an action is given.
+ * The request context of an SQS action.
  *
  * @module
  */
@@ -20,9 +20,9 @@ export class Call<Input = unknown> {
     readonly host: HttpHost,
     readonly request: HttpRequest,
     readonly caller: Caller,
-    /** What the request says. What every request needs is there. */
+    /** The parsed input. Required parameters are present. */
     readonly input: Input,
-    /** Whether it came in JSON, and not by the query protocol. */
+    /** Whether the request uses the JSON protocol rather than the query protocol. */
     readonly isJson: boolean,
     /** The private client of an administrative action. */
     private readonly ownClient?: Client,
@@ -32,7 +32,7 @@ export class Call<Input = unknown> {
     return this.ownClient ?? this.caller.client;
   }
 
-  /** How long the cluster may take for an answer. */
+  /** The timeout for cluster requests. */
   get wait(): WaitOptions {
     return { timeoutMs: httpLimits.timeoutMsDefault, signal: this.request.signal };
   }
@@ -47,7 +47,7 @@ export class Call<Input = unknown> {
     return this.#queue ??= this.client.queue(this.queueName);
   }
 
-  /** The address of a queue, as this client reaches it. */
+  /** The URL of a queue, as this client reaches it. */
   urlOf(queue: string): string {
     return queueUrl(publicUrlOf(this.request), queue);
   }
@@ -57,12 +57,12 @@ export class Call<Input = unknown> {
   }
 }
 
-/** What carries out each action. */
+/** The handler of each action. */
 export type Operations = {
   readonly [A in ActionName]: (call: Call<Needed<A>>) => Promise<OutputOf<A>>;
 };
 
-/** The members that every request has are there. */
+/** Marks the required members as present. */
 type Needed<A extends ActionName> =
   & InputOf<A>
   & { readonly [Name in NeedsOf<A>]: NonNullable<InputOf<A>[Name]> };

@@ -1,8 +1,8 @@
 /**
- * Who sends a request, by its signature.
+ * Authenticates SQS requests by their signature.
  *
- * An access key is a token of a user, whose text is the secret. So a signature that fits logs in by that token, and what
- * the caller may do is decided as for all others.
+ * An access key is a user token that doubles as the secret. A valid signature authenticates as that
+ * token, and the usual permissions apply.
  *
  * @module
  */
@@ -20,13 +20,13 @@ import {
   timeProblem,
 } from "./signature.ts";
 
-/** Who has sent a request. */
+/** The authenticated sender of a request. */
 export interface Caller {
-  /** A client of the cluster that may do what the caller may do. It is shared: nobody closes it. */
+  /** A shared client with the caller's permissions. Do not close it. */
   readonly client: Client;
   /** The secret of the access key, if the request is signed. */
   readonly token?: string;
-  /** The region that the caller believes to be in. */
+  /** The region that the caller is configured with. */
   readonly region: string;
 }
 
@@ -35,7 +35,7 @@ const REGION = "us-east-1";
 /** Version 0.3.0 accepts presigned URLs of any lifetime, so a long one only causes a warning, once per port. */
 const warnedHosts = new WeakSet<HttpHost>();
 
-/** Who says to have signed a request. */
+/** The claimed signer of a request, not yet verified. */
 export interface Signer {
   readonly signature?: Signature | undefined;
   /** `undefined` where no signature is needed. */
@@ -43,9 +43,10 @@ export interface Signer {
 }
 
 /**
- * Finds the key that a request is signed with. Whoever has none is refused before anything of the request is read.
+ * Finds the access key of a request. A request without a valid key is rejected before its body is
+ * read.
  *
- * @throws {SqsError | FlowMQError} If there has to be a key, and nobody has this one.
+ * @throws {SqsError | FlowMQError} If a key is required and this one is unknown.
  */
 export async function signerOf(
   request: HttpRequest,
@@ -59,7 +60,7 @@ export async function signerOf(
   if (key !== undefined && "message" in key) {
     throw new FlowMQError(key.message, { code: ErrorCode[key.name] });
   }
-  // A page of any origin can have a browser load an address, but not with this header.
+  // A cross-origin page can make a browser load a URL, but not with this header.
   if (key === undefined && method !== "POST" && !headers.has("authorization")) {
     throw new SqsError(
       "AccessDenied",
@@ -71,9 +72,10 @@ export async function signerOf(
 }
 
 /**
- * Finds out who sends a request.
+ * Authenticates a request.
  *
- * @throws {SqsError | FlowMQError} If the signature does not fit, or the cluster does not let the caller in.
+ * @throws {SqsError | FlowMQError} If the signature does not match, or the cluster rejects the
+ *   caller.
  */
 export async function callerOf(
   { signature, key }: Signer,

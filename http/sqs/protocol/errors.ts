@@ -1,5 +1,5 @@
 /**
- * Errors as the SQS API tells them. SDKs try again after a 5xx answer, so what the caller has done wrong is a 400.
+ * SQS errors. SDKs retry 5xx responses, so caller errors return 400.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Logger } from "../../../broker/mod.ts";
 import type { ErrorName } from "../../../wire/format/error_codes.ts";
 import { describeProblem } from "../../common/problem.ts";
 
-/** Codes that JSON and older SDKs write in different ways. */
+/** Codes that differ between the JSON protocol and older SDKs. */
 const JSON_TYPES: Readonly<Record<string, string>> = {
   "AWS.SimpleQueueService.NonExistentQueue": "QueueDoesNotExist",
   QueueAlreadyExists: "QueueNameExists",
@@ -17,10 +17,10 @@ const JSON_TYPES: Readonly<Record<string, string>> = {
   MissingParameter: "MissingRequiredParameterException",
 };
 
-/** SDKs try again after this code, whatever the status. */
+/** SDKs retry this code regardless of the status. */
 const FULL = "ThrottlingException";
 
-/** What FlowMQ calls an error, and what SQS does. */
+/** Maps FlowMQ errors to SQS codes and statuses. */
 const CODES: Readonly<Partial<Record<ErrorName, readonly [code: string, status: number]>>> = {
   queueNotFound: ["AWS.SimpleQueueService.NonExistentQueue", 400],
   partitionNotFound: ["AWS.SimpleQueueService.NonExistentQueue", 400],
@@ -35,7 +35,7 @@ const CODES: Readonly<Partial<Record<ErrorName, readonly [code: string, status: 
   limitReached: [FULL, 400],
 };
 
-/** An error with the code that programs compare. */
+/** An error with an SQS error code. */
 export class SqsError extends Error {
   override readonly name = "SqsError";
 
@@ -43,34 +43,34 @@ export class SqsError extends Error {
     readonly code: string,
     message: string,
     readonly status = 400,
-    /** What the query protocol says instead. */
+    /** The message in the query protocol. */
     readonly queryMessage: string = message,
   ) {
     super(message);
   }
 
-  /** The code as JSON has it. */
+  /** The code in the JSON protocol. */
   get jsonType(): string {
     return JSON_TYPES[this.code] ?? this.code.replace("AWS.SimpleQueueService.", "");
   }
 
-  /** Whether the caller has to change something, and not only to come again. */
+  /** Whether the caller is at fault, so that a retry cannot help. */
   get isOfSender(): boolean {
     return this.status < 500 && this.code !== FULL;
   }
 }
 
-/** A value that cannot be. */
+/** The error for an invalid parameter value. */
 export function badValue(message: string): SqsError {
   return new SqsError("InvalidParameterValue", message);
 }
 
-/** The error for a request that does not say all. */
+/** The error for a missing parameter. */
 export function missing(parameter: string): SqsError {
   return new SqsError("MissingParameter", `The request must contain the parameter ${parameter}.`);
 }
 
-/** The error for a queue that is not there. */
+/** The error for a nonexistent queue. */
 export function noSuchQueue(): SqsError {
   return new SqsError(
     "AWS.SimpleQueueService.NonExistentQueue",
@@ -80,7 +80,7 @@ export function noSuchQueue(): SqsError {
   );
 }
 
-/** Says in the words of SQS what went wrong. A bug goes into the log of the node. */
+/** Converts any error to an SQS error. Bugs are logged. */
 export function sqsErrorOf(error: unknown, request: HttpRequest, log: Logger): SqsError {
   if (error instanceof SqsError) return error;
   const { name, detail, status } = describeProblem(error, request, log);

@@ -15,16 +15,16 @@ const TARGET = "AmazonSQS.";
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** The action that a request asks for; `undefined` if it is not in JSON. */
+/** The requested action; `undefined` if the request does not use the JSON protocol. */
 export function jsonActionOf({ headers }: HttpRequest): string | undefined {
   const target = headers.get("x-amz-target");
   return target?.startsWith(TARGET) ? target.slice(TARGET.length) : undefined;
 }
 
 /**
- * Reads what a request says.
+ * Parses the input of a request.
  *
- * @throws {SqsError} If it cannot be read.
+ * @throws {SqsError} If the input is malformed.
  */
 export function readJsonInput(action: ActionName, body: Uint8Array): Record<string, unknown> {
   let value: unknown = {};
@@ -36,7 +36,7 @@ export function readJsonInput(action: ActionName, body: Uint8Array): Record<stri
   return readMembers(value, shapeOf(action).input, "");
 }
 
-/** Reads what is known of an object. The rest is left alone, as new SDKs may send more. */
+/** Reads the known members of an object. Others are ignored, because newer SDKs may send more. */
 function readMembers(value: unknown, members: Members, place: string): Record<string, unknown> {
   if (!isJsonObject(value)) throw wrong(place, "a record");
   for (const [name, member] of Object.entries(value)) {
@@ -53,7 +53,7 @@ function readValue(value: unknown, shape: Shape, place: string): unknown {
     throw wrong(place, "a text");
   }
   if (shape === "number") {
-    // Some programs write numbers as texts.
+    // Some clients send numbers as strings.
     const number = typeof value === "string" && /^-?\d+$/.test(value) ? Number(value) : value;
     if (Number.isSafeInteger(number)) return number;
     throw wrong(place, "a whole number");
@@ -80,14 +80,14 @@ function wrong(place: string, wanted: string): SqsError {
   );
 }
 
-/** Answers with what an action has found. */
+/** Builds a success response. */
 export function jsonAnswer(output: object, requestId: string): Response {
   return new Response(JSON.stringify(output), {
     headers: { "content-type": TYPE, "x-amzn-requestid": requestId },
   });
 }
 
-/** Answers with an error. */
+/** Builds an error response. */
 export function jsonError(error: SqsError, requestId: string): Response {
   const { code, message, status, jsonType, isOfSender } = error;
   return new Response(JSON.stringify({ __type: `com.amazonaws.sqs#${jsonType}`, message }), {

@@ -1,5 +1,5 @@
 /**
- * The SQS API as older SDKs speak it: forms, answered in XML.
+ * The SQS query protocol of older SDKs: form requests and XML responses.
  *
  * @module
  */
@@ -15,7 +15,10 @@ const NAMESPACES = {
 /** No valid request has more items in a list. */
 const ITEMS_MAX = 1_000;
 
-/** What a form says. `URLSearchParams` looks through all that there is for each name, and a form may have very many. */
+/**
+ * A parsed form. `URLSearchParams` scans all entries on each lookup, which is too slow for large
+ * forms.
+ */
 export interface Form extends Pick<URLSearchParams, "get"> {
   /** The numbers that follow `list.` in the names of the form. */
   numbersOf(list: string): ReadonlySet<string> | undefined;
@@ -35,7 +38,7 @@ export function readForm(query: string, body: Uint8Array): Form {
         if (!form.has(name)) form.set(name, value);
       }
     }
-    // Escaped bytes that are no UTF-8 become this letter, and nobody would notice. This throws if there are some.
+    // Invalid UTF-8 escapes silently decode to U+FFFD. This throws if there are any.
     if (form.values().some((value) => value.includes("\ufffd"))) {
       decodeURIComponent(`${text}&${query}`);
     }
@@ -54,15 +57,15 @@ export function readForm(query: string, body: Uint8Array): Form {
 }
 
 /**
- * Reads what a form says.
+ * Parses the input of an action from a form.
  *
- * @throws {SqsError} If a value cannot be read.
+ * @throws {SqsError} If a value is malformed.
  */
 export function readQueryInput(action: ActionName, form: Form): Record<string, unknown> {
   return readMembers(shapeOf(action).input, form, "") ?? {};
 }
 
-/** `undefined` where the form says nothing of them. */
+/** Returns `undefined` if the form has none of the members. */
 function readMembers(
   members: Members,
   form: Form,
@@ -123,7 +126,7 @@ function readText(
   throw badValue(`Value ${text} for parameter ${name} is invalid. Reason: Must be a whole number.`);
 }
 
-/** Answers with what an action has found. */
+/** Builds a success response. */
 export function xmlAnswer(action: ActionName, output: object, requestId: string): Response {
   const { output: members } = shapeOf(action);
   const result = members === undefined
@@ -138,7 +141,7 @@ export function xmlAnswer(action: ActionName, output: object, requestId: string)
   );
 }
 
-/** Answers with an error. */
+/** Builds an error response. */
 export function xmlError(error: SqsError, requestId: string): Response {
   const type = error.isOfSender ? "Sender" : "Receiver";
   return xml(
@@ -187,11 +190,11 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "<": "&lt;",
   ">": "&gt;",
   '"': "&quot;",
-  // Readers of XML take a plain one for the end of a line.
+  // XML parsers normalize a literal carriage return to a line feed.
   "\r": "&#13;",
 };
 
-/** Characters that XML cannot have, not even escaped. */
+/** Characters that XML does not allow, even escaped. */
 // deno-lint-ignore no-control-regex
 const IMPOSSIBLE = /[\0-\x08\v\f\x0e-\x1f\ufffe\uffff]/g;
 

@@ -1,6 +1,6 @@
 /**
- * Addresses of queues. They begin with the address by which the client has reached this node, so that they work behind
- * proxies, too. What a client sends is read by its end: it may have it from another node.
+ * Queue URLs. They start with the origin that the client used, so they work behind proxies. Only
+ * the end of a received URL is read, because it may come from another node.
  *
  * @module
  */
@@ -8,17 +8,16 @@
 import { nameOfPathPart, pathPartOf } from "../../../text/path_part.ts";
 import { badValue, SqsError } from "./errors.ts";
 
-/** There is one account. Clients want it to have twelve digits. */
+/** The only account id. Clients require twelve digits. */
 export const ACCOUNT = "000000000000";
 
-/** The address of a queue. */
 export function queueUrl(origin: string, queue: string): string {
   return `${origin}/${ACCOUNT}/${pathPartOf(queue)}`;
 }
 
 /**
- * Reads the name of a queue from its address: the end of the path. What stands before it may be that of another node, or
- * another account. A name alone will do.
+ * Extracts the queue name, the last path segment, from a URL. The host and account are ignored. A
+ * bare name is also accepted.
  *
  * @example
  * ```ts
@@ -35,7 +34,7 @@ export function queueNameOf(address: string): string {
   try {
     if (name !== undefined) return nameOfPathPart(name);
   } catch {
-    // It is no address.
+    // Not a URL.
   }
   throw noUrl(address);
 }
@@ -44,7 +43,7 @@ function noUrl(url: string): SqsError {
   return new SqsError("InvalidAddress", `The address ${url} is not valid for this endpoint.`, 404);
 }
 
-/** The name that Amazon gives a queue where a name alone could mean several. */
+/** The ARN of a queue. */
 export function arnOf(region: string, queue: string): string {
   return `arn:aws:sqs:${region}:${ACCOUNT}:${queue}`;
 }
@@ -52,7 +51,7 @@ export function arnOf(region: string, queue: string): string {
 /**
  * Reads the name of a queue from its ARN.
  *
- * @throws {SqsError} If it is none.
+ * @throws {SqsError} If the ARN is invalid.
  */
 export function queueNameOfArn(arn: string): string {
   const name = /^arn:[^:]*:sqs:[^:]*:\d{12}:(.+)$/.exec(arn)?.[1];

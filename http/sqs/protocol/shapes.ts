@@ -1,11 +1,11 @@
 /**
- * What requests and answers of the SQS API look like. From this follow the types, and how values are read and written in
- * JSON and in the query protocol.
+ * The request and response shapes of the SQS API. The TypeScript types and the codecs for both
+ * protocols are derived from them.
  *
  * @module
  */
 
-/** What a value is. Binary ones stay the Base64 that they travel as. */
+/** The type of a value. Binary values stay in Base64. */
 export type Shape = "text" | "number" | "boolean" | ListShape | MapShape | RecordShape;
 
 /** A list: `Name.1`, `Name.2` in a query, and an element for each item in XML. */
@@ -14,7 +14,7 @@ interface ListShape {
   readonly as: string;
 }
 
-/** Names with values: `Name.1.KEY` and `Name.1.VALUE` in a query. */
+/** A map: `Name.1.KEY` and `Name.1.VALUE` in a query. */
 interface MapShape {
   readonly map: Shape;
   readonly as: string;
@@ -26,7 +26,7 @@ interface RecordShape {
   readonly members: Members;
 }
 
-/** The members of a request, an answer or a part of one, by their names. */
+/** The members of a request, a response or a nested object, by name. */
 export interface Members {
   readonly [name: string]: Shape;
 }
@@ -40,7 +40,7 @@ export type ValueOf<S> = S extends "text" ? string
   : S extends { readonly members: infer M } ? RecordOf<M>
   : never;
 
-/** What is absent was not said. */
+/** All members are optional. */
 export type RecordOf<M> = { readonly [Name in keyof M]?: ValueOf<M[Name]> | undefined };
 
 /** `Attribute.1.Name`, `Attribute.1.Value`: attributes of queues and of messages. */
@@ -118,7 +118,7 @@ export interface ActionShape {
   /** The AWS service that has the action, if it is not SQS. */
   readonly service?: "sts";
   readonly input: Members;
-  /** What a request must have. */
+  /** The required parameters. */
   readonly needs?: readonly string[];
   readonly output?: Members;
 }
@@ -251,18 +251,18 @@ export function serviceOf(action: ActionName): "sqs" | "sts" {
   return shapeOf(action).service ?? "sqs";
 }
 
-/** What a request says. */
+/** The input of an action. */
 export type InputOf<A extends ActionName> = RecordOf<(typeof ACTIONS)[A]["input"]>;
 
-/** What an answer says; nothing where the action has no answer. */
+/** The output of an action, if it has any. */
 export type OutputOf<A extends ActionName> = (typeof ACTIONS)[A] extends
   { readonly output: infer Output } ? RecordOf<Output> : void;
 
-/** A message as a request brings it, alone or in a batch. */
+/** A message in a send request, single or batched. */
 export type MessageToSend = RecordOf<typeof messageToSend>;
 
-/** What is said of a message that was sent. */
+/** The result of sending a message. */
 export type SentMessage = RecordOf<typeof sentMessage>;
 
-/** A message as an answer has it. */
+/** A message in a receive response. */
 export type MessageToReceive = RecordOf<typeof receivedMessage>;

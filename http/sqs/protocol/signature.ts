@@ -1,6 +1,6 @@
 /**
- * Signatures of version 4, by which SDKs prove that they know a secret access key. How they are made is described under
- * "Create a signed AWS API request" in Amazon's documentation of IAM.
+ * AWS Signature Version 4, as described under "Create a signed AWS API request" in the IAM
+ * documentation.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { Buffer } from "node:buffer";
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
 import { forwarded, pathPrefixOf } from "../../common/public_url.ts";
 
-/** A signature that a request has, and what it was made of. */
+/** The parsed signature of a request. */
 export interface Signature {
   readonly accessKeyId: string;
   /** Date, region and service, as in `20261224/us-east-1/sqs/aws4_request`. */
@@ -18,11 +18,11 @@ export interface Signature {
   readonly region: string;
   /** The AWS service that it is scoped to, such as `sqs`. */
   readonly service: string;
-  /** When it was made, as in `20261224T203000Z`. */
+  /** The signing time, as in `20261224T203000Z`. */
   readonly time: string;
-  /** How long it counts. */
+  /** How long the signature is valid. */
   readonly lifeMs: number;
-  /** The names of the headers that it is about, as in `host;x-amz-date`. */
+  /** The names of the signed headers, as in `host;x-amz-date`. */
   readonly headers: string;
   readonly hex: string;
 }
@@ -87,7 +87,7 @@ function made(
   };
 }
 
-/** Writes the time of a `Date` header as signatures have it. */
+/** Converts a `Date` header to the time format of signatures. */
 function isoOf(date: string | null): string | undefined {
   const ms = Date.parse(date ?? "");
   return Number.isNaN(ms) ? undefined : compact(ms);
@@ -97,7 +97,7 @@ function compact(ms: number): string {
   return new Date(ms).toISOString().replace(/[-:]|\.\d+/g, "");
 }
 
-/** Says why a signature does not count at this time; `undefined` where it does. */
+/** Returns why a signature is not valid at `nowMs`, or `undefined` if it is. */
 export function timeProblem({ time, lifeMs }: Signature, nowMs: number): string | undefined {
   const madeMs = Date.parse(time.replace(/(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:"));
   const now = `${compact(nowMs)} by the clock of the node`;
@@ -114,7 +114,7 @@ export function isSignedWith(
   body: Uint8Array,
 ): boolean {
   const names = signature.headers.split(";");
-  // The body does not say what is to be done with it where it is JSON.
+  // In the JSON protocol this header selects the action, so it must be signed.
   if (request.headers.has("x-amz-target") && !names.includes("x-amz-target")) return false;
   const key = signingKey(secret, signature.scope);
   const hex = Buffer.from(signature.hex);
@@ -128,7 +128,7 @@ export function isSignedWith(
   return false;
 }
 
-/** The forms in which a client may have signed its request, the most usual first. */
+/** The canonical requests that a client may have signed, most common first. */
 function* formsOf(request: HttpRequest, names: readonly string[]): Generator<string> {
   const { headers, method, url } = request;
   const start = url.indexOf("/", url.indexOf("//") + 2);
@@ -137,7 +137,7 @@ function* formsOf(request: HttpRequest, names: readonly string[]): Generator<str
   // The client has signed the prefix that a proxy removed, and an endpoint need not end in a slash.
   const prefix = pathPrefixOf(headers);
   const sent = [prefix + path, path, ...(path === "/" && prefix !== "" ? [prefix] : [])];
-  // SDKs escape a path once more, and some do not.
+  // Most SDKs escape the path a second time, but some do not.
   const paths = new Set(sent.flatMap((one) => [escape(one).replaceAll("%2F", "/"), one]));
   const order = queryInOrder(url.slice(end + 1));
   for (const host of hostsOf(request)) {
@@ -154,7 +154,10 @@ function* formsOf(request: HttpRequest, names: readonly string[]): Generator<str
   }
 }
 
-/** What a client may have called the node. Some leave out the port, and a proxy may put its own name in place. */
+/**
+ * The host values that a client may have signed. Some clients omit the port, and a proxy may
+ * substitute its own name.
+ */
 function* hostsOf({ headers, url }: HttpRequest): Generator<string> {
   // HTTP/2 has no such header.
   const host = headers.get("host") ?? url.split("/", 3)[2]!;
@@ -183,7 +186,10 @@ function escape(text: string): string {
     .replace(/[!'()*]/g, (letter) => `%${letter.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
-/** What is signed with: it is the same for a day, and takes four times as long to find as a signature. */
+/**
+ * Caches signing keys. A key is valid for a day, and deriving it costs four times as much as a
+ * signature.
+ */
 const signingKeys = new Map<string, Buffer>();
 
 const KEYS_MAX = 1_000;

@@ -1,5 +1,5 @@
 /**
- * Actions that show and change the attributes of queues.
+ * Actions that get and set queue attributes.
  *
  * @module
  */
@@ -33,7 +33,7 @@ export const attributeActions = {
     if (Object.keys(Attributes).length === 0) throw missing("Attribute.Name");
     const arnOf = (queue: string) => call.arnOf(queue);
     const queue = { ...await queueOf(call), arnOf };
-    // What was shown can be written back, even if SQS would not take it.
+    // An unchanged value can be written back, even if SQS would reject it.
     const others = differences(queue, Attributes);
     const attributes = differences(queue, checkAttributes(others, isFifo(queue)));
     if (Object.keys(attributes).length === 0) return;

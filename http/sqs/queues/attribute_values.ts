@@ -1,5 +1,5 @@
 /**
- * Checks the values that attributes of queues can have.
+ * Validators for queue attribute values.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { isJsonObject } from "../../../runtime/realms.ts";
 import { SqsError } from "../protocol/errors.ts";
 
-/** The error for a value that an attribute cannot have. */
+/** The error for an invalid attribute value. */
 export function badAttribute(name: string, reason?: string): SqsError {
   const why = reason === undefined ? "" : ` Reason: ${reason}`;
   return new SqsError("InvalidAttributeValue", `Invalid value for the parameter ${name}.${why}`);
@@ -23,7 +23,7 @@ export function checkNumber(min: number, max: number) {
   };
 }
 
-/** One of a few words. */
+/** One of a fixed set of strings. */
 export function checkWord(...words: readonly string[]) {
   return (text: string, name: string): string => {
     if (words.includes(text)) return text;
@@ -41,13 +41,13 @@ export function isSameObject(one: string, other: string): boolean {
   return isDeepStrictEqual(readObject(one), readObject(other));
 }
 
-/** An object in JSON, or nothing. It stays as it was written. */
+/** A JSON object or an empty string, preserved verbatim. */
 export function checkObject(text: string, name: string): string {
   if (text === "" || readObject(text) !== undefined) return text;
   throw badAttribute(name);
 }
 
-/** Reads an object from JSON; `undefined` if it is none. */
+/** Parses a JSON object; `undefined` if the text is not one. */
 export function readObject(text: string): Record<string, unknown> | undefined {
   try {
     const value: unknown = JSON.parse(text);

@@ -1,5 +1,5 @@
 /**
- * The attributes of queues, as SQS has them. Most are settings. What only SQS knows of a queue is in tags.
+ * SQS queue attributes. Most map to queue settings. SQS-only attributes are stored in tags.
  *
  * @module
  */
@@ -22,58 +22,60 @@ import {
   showRedrivePolicy,
 } from "./redrive_policy.ts";
 
-/** Some attributes, by their names. */
+/** Attribute values by name. */
 export type Attributes = Readonly<Record<string, string>>;
 
-/** A queue whose attributes somebody asks for. */
+/** The queue whose attributes are requested. */
 export interface SeenQueue extends Pick<QueueInfo, "name" | "settings"> {
-  /** What is in it; only if an attribute needs that. */
+  /** Message counts; present only if an attribute needs them. */
   readonly counts?: Pick<QueueReport, "ready" | "leased" | "delayed"> | undefined;
-  /** Names a queue as SQS does. */
+  /** Returns the ARN of a queue. */
   arnOf(queue: string): string;
 }
 
 interface Attribute {
   /** Whether only FIFO queues have it. */
   readonly isOfFifo?: true;
-  /** Whether it tells what is in the queue. */
+  /** Whether it is a message count. */
   readonly isCount?: true;
   /** Its value; `undefined` where the queue has none. */
   show(queue: SeenQueue, name: string): string | undefined;
-  /** Checks a value, and writes it as `show()` does. Missing where nobody can set it. */
+  /**
+   * Validates a value and normalizes it to the format of `show()`. Absent for read-only attributes.
+   */
   check?(text: string, name: string): string;
   /** Whether two checked values mean the same, although their text differs. */
   isEquivalent?(one: string, other: string): boolean;
-  /** The settings that go with a checked value. Missing where only a tag keeps the value. */
+  /** The settings for a validated value. Absent if the value is stored only in a tag. */
   settings?(value: string): Partial<QueueSettings>;
-  /** Whether a tag keeps the value besides the settings. */
+  /** Whether the value is stored in a tag in addition to the settings. */
   readonly isKept?: true;
 }
 
-/** What a queue has for SQS that is no setting is in tags whose names begin so. */
+/** The prefix of the tags that store SQS-only attributes. */
 const TAG_PREFIX = "sqs:";
 
-/** The tag that keeps an attribute. */
+/** The tag that stores an attribute. */
 export function tagOf(attribute: string): string {
   return TAG_PREFIX + attribute;
 }
 
-/** Whether a tag is for an attribute, and none of the user's. */
+/** Whether a tag stores an attribute rather than user data. */
 export function isTagOfAttribute(tag: string): boolean {
   return tag.startsWith(TAG_PREFIX);
 }
 
-/** An attribute that is kept and shown. */
+/** An attribute that is only stored and returned. */
 function keeping(check: NonNullable<Attribute["check"]>, usual?: string): Attribute {
   return { show: ({ settings }, name) => settings.tags[tagOf(name)] ?? usual, check };
 }
 
-/** The same where only FIFO queues have it. */
+/** Like `keeping`, for FIFO queues only. */
 function keepingOfFifo(usual: string, other: string): Attribute {
   return { isOfFifo: true, ...keeping(checkWord(usual, other), usual) };
 }
 
-/** A setting in milliseconds, which SQS has in seconds. */
+/** A setting in milliseconds that SQS expresses in seconds. */
 function inSeconds(
   setting: "leaseMs" | "delayMs" | "ttlMs" | "receiveWaitMs",
   min: number,
@@ -91,17 +93,23 @@ function counting(count: "ready" | "leased" | "delayed"): Attribute {
   return { isCount: true, show: ({ counts }) => String(counts?.[count] ?? 0) };
 }
 
-/** How large a message or a batch of SQS can be. */
+/** The SQS size limit for a message or batch. */
 export const MESSAGE_BYTES_MAX = 1_048_576;
 
-/** What a queue counts of a message and SQS does not: its group, and notes on the types of attributes. */
+/**
+ * Bytes that FlowMQ counts toward the message size but SQS does not: the group id and attribute
+ * types.
+ */
 const UNCOUNTED_BYTES = 1_024;
 
-/** How large a message can be for SQS, which counts its body, and the names, types and values of its attributes. */
+/**
+ * The message size limit by SQS rules, which count the body and the names, types and values of the
+ * attributes.
+ */
 export function messageBytesMaxOf({ messageBytesMax, tags }: QueueSettings): number {
   if (messageBytesMax === 0) return MESSAGE_BYTES_MAX;
   const told = Number(tags[tagOf("MaximumMessageSize")]);
-  // The setting may have been changed without SQS since.
+  // The setting may since have been changed outside the SQS API.
   return messageBytesMax === told + UNCOUNTED_BYTES ? told : messageBytesMax;
 }
 
@@ -160,22 +168,22 @@ const ATTRIBUTES: Readonly<Record<string, Attribute>> = {
   },
   SqsManagedSseEnabled: {
     check: checkBoolean,
-    // There is one kind of encryption at a time.
+    // The two kinds of encryption are mutually exclusive.
     show: ({ settings: { tags } }, name) =>
       tags[tagOf("KmsMasterKeyId")] === undefined ? tags[tagOf(name)] ?? "true" : "false",
   },
   VisibilityTimeout: inSeconds("leaseMs", 0, 43_200, 100),
 };
 
-/** SQS does not call all attributes of FIFO queues unknown where a queue is none. */
+/** FIFO attributes that SQS does not report as unknown on a standard queue. */
 const TOLD_AS_FIFO = ["DeduplicationScope", "FifoThroughputLimit"];
 
-/** Whether what is in the queue has to be known to show these attributes. */
+/** Whether these attributes require message counts. */
 export function needCounts(names: readonly string[]): boolean {
   return names.some((name) => name === "All" || find(name).isCount);
 }
 
-/** Shows attributes of a queue. What it does not have is left out. */
+/** Returns the requested attributes, omitting those that the queue does not have. */
 export function showAttributes(queue: SeenQueue, names: readonly string[]): Attributes {
   const wanted = names.includes("All") ? Object.keys(ATTRIBUTES) : names;
   const shown = wanted.map((name) => [name, show(queue, name)] as const);
@@ -188,10 +196,11 @@ function show(queue: SeenQueue, name: string): string | undefined {
 }
 
 /**
- * Checks attributes that somebody wants a queue to have.
+ * Validates requested attributes.
  *
- * @returns The attributes as {@linkcode showAttributes} writes them. Those that are to go are empty.
- * @throws {SqsError} If one cannot be set, or not so.
+ * @returns The attributes in the format of {@linkcode showAttributes}. An empty value removes an
+ *   attribute.
+ * @throws {SqsError} If an attribute is read-only or its value is invalid.
  */
 export function checkAttributes(
   attributes: Attributes,
@@ -226,14 +235,14 @@ export function isCreatedBySqs({ settings }: Pick<QueueInfo, "settings">): boole
   return settings.tags[tagOf("CreatedTimestamp")] !== undefined;
 }
 
-/** What changes in a queue that gets attributes. */
+/** The changes that setting attributes makes to a queue. */
 export interface QueueChange {
   readonly settings: Partial<QueueSettings>;
-  /** Tags to be set, and with `null` to be removed. */
+  /** Tags to set; `null` removes a tag. */
   readonly tags: Readonly<Record<string, string | null>>;
 }
 
-/** What changes in a queue that gets these attributes, which were checked. */
+/** Converts validated attributes to a queue change. */
 export function changeOf(attributes: Attributes, nowMs: number): QueueChange {
   const settings: Record<string, unknown> = {};
   const tags: Record<string, string | null> = {
@@ -244,13 +253,13 @@ export function changeOf(attributes: Attributes, nowMs: number): QueueChange {
     Object.assign(settings, settingsFor?.(value));
     if (isKept) tags[tagOf(name)] = value === "" ? null : value;
   }
-  // Who wants the other kind of encryption need not say that the first one ends.
+  // Enabling one kind of encryption implicitly disables the other.
   const isManaged = attributes["SqsManagedSseEnabled"] === "true";
   if (isManaged && !attributes["KmsMasterKeyId"]) tags[tagOf("KmsMasterKeyId")] = null;
   return { settings, tags };
 }
 
-/** What a queue has that SQS makes, unless its attributes say otherwise. */
+/** The default settings of a queue created through SQS. */
 const STANDARD: Partial<QueueSettings> = {
   ttlMs: 345_600_000,
   maxDeliveries: 0,
@@ -260,7 +269,7 @@ const STANDARD: Partial<QueueSettings> = {
 
 const FIFO: Partial<QueueSettings> = { ...STANDARD, fairKeys: false, order: "key" };
 
-/** The settings of a new queue, by its tags and its attributes, which were checked. */
+/** The settings of a new queue, from its validated tags and attributes. */
 export function settingsOfNew(
   isFifo: boolean,
   attributes: Attributes,

@@ -1,5 +1,5 @@
 /**
- * Changes queues that exist.
+ * Updates existing queues.
  *
  * @module
  */
@@ -14,14 +14,14 @@ import { findQueue } from "./find_queues.ts";
 import { forgetQueue, isFifo } from "./fifo.ts";
 import { badPolicy, readRedrivePolicy } from "./redrive_policy.ts";
 
-/** Finds the queue that a request is about, as it is now. */
+/** Fetches the current state of the request's queue. */
 export async function queueOf(call: Call): Promise<QueueInfo> {
   const queue = await findQueue(call, call.queueName);
   if (queue === undefined) throw noSuchQueue();
   return queue;
 }
 
-/** Changes the queue that a request is about. What two callers change at a time is all done. */
+/** Updates the request's queue. Concurrent updates are all applied. */
 export async function changeQueue(
   call: Call,
   { settings, tags: changeTags }: Partial<QueueChange>,
@@ -49,7 +49,7 @@ export function noteChanged(call: Call, queueName: string = call.queueName): voi
   invalidateQueue(client, queueName);
 }
 
-/** Checks that the queue is there that is to take dead letters. */
+/** Checks that the dead-letter queue exists. */
 export async function checkDeadLetterQueue(
   call: Call,
   { RedrivePolicy: policy = "" }: Attributes,

@@ -1,9 +1,10 @@
 /**
- * What an action about messages has to know of its queue: its settings, and whether it is a FIFO queue of SQS.
+ * Caches what message actions need to know about a queue: its settings, and whether it is an SQS
+ * FIFO queue.
  *
- * Thousands of requests a second need this, so the cluster is asked about a queue once a second at most. A change is seen
- * after two seconds at the latest. While the catalog of the cluster has no leader, what was known counts on: messages do
- * not need the catalog.
+ * Thousands of requests per second need this, so each queue is refreshed at most once per second. A
+ * change is visible within two seconds. While the catalog has no leader, the cached info stays in
+ * use, because messages do not depend on the catalog.
  *
  * @module
  */
@@ -13,31 +14,31 @@ import type { Client, QueueInfo, QueueSettings, WaitOptions } from "../../../cli
 import { QueueNotFoundError } from "../../../client/mod.ts";
 import { inTime } from "../../../runtime/waiting.ts";
 
-/** How old a queue's info may be before the cluster is asked again, in milliseconds. */
+/** The age at which an entry is refreshed, in milliseconds. */
 const FRESH_MS = 1_000;
 
-/** How old it may be for requests that do not wait for the answer. */
+/** Up to this age, requests use the entry without waiting for the refresh. */
 const USABLE_MS = 1_500;
 
-/** How long the answer may take before the old info has to do. */
+/** How long to wait for a refresh before falling back to the stale entry. */
 const ANSWER_MS = 500;
 
-/** How old a queue's info can be that does. */
+/** The maximum age of a fallback entry. */
 const KNOWN_MS = 60_000;
 
-/** How many queues are remembered for a client. */
+/** The cache size per client. */
 const QUEUES_MAX = 10_000;
 
 interface Known {
   info: QueueInfo | undefined;
   atMs: number;
-  /** The answer that is under way. */
+  /** The pending refresh. */
   next: Promise<QueueInfo> | undefined;
 }
 
 const known = new WeakMap<Client, Map<string, Known>>();
 
-/** Whether a queue is one that SQS calls FIFO: messages of a group come one after the other. */
+/** Whether a queue is an SQS FIFO queue, which delivers the messages of a group in order. */
 export function isFifo(
   { name, settings }: Pick<QueueInfo, "name" | "settings">,
 ): boolean {
@@ -67,14 +68,14 @@ export function deduplicationWarning(
     "attribute DeduplicationScope to messageGroup";
 }
 
-/** Whether a name is one for a FIFO queue. */
+/** Whether a name is that of a FIFO queue. */
 export function isFifoName(name: string): boolean {
   return name.endsWith(".fifo");
 }
 
 /**
- * Finds the info of a queue. It can be out of date: whoever publishes there says `create: false`, so that a queue that
- * was deleted a moment ago does not come back.
+ * Returns the cached info of a queue. It can be stale, so publishers must pass `create: false` to
+ * avoid recreating a queue that was just deleted.
  *
  * @throws {QueueNotFoundError} If there is no such queue.
  */
@@ -96,7 +97,7 @@ export async function queueInfo(
   return await inTime(next, clock, ANSWER_MS, queue.info!);
 }
 
-/** Has the next request ask the cluster: the queue was changed here. */
+/** Invalidates the entry after this node changed the queue. */
 export function forgetQueue(client: Client, name: string): void {
   known.get(client)?.delete(name);
 }
@@ -123,7 +124,7 @@ async function ask(
   const core = coreOf(client);
   const atMs = core.nowMs;
   try {
-    // Others may wait for the answer, too: it does not end with the request that has asked.
+    // No abort signal: other requests may be waiting for the same refresh.
     queue.info = await core.queues.refresh(name, { timeoutMs });
     queue.atMs = atMs;
     return queue.info;

@@ -1,5 +1,5 @@
 /**
- * Finds queues, one by its name or many a page at a time.
+ * Queue lookup and paginated listing.
  *
  * @module
  */
@@ -11,24 +11,24 @@ import type { ReplyTo } from "../../../wire/mod.ts";
 import type { Call } from "../protocol/call.ts";
 import { badValue } from "../protocol/errors.ts";
 
-/** How many queues an answer can have. */
+/** The maximum page size. */
 const RESULTS_MAX = 1_000;
 
-/** What a request says of the page that it wants. */
+/** The pagination parameters of a request. */
 interface PageRequest {
   readonly MaxResults?: number | undefined;
   /** The name of the last queue of the page before. */
   readonly NextToken?: string | undefined;
 }
 
-/** The names of some queues. */
+/** A page of queue names. */
 interface QueuePage {
   readonly names: readonly string[];
-  /** Leads to the next page. There is one only for those who say how many queues they want. */
+  /** The token for the next page. Returned only if the request sets a page size. */
   readonly next: string | undefined;
 }
 
-/** Finds a queue as it is now; `undefined` if there is none. */
+/** Fetches the current state of a queue; `undefined` if it does not exist. */
 export async function findQueue(call: Call, name: string): Promise<QueueInfo | undefined> {
   try {
     return await coreOf(call.client).queues.refresh(name, call.wait);
@@ -39,9 +39,9 @@ export async function findQueue(call: Call, name: string): Promise<QueueInfo | u
 }
 
 /**
- * Lists the names of queues in their order.
+ * Lists queue names in sorted order.
  *
- * @param prefix What all of them begin with.
+ * @param prefix Only names with this prefix.
  * @param fits Whether a queue belongs to the list.
  */
 export async function listQueues(
@@ -76,14 +76,14 @@ export async function someQueue(call: Call, fits: (queue: QueueInfo) => boolean)
   return names.length > 0;
 }
 
-/** The queue with this very name, and those behind it. */
+/** The queue with exactly this name, and all that sort after it. */
 async function* queuesFrom(call: Call, name: string): AsyncGenerator<QueueInfo> {
   const first = name === "" ? undefined : await findVisible(call, name);
   if (first !== undefined) yield first;
   yield* queuesAfter(call, name);
 }
 
-/** Finds a queue; `undefined` also if the caller may not know whether there is one. */
+/** Finds a queue; `undefined` if it does not exist or the caller may not see it. */
 async function findVisible(call: Call, name: string): Promise<QueueInfo | undefined> {
   try {
     return await findQueue(call, name);

@@ -1,5 +1,5 @@
 /**
- * Actions that make, find, empty and delete queues.
+ * Actions that create, look up, purge and delete queues.
  *
  * @module
  */
@@ -56,7 +56,7 @@ export const lifeActions = {
         noteChanged(call, name);
         return { QueueUrl: call.urlOf(name) };
       } catch (error) {
-        // Somebody else has made it meanwhile.
+        // Another caller created the queue concurrently.
         if (!(error instanceof FlowMQError && error.code === ErrorCode.queueExists)) throw error;
       }
     }
@@ -107,7 +107,7 @@ async function isStandIn(call: Call, { name, settings }: QueueInfo): Promise<boo
   return await someQueue(call, isSource);
 }
 
-/** Checks the name of a new queue. Those that exist may have others, as they can be made in other ways. */
+/** Validates the name of a new queue. Queues created outside the SQS API may have other names. */
 function checkName(name: string, isForFifo: boolean): void {
   if (isValidName(name, isForFifo)) return;
   throw badValue(

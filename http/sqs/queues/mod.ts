@@ -1,5 +1,5 @@
 /**
- * Actions about queues.
+ * SQS actions on queues.
  *
  * @module
  */

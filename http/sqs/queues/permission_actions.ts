@@ -1,6 +1,6 @@
 /**
- * Actions about the policy of a queue. It is kept and shown, and grants nothing: who may do what is a matter of the users
- * of FlowMQ.
+ * Actions on a queue's policy. The policy is stored and returned but grants nothing: FlowMQ user
+ * permissions control access.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { readObject } from "./attribute_values.ts";
 import { changeOf, tagOf } from "./attributes.ts";
 import { changeQueue, queueOf } from "./change_queue.ts";
 
-/** A policy. Nobody has looked into it yet. */
+/** An unvalidated policy. */
 type Policy = Readonly<Record<string, unknown>>;
 
 export const permissionActions = {
@@ -53,7 +53,7 @@ function policyOf({ settings: { tags } }: QueueInfo): Policy | undefined {
   return readObject(tags[tagOf("Policy")] ?? "");
 }
 
-/** The only statement need not be in a list. */
+/** A single statement need not be wrapped in a list. */
 function statementsOf({ Statement }: Policy): readonly ({ readonly Sid?: unknown } | null)[] {
   return [Statement ?? []].flat();
 }

@@ -1,5 +1,5 @@
 /**
- * `RedrivePolicy`: where the messages of a queue go that have been received too often.
+ * `RedrivePolicy`: the dead-letter queue and the maximum receive count.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { badValue, type SqsError } from "../protocol/errors.ts";
 import { queueNameOfArn } from "../protocol/queue_url.ts";
 import { badAttribute, readObject } from "./attribute_values.ts";
 
-/** The settings that a policy stands for. */
+/** The queue settings that a policy maps to. */
 export type RedriveSettings = Pick<QueueSettings, "deadLetterQueue" | "maxDeliveries">;
 
 interface RedrivePolicy extends RedriveSettings {
@@ -20,9 +20,9 @@ interface RedrivePolicy extends RedriveSettings {
 const RECEIVES_MAX = 1_000;
 
 /**
- * Reads a policy. The number may be a text: many programs write it so.
+ * Parses a policy. The count may be a string, as many clients send it.
  *
- * @throws {SqsError} If it is none.
+ * @throws {SqsError} If the policy is invalid.
  */
 export function readRedrivePolicy(text: string): RedrivePolicy {
   const policy = readObject(text);
@@ -84,7 +84,7 @@ function writeRedrivePolicy({ arn, maxDeliveries }: RedrivePolicy): string {
   return JSON.stringify({ deadLetterTargetArn: arn, maxReceiveCount: maxDeliveries });
 }
 
-/** What a queue does with messages that fail; `undefined` where none dies of it. */
+/** The dead-letter settings of a queue; `undefined` if failed messages are never dead-lettered. */
 export function redriveSettingsOf(
   { name, settings }: Pick<QueueInfo, "name" | "settings">,
 ): RedriveSettings | undefined {
@@ -93,7 +93,7 @@ export function redriveSettingsOf(
   return { deadLetterQueue: deadLetterQueueOf(name, settings), maxDeliveries };
 }
 
-/** The error for a policy that cannot be. */
+/** The error for an invalid policy. */
 export function badPolicy(text: string, reason: string): SqsError {
   return badValue(`Value ${text} for parameter RedrivePolicy is invalid. Reason: ${reason}`);
 }

@@ -1,5 +1,5 @@
 /**
- * Actions about the tags of queues.
+ * Actions on queue tags.
  *
  * @module
  */
@@ -37,16 +37,16 @@ export const tagActions = {
   },
 } satisfies Partial<Operations>;
 
-/** Leaves out the tags that keep attributes. */
+/** Omits the tags that store attributes. */
 function userTags(tags: Tags): Tags {
   return Object.fromEntries(Object.entries(tags).filter(([key]) => !isTagOfAttribute(key)));
 }
 
 /**
- * Checks tags that a queue is to have.
+ * Validates new tags.
  *
- * @param present Those that it has. Some may be such as only other ways make.
- * @throws {SqsError} If they are not such as SQS takes.
+ * @param present The existing tags. Some may have been set outside the SQS API and break its rules.
+ * @throws {SqsError} If SQS would reject the tags.
  */
 export function checkTags(tags: Tags, present: Tags = {}): void {
   const keys = Object.keys(tags);
