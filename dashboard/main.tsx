@@ -1,8 +1,9 @@
 /**
- * The pages that each node has at `/`: they show the cluster, and say why something waits.
+ * The dashboard that each node serves at `/`. It shows the cluster and explains why messages are
+ * waiting.
  *
- * They use the public HTTP API alone. `api/` sends the requests, `state/` keeps what came of them, `parts/` are what
- * pages are made of, and `pages/` has a file for each page.
+ * It uses only the public HTTP API. `api/` sends requests, `state/` holds the results, `parts/` has
+ * the shared components, and `pages/` has one file per page.
  *
  * @module
  */
@@ -40,7 +41,7 @@ function Pages() {
   );
 }
 
-/** Asks who is there until the node has said it. */
+/** Fetches the user's identity, retrying until the node responds. */
 async function begin(): Promise<void> {
   try {
     await findOut();

@@ -1,6 +1,6 @@
 /**
- * Sends requests to the node that the pages are from, with the token of whoever has logged in. The token stays in this
- * tab: it is in no cookie and in no address, and is gone when the tab is closed.
+ * Sends API requests to the node that served the dashboard, with the user's token. The token stays
+ * in this tab: it is never put in a cookie or URL, and is discarded when the tab closes.
  *
  * @module
  */
@@ -14,27 +14,27 @@ const KEY = "flowmq-token";
 
 const PROXY_LOGIN = "A proxy in front of the node requires a login. Reload the page to log in";
 
-/** What the node has answered instead of doing what it was asked. */
+/** A failed API request. */
 export class Refusal extends Error {
   override readonly name = "Refusal";
 
   constructor(
     message: string,
-    /** 0 if the node did not answer at all. */
+    /** 0 if the node did not respond. */
     readonly status: number,
     /** The name of the error in the protocol. */
     readonly code: string,
-    /** The cluster may have done it all the same. */
+    /** Whether the request may have been applied despite the error. */
     readonly maybeDone: boolean,
   ) {
     super(message);
   }
 }
 
-/** Why somebody has to log in, as the node says it; `undefined` while nobody has to. */
+/** The node's reason for requiring a login; `undefined` while none is required. */
 export const loginWanted = signal<string | undefined>(undefined);
 
-/** Keeps a token for as long as the tab is there; none forgets the last one. */
+/** Stores a token for the lifetime of the tab. `undefined` clears it. */
 export function keepToken(token: string | undefined): void {
   if (token === undefined) sessionStorage.removeItem(KEY);
   else sessionStorage.setItem(KEY, token);
@@ -44,15 +44,15 @@ export function hasToken(): boolean {
   return sessionStorage.getItem(KEY) !== null;
 }
 
-/** A list stands there again and again. What is empty is left out. */
+/** A list becomes a repeated parameter. Empty values are omitted. */
 export type Query = Readonly<Record<string, string | number | readonly string[] | undefined>>;
 
-/** What a request says besides its path. */
+/** The options of a request. */
 export interface Asked {
   readonly query?: Query;
   /** Sent as JSON. */
   readonly json?: object;
-  /** Sent as it is. */
+  /** Sent unchanged. */
   readonly body?: BodyInit;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
@@ -82,7 +82,7 @@ export function endpoint<Template extends Api["route"]>(
 /**
  * Sends a request.
  *
- * @throws {Refusal} If it was not done, or nobody knows.
+ * @throws {Refusal} If the request failed or its outcome is unknown.
  */
 export async function send(what: Endpoint<unknown>, asked: Asked = {}): Promise<Response> {
   const [method, path] = what.split(" ") as [string, string];
@@ -94,7 +94,7 @@ export async function send(what: Endpoint<unknown>, asked: Asked = {}): Promise<
   const token = sessionStorage.getItem(KEY);
   let response: Response;
   try {
-    // Relative, for proxies that have the port at another path.
+    // Relative, because a proxy may mount the port under another path.
     response = await fetch(`.${path}${search}`, {
       method,
       // A proxy in front of the node may require a password or a cookie. The node itself uses neither.
@@ -119,7 +119,7 @@ export async function send(what: Endpoint<unknown>, asked: Asked = {}): Promise<
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
   const { detail = `The request failed with status ${response.status}`, name = "" } = problem;
-  // A proxy that has given up on the node cannot tell what became of the request.
+  // After a proxy error, the outcome of the request is unknown.
   const { maybeApplied = name === "" && response.status >= 500 && method !== "GET" } = problem;
   if (response.status === 401) {
     // Errors of the node have a name. Callers take 401 to mean that a FlowMQ token is required.
@@ -129,7 +129,7 @@ export async function send(what: Endpoint<unknown>, asked: Asked = {}): Promise<
   throw new Refusal(detail, response.status, name, maybeApplied);
 }
 
-/** Sends a request whose answer is JSON, or nothing. */
+/** Sends a request whose response is JSON or empty. */
 export async function ask<T>(what: Endpoint<T>, asked?: Asked): Promise<T> {
   const response = await send(what, asked);
   if (response.status === 204) return undefined as T;
@@ -141,7 +141,7 @@ export async function ask<T>(what: Endpoint<T>, asked?: Asked): Promise<T> {
   }
 }
 
-/** Reads an answer line by line, each as JSON, for as long as it goes on. */
+/** Parses a streamed response as one JSON value per line. */
 export async function* readLines<T>(response: Response): AsyncGenerator<T, void> {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest: string[] = [];

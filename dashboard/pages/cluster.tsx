@@ -1,5 +1,5 @@
 /**
- * The nodes and the replicas of each shard: who leads, and who is behind.
+ * The cluster page: nodes, shard leaders and replica lag.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { cluster, useNodes } from "../state/nodes.ts";
 import { may } from "../state/session.ts";
 import { bytes, count, many, size, span } from "../words/numbers.ts";
 
-/** Replicas catch up while one looks, in milliseconds. */
+/** The refresh interval for replica progress, in milliseconds. */
 const REFRESH_MS = 5_000;
 
 export function ClusterPage() {
@@ -93,7 +93,7 @@ function Members({ nodes }: { nodes: readonly Node[] }) {
   );
 }
 
-/** What is unusual about the place of a node in the cluster. */
+/** The membership state of a node, if it is unusual. */
 function Membership({ state = "member", shardsLeft = [], isDrained }: Node) {
   if (state !== "member") {
     return <Badge mood="busy">{state}, {many(shardsLeft.length, "shard")} to go</Badge>;
@@ -141,7 +141,7 @@ interface ReplicaProps {
   readonly nodes: readonly Node[];
 }
 
-/** Fewer entries behind than this are just on their way. */
+/** A lag below this many entries is normal replication delay. */
 const BEHIND = 1_000;
 
 function Replica({ shard, node, leader, nodes }: ReplicaProps) {

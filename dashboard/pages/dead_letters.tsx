@@ -85,14 +85,14 @@ function DeadLetterList({ queue }: QueueProps) {
   const group = groups.find(({ key }) => key === view.group);
   const shown = group?.letters ?? letters;
   const [selected, select] = useState<ReadonlySet<string>>(new Set());
-  // Only letters in the list count, so that an action never includes hidden ones.
+  // Only visible dead letters count, so that an action never includes hidden ones.
   const chosen = useMemo(() => shown.filter((one) => selected.has(keyOf(one))), [shown, selected]);
   const show = (change: Partial<View>) => {
     remember({ ...view, ...change });
     select(new Set());
   };
 
-  // A list holds still while the user works with it. An empty one follows the queue.
+  // A list does not refresh while the user works with it. An empty one follows the queue.
   const waiting = messagesToSearch(queue, live.value!.queues);
   const isEmpty = letters.length === 0 && view.text === "";
   const hasMore = isComplete ? waiting > scanned : scanned === 0;
@@ -115,7 +115,7 @@ function DeadLetterList({ queue }: QueueProps) {
   const apply = async (action: LetterAction) => {
     search.forget(await applyToLetters(name, action, chosen));
   };
-  // A shared dead-letter queue also counts the letters of other queues.
+  // The count of a shared dead-letter queue includes messages from other queues.
   const isShared = queue.deadLetterQueue !== undefined ||
     place !== name && live.value!.queues.get(place)?.forDeadLetters === true;
   const total = Math.max(waiting, letters.length);
@@ -123,7 +123,7 @@ function DeadLetterList({ queue }: QueueProps) {
   const allCount = isShared ? "" : ` ${count(total)}`;
   const isWholeQueue = chosen.length === 0 && group === undefined && view.text === "";
   const deleteAll = async () => {
-    // By id where possible, which spares the letters that have arrived since.
+    // Delete by id where possible, which spares dead letters that have arrived since.
     if (isComplete) return search.forget(await applyToLetters(name, "delete", letters));
     const request = endpoint("POST /v1/queues/{queue}/dead-letters:purge", { queue: name });
     // With a cutoff, because a browser resends the request if the connection breaks.
@@ -334,7 +334,7 @@ interface GroupsProps {
   readonly onShow: (key: string | undefined) => void;
 }
 
-/** A click on a group shows only its letters, and another click shows all again. */
+/** A click on a group shows only its dead letters, and another click shows all again. */
 function Groups({ groups, current, onShow }: GroupsProps) {
   const [max, setMax] = useState(GROUPS_FIRST);
   const shown = groups.filter((group, i) => i < max || group === current);

@@ -1,5 +1,5 @@
 /**
- * Asks for a token, where the cluster has users.
+ * The login form, shown if the cluster has users.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * One message: where it is, why it waits, what it says, and what has happened to it.
+ * The message page: its state, why it is waiting, its content and its history.
  *
  * @module
  */
@@ -26,7 +26,7 @@ import { may } from "../state/session.ts";
 import { reasonTitle } from "../words/errors.ts";
 import { ago, count, moment, span } from "../words/numbers.ts";
 
-/** What happened: a colour, the words before and after whoever did it, and what it means. */
+/** For each history event: a color, the text before and after the actor, and an explanation. */
 const HAPPENINGS: {
   readonly [H in Happening["what"]]: readonly [mood: Mood, words: string, means?: string];
 } = {
@@ -52,7 +52,10 @@ interface MessageProps {
   readonly offset: string;
 }
 
-/** What one can see of a message changes without a number of its queue, in milliseconds. */
+/**
+ * The refresh interval in milliseconds. A message can change without any change in its queue's
+ * counts.
+ */
 const OLD_MS = 5_000;
 
 export function MessagePage({ queue, partition, offset }: MessageProps) {
@@ -177,7 +180,7 @@ function DeadLetterLink(
   const waiting = place !== queue && may("consume", place) ? deadLettersOf(numbers, queues) : 0;
   const search = useSearch(waiting > 0 ? queue : undefined, { message: id });
   const { letters: [letter], scanned, isComplete, isRunning, error } = search.state.value;
-  // The letter arrives a moment after the message has left.
+  // The dead letter arrives a moment after the message has left its queue.
   const hasRetried = useRef(false);
   useEffect(() => {
     if (letter !== undefined || !isComplete || hasRetried.current) return;
@@ -406,7 +409,7 @@ function History({ title = "History", queue, history }: HistoryProps) {
 }
 
 function Step({ what, at, client, deliveryCount, detail }: Happening) {
-  // A later node may know of more that can happen.
+  // A newer node may send other event types.
   const [mood, words, means] = HAPPENINGS[what] ?? ["calm", what];
   const who = client === undefined ? "" : client || "a client without a name";
   return (

@@ -1,5 +1,5 @@
 /**
- * The messages of a queue by their state, the oldest first, without taking them.
+ * Lists the messages of a queue by state, oldest first, without leasing them.
  *
  * @module
  */
@@ -19,10 +19,10 @@ import type { QueueProps } from "./queue.tsx";
 
 const STATES = ["ready", "leased", "delayed"] as const;
 
-/** How many are asked for, and how many more each time. */
+/** The initial list size, and the larger size that the user can request. */
 const PAGES = [100, 1_000];
 
-/** So much of each body is enough for a line, in bytes. */
+/** The length of a body preview, in bytes. */
 const PREVIEW = 200;
 
 export function Messages({ queue }: QueueProps) {
@@ -105,7 +105,7 @@ function MessageList({ queue }: QueueProps) {
   );
 }
 
-/** The beginning of a body in a line. */
+/** A one-line preview of a body. */
 export function previewOf({ body, bodyBase64 }: Pick<Message, "body" | "bodyBase64">) {
   if (body === undefined) return <em>bytes {bodyBase64}</em>;
   return body === "" ? <em>empty</em> : escapeControls(body).replaceAll(/\s+/g, " ");

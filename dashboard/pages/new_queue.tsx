@@ -1,5 +1,5 @@
 /**
- * Makes a queue.
+ * The form that creates a queue.
  *
  * @module
  */

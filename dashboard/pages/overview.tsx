@@ -1,5 +1,5 @@
 /**
- * The first page: how the cluster is, what flows, and all queues.
+ * The home page: cluster health, throughput and the queue list.
  *
  * @module
  */
@@ -40,7 +40,7 @@ export function Overview() {
   );
 }
 
-/** So many queues are named. */
+/** The maximum number of queues to list by name. */
 const NAMES_MAX = 4;
 
 function QueueAlerts() {
@@ -96,7 +96,7 @@ function Flow() {
   const [span, setSpan] = useState<keyof typeof SPANS>("10 minutes");
   const trend = useAnswer(endpoint("GET /v1/trend"), {}, { everyMs: 60_000 }).value;
   const { totals, queues } = live.value!;
-  // Before this page has seen two events, the last minute has to do.
+  // Until this page has received two events, use the last minute's rates.
   const lastMinute = trend?.minutes.at(-1);
   const before = lastMinute && ratesOf(lastMinute);
   const { published, acked } = moments.at(-1)!;

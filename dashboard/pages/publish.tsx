@@ -1,5 +1,5 @@
 /**
- * Publishes a message by hand.
+ * The form that publishes a message.
  *
  * @module
  */
@@ -12,13 +12,13 @@ import { goTo, queueLink } from "../state/route.ts";
 import { useRequest } from "../state/use_request.ts";
 
 interface PublishProps {
-  /** Asked for where it is left out. */
+  /** If omitted, the form has a field for it. */
   readonly queue?: string;
   readonly kind?: string;
   readonly onPublished?: () => void;
 }
 
-/** What a message may say besides its body, by the names in the query. */
+/** The publish options, by query parameter name. */
 const OPTIONS = [
   ["key", "Key", "Messages with the same key keep their order"],
   ["delay", "Delay", "10s, 5m or 1h30m before anybody gets it"],
@@ -36,7 +36,7 @@ export function Publish({ queue, kind, onPublished }: PublishProps) {
     const options = Object.fromEntries(OPTIONS.map(([name]) => [name, text(name).trim()]));
     const { id } = await ask(endpoint("POST /v1/queues/{queue}/messages", { queue: target }), {
       query: { ...options, header },
-      // A text would get a content type by the browser.
+      // The browser would add a content type to a string body.
       body: new Blob([text("body")]),
       headers: isJson(text("body")) ? { "content-type": "application/json" } : {},
     });

@@ -1,5 +1,5 @@
 /**
- * One queue: what can be done with it stands above its parts.
+ * The queue page: queue actions above a set of tabs.
  *
  * @module
  */
@@ -30,7 +30,7 @@ export interface QueueProps {
 interface Tab {
   readonly title: string;
   readonly page: ComponentType<QueueProps>;
-  /** How many things are there to see. */
+  /** The count shown on the tab. */
   readonly count?: (queue: QueueNumbers) => number;
 }
 
@@ -63,7 +63,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
       </div>
     );
   }
-  // The consumers are a part of the first page.
+  // Consumers are shown on the first tab.
   const current = Object.hasOwn(TABS, tab) ? tab : "now";
   // Beside the buttons for messages, "Purge" and "Delete" for the whole queue would be easy to mistake.
   const hasOwnActions = current === "dead-letters" ||
@@ -79,7 +79,7 @@ export function QueuePage({ name, tab }: { name: string; tab: string }) {
       <nav class="tabs" aria-label={`Parts of ${name}`}>
         {Object.entries(TABS).map(([part, { title, count }]) => {
           const number = count?.(queue) ?? 0;
-          // They go back from the page of the queue that they died in.
+          // Dead letters are retried from the page of their source queue.
           const place = part === "dead-letters" && queue.forDeadLetters !== true
             ? originOfDead(name)
             : name;

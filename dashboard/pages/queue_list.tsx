@@ -1,5 +1,5 @@
 /**
- * All queues, however many: found by a few letters, and sorted by what matters.
+ * The searchable, sortable list of all queues.
  *
  * @module
  */
@@ -22,7 +22,7 @@ interface Numbers {
   readonly atMs: number;
 }
 
-/** What each column sorts by: text upwards first, and numbers downwards. */
+/** The sort key of each column. Strings initially sort ascending, numbers descending. */
 const SORTS: Readonly<Record<string, (queue: QueueNumbers, numbers: Numbers) => number>> = {
   Status: (queue) => needsAttention(queue) ? queue.ready : -1,
   In: ({ rates }) => rates.published,
@@ -57,7 +57,8 @@ export function Queues() {
   const shown = useRef<readonly string[]>([]);
   const numbers = live.value!;
 
-  // The order of names changes with the queues, all others with each event: but not under the pointer.
+  // The order by name changes only when queues do. Other orders change with each event, except
+  // while the pointer is on a row.
   const isSteady = sorting.by === "Queue" && filter === "All";
   const stamp = isSteady ? numbers.edition : numbers.atMs;
   const asked = `${search}\n${filter}\n${sorting.by}\n${sorting.isDown}`;

@@ -1,5 +1,6 @@
 /**
- * What goes on in a queue: why it waits, its last hour, who consumes, and its partitions.
+ * The current activity of a queue: why messages are waiting, the last hour, consumers and
+ * partitions.
  *
  * @module
  */
@@ -22,7 +23,7 @@ import type { QueueProps } from "./queue.tsx";
 const HOUR_MS = 3_600_000;
 const MOMENTS_MAX = 3_600;
 
-/** Changes when there is something new to ask for. */
+/** A value that changes when the data needs to be refetched. */
 function stampOf({ published, acked, ready, leased, delayed, consumers, paused }: QueueNumbers) {
   return [published, acked, ready, leased, delayed, consumers, paused].join();
 }
@@ -46,7 +47,7 @@ export function QueueNow({ queue }: QueueProps) {
   );
 }
 
-/** So many explanations are told: partitions mostly wait for the same. */
+/** The maximum number of explanations shown. Partitions usually wait for the same reason. */
 const REASONS_MAX = 3;
 
 function Reasons({ queue }: QueueProps) {
@@ -75,7 +76,7 @@ function Reasons({ queue }: QueueProps) {
 
 const DEPTHS = ["ready", "leased", "delayed"] as const;
 
-/** What this page has seen of its queue. */
+/** A sample of the queue's counts that this page has recorded. */
 type Seen = Values<"ready" | "leased" | "delayed" | "published" | "acked"> & {
   readonly atMs: number;
 };

@@ -145,7 +145,7 @@ function Row({ queue, schedule, reload }: RowProps) {
   );
 }
 
-/** Five words with spaces are a cron expression, all else is a time span. */
+/** Five space-separated fields are a cron expression. Anything else is an interval. */
 function timingOf(when: string, timeZone: string): object {
   if (when.trim().split(/\s+/).length >= 5) {
     return { cron: when.trim(), ...(timeZone === "" ? {} : { timeZone }) };

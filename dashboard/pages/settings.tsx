@@ -1,5 +1,5 @@
 /**
- * The settings of a queue: each says what it does, and can be changed where it stands.
+ * The settings of a queue, each with a description and editable in place.
  *
  * @module
  */
@@ -28,7 +28,7 @@ import type { QueueProps } from "./queue.tsx";
 
 const NAMES = Object.keys(SETTINGS) as SettingName[];
 
-/** What somebody has typed and not saved. */
+/** Unsaved edits. */
 type Draft = { readonly [N in SettingName]?: string };
 
 export function Settings({ queue }: QueueProps) {

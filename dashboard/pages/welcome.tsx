@@ -1,5 +1,5 @@
 /**
- * What stands where the queues will be, while there is none.
+ * The empty state, shown while there are no queues.
  *
  * @module
  */

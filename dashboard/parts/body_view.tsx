@@ -1,5 +1,5 @@
 /**
- * The body of a message. Whatever it says, it is shown as text.
+ * Displays a message body. It is always rendered as text, never as markup.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Body } from "../../http/common/shapes.ts";
 import { bytesOf, type Form, formsOf, hexDump, indented } from "../words/bodies.ts";
 import { bytes } from "../words/numbers.ts";
 
-/** More than this is slow to show, and nobody reads it: in characters. */
+/** The display limit in characters. Longer bodies are slow to render. */
 const SHOWN_MAX = 100_000;
 
 const NAMES: { readonly [F in Form]: string } = { text: "Text", json: "JSON", hex: "Hex" };

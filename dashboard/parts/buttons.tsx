@@ -1,5 +1,5 @@
 /**
- * Buttons that do something to the cluster. They say how it went, and ask first where something will be gone.
+ * Action buttons. They report the outcome, and ask for confirmation before destructive actions.
  *
  * @module
  */
@@ -10,14 +10,14 @@ import { useRequest } from "../state/use_request.ts";
 import { Dialog } from "./dialog.tsx";
 
 interface ActionProps {
-  /** Returns what to tell once it is done. */
+  /** Returns the success message. */
   readonly run: () => Promise<string | void>;
   readonly kind?: "main" | "risky" | "danger" | "small";
   readonly title?: string;
   readonly children: ComponentChildren;
 }
 
-/** Does something at once. */
+/** Runs an action without confirmation. */
 export function Action({ run, kind, title, children }: ActionProps) {
   const [start, isBusy] = useRequest(() => run());
   return (
@@ -28,11 +28,11 @@ export function Action({ run, kind, title, children }: ActionProps) {
 }
 
 interface RiskProps extends ActionProps {
-  /** The question. */
+  /** The confirmation question. */
   readonly asks: string;
-  /** What will be gone, and what stays. */
+  /** What the action deletes and what it keeps. */
   readonly loses: ComponentChildren;
-  /** What the button says that does it: the verb of the question. */
+  /** The label of the confirm button: the verb of the question. */
   readonly yes: string;
   /** The label of the button that closes the dialog. @default {"Keep everything"} */
   readonly no?: string;
@@ -40,7 +40,7 @@ interface RiskProps extends ActionProps {
   readonly isLong?: boolean;
 }
 
-/** Asks before it does something that cannot be undone. */
+/** Asks for confirmation before an irreversible action. */
 export function Risk(
   { asks, loses, yes, no = "Keep everything", isLong, run, kind, title, children }: RiskProps,
 ) {

@@ -1,5 +1,5 @@
 /**
- * Lines over time, painted by uPlot: thousands of points cost it less than a millisecond.
+ * Time series charts, drawn by uPlot, which renders thousands of points in under a millisecond.
  *
  * @module
  */
@@ -11,26 +11,26 @@ import { brief, moment } from "../words/numbers.ts";
 
 export interface Line {
   readonly name: string;
-  /** A colour of the style sheet: `--in`. */
+  /** A CSS color variable, such as `--in`. */
   readonly colour: string;
   readonly values: readonly (number | null)[];
   readonly isFilled?: boolean;
 }
 
 interface ChartProps {
-  /** Says what there is to see, for those who do not see it. */
+  /** The accessible label. */
   readonly label: string;
   /** In milliseconds since 1970. */
   readonly times: readonly number[];
   readonly lines: readonly Line[];
-  /** How much time there is to see at most, in milliseconds. */
+  /** The maximum time range, in milliseconds. */
   readonly spanMs: number;
   readonly format?: (value: number) => string;
 }
 
 const HEIGHT = 168;
 
-/** What there is to see at least, in seconds: a new cluster has no past. */
+/** The minimum time range, in seconds. A new cluster has no history. */
 const LEAST_S = 60;
 
 function dataOf({ times, lines }: ChartProps): uPlot.AlignedData {
@@ -39,7 +39,7 @@ function dataOf({ times, lines }: ChartProps): uPlot.AlignedData {
 
 function make(place: HTMLElement, props: ChartProps): uPlot {
   const style = getComputedStyle(place);
-  // A canvas does not know the names of our colours, nor what is light and what is dark.
+  // A canvas cannot resolve CSS variables or `light-dark()`.
   const colour = (name: string) => {
     place.style.color = `var(${name})`;
     const { color } = getComputedStyle(place);
@@ -68,7 +68,7 @@ function make(place: HTMLElement, props: ChartProps): uPlot {
             return [Math.min(start, end - LEAST_S), end];
           },
         },
-        // Small numbers do not fill the height: one message more is no mountain.
+        // A minimum range keeps a single message from looking like a spike.
         y: { range: (_, __, most) => [0, Math.max(4, (most ?? 0) * 1.1)] },
       },
       axes: [
@@ -92,12 +92,12 @@ function make(place: HTMLElement, props: ChartProps): uPlot {
   );
 }
 
-/** The same colour, to see through. */
+/** A translucent version of a color. */
 function faint(colour: string): string {
   return colour.replace(/^rgb\((.*)\)$/, "rgba($1, 0.1)");
 }
 
-/** Times of day, with seconds only where they differ by these. */
+/** Formats times of day, with seconds only if needed to tell them apart. */
 function hoursOf(times: readonly number[]): string[] {
   const length = times.every((time) => time % 60 === 0) ? 5 : 8;
   return times.map((time) => new Date(time * 1_000).toTimeString().slice(0, length));

@@ -1,5 +1,5 @@
 /**
- * How a queue stands, in a line of a list.
+ * The status of a queue in a list row.
  *
  * @module
  */
@@ -36,7 +36,7 @@ interface ConditionProps {
   readonly queue: QueueNumbers;
 }
 
-/** In a word. */
+/** The status as a badge. */
 export function ConditionBadge({ queue }: ConditionProps) {
   if (queue.condition === "empty" && deadLettersOf(queue, live.value!.queues) > 0) {
     return <Badge mood="warn">has dead letters</Badge>;
@@ -45,7 +45,7 @@ export function ConditionBadge({ queue }: ConditionProps) {
   return <Badge mood={mood}>{word}</Badge>;
 }
 
-/** In a line, with the button that helps. */
+/** The status as one line, with a button for the suggested fix. */
 export function Condition({ queue }: ConditionProps) {
   const { condition } = queue;
   return (
@@ -65,7 +65,7 @@ export function Condition({ queue }: ConditionProps) {
   );
 }
 
-/** Only the cluster knows: it is asked for queues in sight. */
+/** Fetches the reason from the cluster, for visible queues only. */
 function Reason({ queue }: { queue: string }) {
   const { value } = useAnswer(
     endpoint("GET /v1/queues/{queue}/explanation", { queue }),

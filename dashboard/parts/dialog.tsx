@@ -1,5 +1,5 @@
 /**
- * A window over the page. The browser keeps the focus inside, and closes it by Escape.
+ * A modal dialog. The browser traps the focus and closes it on Escape.
  *
  * @module
  */
@@ -23,7 +23,8 @@ export function Dialog({ title, onClose, children }: DialogProps) {
       aria-labelledby={id}
       onClose={onClose}
       onClick={({ target }) => {
-        // Beside the window. What somebody has typed stays.
+        // A click on the backdrop closes the dialog, unless it has a form whose input would be
+        // lost.
         const { current } = dialog;
         if (target === current && current!.querySelector("form") === null) current!.close();
       }}

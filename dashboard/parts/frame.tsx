@@ -1,5 +1,5 @@
 /**
- * What is around each page: where one can go, whether the numbers are fresh, and what was just done.
+ * The page layout: navigation, the live status indicator and notifications.
  *
  * @module
  */
@@ -20,7 +20,7 @@ export function Frame({ children }: { children: ComponentChildren }) {
   const [section = "queues", name = ""] = route.value;
   const isFirst = useRef(true);
   useEffect(() => {
-    // A new page is read from its top, also by a screen reader.
+    // Move the focus so that screen readers start at the top of the new page.
     if (!isFirst.current) main.current!.focus({ preventScroll: true });
     if (!isFirst.current) scrollTo(0, 0);
     isFirst.current = false;
@@ -82,7 +82,7 @@ export function Logo() {
   );
 }
 
-/** Whether the numbers are fresh. */
+/** Shows whether the live data is current. */
 function Pulse() {
   const isLive = trouble.value === undefined && live.value !== undefined;
   return (
@@ -92,7 +92,7 @@ function Pulse() {
   );
 }
 
-/** While this node does not answer, another one may: each has these pages. */
+/** Shown while this node is unreachable. Every other node serves the dashboard too. */
 function Interruption() {
   useFreshCluster();
   if (trouble.value === undefined) return null;

@@ -1,5 +1,5 @@
 /**
- * Small things that many pages show.
+ * Small shared components.
  *
  * @module
  */
@@ -11,12 +11,12 @@ import { ago, moment, until } from "../words/numbers.ts";
 
 export type Mood = "good" | "busy" | "warn" | "bad" | "calm";
 
-/** A word about how something is. It is said by the word, and not by the colour alone. */
+/** A status badge. The text carries the meaning, not just the color. */
 export function Badge({ mood, children }: { mood: Mood; children: ComponentChildren }) {
   return <span class={`badge ${mood}`}>{children}</span>;
 }
 
-/** How a message is. One that is gone, or still to come, has no colour. */
+/** Badge colors by message state. Removed and unpublished messages have none. */
 const STATES: Readonly<Record<string, Mood>> = {
   ready: "calm",
   leased: "busy",
@@ -28,12 +28,12 @@ export function StateBadge({ state }: { state: string }) {
   return <Badge mood={STATES[state] ?? "calm"}>{state}</Badge>;
 }
 
-/** A moment, and how far away it is. */
+/** An absolute time and its distance from now. */
 export function When({ at, isAhead = false }: { at: string; isAhead?: boolean }) {
   return <time dateTime={at} title={moment(at)}>{isAhead ? until(at) : ago(at)}</time>;
 }
 
-/** A number with its name. */
+/** A labeled number. */
 export function Figure(
   { name, kind, children }: { name: string; kind?: string; children: ComponentChildren },
 ) {
@@ -45,12 +45,12 @@ export function Figure(
   );
 }
 
-/** Why there is nothing to see. */
+/** The error that prevented loading. */
 export function Trouble({ error }: { error: Refusal | undefined }) {
   return error === undefined ? null : <p class="trouble" role="alert">{sentenceOf(error)}</p>;
 }
 
-/** A table that may be wider than a phone: it can be moved sideways, also by the arrow keys. */
+/** A table that scrolls horizontally on narrow screens, also with the arrow keys. */
 export function WideTable({ label, children }: { label: string; children: ComponentChildren }) {
   return (
     <div class="sideways" role="group" aria-label={label} tabIndex={0}>
@@ -59,7 +59,7 @@ export function WideTable({ label, children }: { label: string; children: Compon
   );
 }
 
-/** A part of a page with its heading. */
+/** A page section with a heading. */
 export function Card(
   { title, side, id, children }: {
     title: string;

@@ -1,5 +1,5 @@
 /**
- * Sentences of the node, as people like to read them: ids lead to their messages, and times are those of the reader.
+ * Formats text from the node: links message ids and converts times to the local time zone.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * A table of any length: only the rows in sight are there, with a gap above and below that has the height of the others.
- * The page itself scrolls, so that a phone has one thing to move, and not two.
+ * A virtualized table: only visible rows are rendered, with spacers for the rest. The page itself
+ * scrolls, which avoids nested scrolling on phones.
  *
  * @module
  */
@@ -11,11 +11,11 @@ import { count } from "../words/numbers.ts";
 
 export interface Column<T> {
   readonly name: string;
-  /** What its head says; the name where it is left out. */
+  /** The header text. Defaults to the name. */
   readonly head?: string;
   readonly title?: string;
   readonly isNumber?: boolean;
-  /** Left out where the page is narrow. */
+  /** Hidden on narrow screens. */
   readonly isWide?: boolean;
   /** In pixels. Columns without one share what is left. */
   readonly width?: number;
@@ -34,14 +34,14 @@ interface VirtualTableProps<T> {
   readonly columns: readonly Column<T>[];
   readonly sorting?: Sorting;
   readonly onSort?: (by: string) => void;
-  /** Whether somebody points at a row: then it must not move away. */
+  /** Reports whether the pointer is on a row, which must then stay in place. */
   readonly onPoint?: (isPointed: boolean) => void;
 }
 
-/** Rows beyond the window, so that scrolling and the Tab key find some. */
+/** Extra rows rendered outside the viewport, for scrolling and Tab navigation. */
 const BEYOND = 12;
 
-/** Until the first row is there to be measured. */
+/** The assumed row height until the first row is measured. */
 const ROW_PX = 36;
 
 export function VirtualTable<T>(props: VirtualTableProps<T>) {

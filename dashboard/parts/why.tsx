@@ -1,5 +1,5 @@
 /**
- * Why something waits: the sentence of the cluster, and the button that helps.
+ * The cluster's explanation of why messages are waiting, with a button for the suggested fix.
  *
  * @module
  */
@@ -15,7 +15,7 @@ import { Action } from "./buttons.tsx";
 import { Dialog } from "./dialog.tsx";
 import { Sentence } from "./sentence.tsx";
 
-/** What helps against each reason: nothing where time alone does. */
+/** The suggested fix for each reason; none if waiting is enough. */
 const HELP: { readonly [Reason in Explanation["reason"]]: (queue: string) => ComponentChildren } = {
   paused: (queue) =>
     may("manage", queue) && <Action kind="small" run={() => resume(queue)}>Resume</Action>,
@@ -60,7 +60,7 @@ export function Why({ explanation, queue }: { explanation: Explanation; queue: s
   );
 }
 
-/** Shows how to begin, with the address of this node. */
+/** Shows how to start a consumer against this node. */
 export function HowToConsume({ queue }: { queue: string }) {
   const [isOpen, setOpen] = useState(false);
   const module = new URL("client.js", location.href.replace(/#.*/, ""));
@@ -95,7 +95,7 @@ function subCommand(queue: string): string {
     : `flowmq sub ${quoted(queue)}${serverFlag()}`;
 }
 
-/** A word for a shell. */
+/** Quotes a shell argument. */
 function quoted(text: string): string {
   return /^[\w.:/@%+=,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

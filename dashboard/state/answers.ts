@@ -1,6 +1,6 @@
 /**
- * Answers that a page shows and keeps fresh. The live numbers say when there is something new to ask for, so a queue in
- * which nothing happens costs nothing.
+ * Fetches API responses and keeps them fresh. The live counts trigger refetches, so an idle queue
+ * costs nothing.
  *
  * @module
  */
@@ -9,29 +9,29 @@ import { type Signal, signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import { ask, type Asked, type Endpoint, Refusal } from "../api/ask.ts";
 
-/** The same is asked for so often at most, in milliseconds. */
+/** The minimum interval between identical requests, in milliseconds. */
 const PACE_MS = 3_000;
 
 export interface Answer<T> {
   readonly value?: T;
-  /** Why there is none, or none that is new. */
+  /** Why the last request failed. */
   readonly error?: Refusal;
-  /** Asks again at once. */
+  /** Refetches immediately. */
   reload(): Promise<void>;
 }
 
-/** When an answer is out of date. */
+/** When a response becomes stale. */
 export interface Freshness {
-  /** Something that changes with the answer. */
+  /** A value that changes whenever the response would. */
   readonly stamp?: unknown;
-  /** It gets old by itself after so much time. */
+  /** The maximum age of the response. */
   readonly everyMs?: number;
 }
 
 /**
- * Asks for something, and again when it is out of date.
+ * Fetches a resource, and refetches it when it is stale.
  *
- * @param what As for `ask()`. Nothing is asked for without it.
+ * @param what As for `ask()`. If `undefined`, nothing is fetched.
  */
 export function useAnswer<T>(
   what: Endpoint<T> | undefined,
@@ -55,7 +55,7 @@ class Asking<T> {
   readonly #closed = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #askedAtMs = -Infinity;
-  /** While a request is under way, and whether its answer will be old already. */
+  /** `again` means that a request is in flight and its response will already be stale. */
   #state: "idle" | "asking" | "again" = "idle";
 
   constructor(what: Endpoint<T> | undefined, query: Asked["query"], everyMs: number | undefined) {
@@ -79,7 +79,7 @@ class Asking<T> {
   #wait(ms: number): void {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
-      // Nobody looks: later.
+      // Defer while the page is hidden.
       if (document.visibilityState === "hidden") this.#wait(PACE_MS);
       else void this.#ask();
     }, ms);

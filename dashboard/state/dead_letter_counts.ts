@@ -15,7 +15,9 @@ function isForDeadLetters({ name, forDeadLetters = false }: QueueNumbers): boole
   return isDeadLetterQueue(name, { forDeadLetters });
 }
 
-/** The queue in which the dead letters of a queue are. One that was made for those of others has them itself. */
+/**
+ * The queue that holds a queue's dead letters. For a dead-letter queue, this is the queue itself.
+ */
 export function deadLetterPlaceOf(queue: QueueNumbers): string {
   return queue.forDeadLetters === true ? queue.name : deadLetterQueueOf(queue.name, queue);
 }
@@ -60,7 +62,7 @@ export function hasDeadLetters(
     deadLettersOf(origin, queues) === 0;
 }
 
-/** How many dead letters wait in all places for them. */
+/** The total number of messages waiting in all dead-letter queues. */
 export function deadLettersWaiting(queues: ReadonlyMap<string, QueueNumbers>): number {
   let waiting = 0;
   for (const queue of queues.values()) {

@@ -19,7 +19,7 @@ function queue(more: Partial<QueueNumbers>): QueueNumbers {
   };
 }
 
-Deno.test("the dead letters of a queue are where its settings say", () => {
+Deno.test("dead letters are counted in the configured dead-letter queue", () => {
   const usual = queue({ dead: 5 });
   const other = queue({ name: "mails", dead: 1, deadLetterQueue: "morgue" });
   const queues = new Map([
@@ -40,7 +40,7 @@ Deno.test("a queue and its dead-letter queue count once", () => {
   assertEquals(all.map((one) => hasDeadLetters(one, queues)), [true, false, true, false]);
 });
 
-Deno.test("a list counts letters that outlived their queue, and those in the former place", () => {
+Deno.test("a list counts dead letters that outlived their queue, and those in the former dead-letter queue", () => {
   const queues = new Map([
     ["orders.dead", queue({ name: "orders.dead", ready: 3 })],
     ["failed", queue({ name: "failed", ready: 1, delayed: 1 })],
@@ -49,7 +49,7 @@ Deno.test("a list counts letters that outlived their queue, and those in the for
   assertEquals(origins.map((one) => messagesToSearch(one, queues)), [3, 5]);
 });
 
-Deno.test("a queue counts no more letters in a shared queue than it has dead-lettered", () => {
+Deno.test("a queue's count in a shared dead-letter queue is capped at what it has dead-lettered", () => {
   const shared = queue({ name: "shared", forDeadLetters: true, ready: 600 });
   const own = queue({ dead: 300, deadLetterQueue: "shared" });
   assertEquals(deadLettersOf(own, new Map([["shared", shared]])), 300);

@@ -18,14 +18,14 @@ export interface SearchState {
   readonly error?: Refusal | undefined;
 }
 
-/** A part of the error or body, or the original id of one letter. */
+/** A part of the error or body, or the original id of one dead letter. */
 type Query = { readonly text?: string; readonly message?: string };
 
 /** The first portion ends after this many matches, or this many scanned messages. */
 const FIRST_LETTERS = 2_000;
 const FIRST_SCANNED = 20_000;
 
-/** The most letters that a page keeps. */
+/** The most dead letters that a page keeps. */
 export const LETTERS_MAX = 100_000;
 
 const PAGE_SIZE = 1_000;
@@ -46,7 +46,7 @@ export class Search {
     this.#query = query;
   }
 
-  /** Searches the first portion, from the newest letter. */
+  /** Searches the first portion, from the newest dead letter. */
   restart(): void {
     this.stop();
     this.#cursor = undefined;
@@ -59,7 +59,7 @@ export class Search {
     this.#timer ??= setTimeout(() => this.restart(), RESTART_MS);
   }
 
-  /** Continues to the oldest letter. */
+  /** Continues to the oldest dead letter. */
   finish(): void {
     this.stop();
     void this.#run(LETTERS_MAX, Infinity);
@@ -72,7 +72,7 @@ export class Search {
     this.#update({ isRunning: false });
   }
 
-  /** Drops letters that have left the dead-letter queue. */
+  /** Drops messages that have left the dead-letter queue. */
   forget(ids: readonly string[]): void {
     const gone = new Set(ids);
     const { letters: before, scanned } = this.state.peek();

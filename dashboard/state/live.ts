@@ -1,6 +1,6 @@
 /**
- * The numbers of all queues as they are right now, by the one stream that a page has. Nobody asks for them while the page
- * is out of sight.
+ * Live counts for all queues, from a single stream per page. The stream stops while the page is
+ * hidden.
  *
  * @module
  */
@@ -9,13 +9,13 @@ import { signal } from "@preact/signals";
 import { endpoint, loginWanted, readLines, Refusal, send } from "../api/ask.ts";
 import type { ClusterNumbers, QueueNumbers, WatchEvent } from "../../http/common/shapes.ts";
 
-/** Numbers of all queues together. */
+/** Totals over all queues. */
 export type Totals = Pick<QueueNumbers, "ready" | "leased" | "delayed" | "dead"> & {
   readonly published: number;
   readonly acked: number;
 };
 
-/** Messages a second at one moment; no numbers while nobody has counted. */
+/** Messages per second at one point in time; `null` until rates are available. */
 export interface Moment {
   readonly atMs: number;
   readonly published: number | null;
@@ -25,23 +25,23 @@ export interface Moment {
 export interface Live {
   /** The time of the node. */
   readonly atMs: number;
-  /** The same map each time. */
+  /** The same map instance in every update. */
   readonly queues: ReadonlyMap<string, QueueNumbers>;
-  /** Changes whenever a queue comes or goes. */
+  /** Changes whenever a queue is created or deleted. */
   readonly edition: number;
   readonly totals: Totals;
 }
 
-/** The newest numbers; `undefined` before there are any. */
+/** The latest counts; `undefined` before the first event. */
 export const live = signal<Live | undefined>(undefined);
 
 /** The nodes, shards and problems of the cluster. A node reports these during an outage, too. */
 export const clusterNumbers = signal<ClusterNumbers | undefined>(undefined);
 
-/** Why no numbers come at the moment. */
+/** Why the stream is currently interrupted. */
 export const trouble = signal<string | undefined>(undefined);
 
-/** The last minutes, a moment a second. */
+/** The last few minutes, one sample per second. */
 export const moments: Moment[] = [];
 
 const MOMENTS_MAX = 600;
@@ -50,12 +50,12 @@ const MOMENTS_MAX = 600;
 const AGAIN_MS = 1_000;
 const AGAIN_MS_MAX = 8_000;
 
-/** Without an event for so long, something is in the way. */
+/** The stream is considered stalled after this long without an event. */
 const SILENCE_MS = 30_000;
 
 /**
- * A page that is out of sight for so long stops the stream, in milliseconds. A browser has six connections for all tabs
- * of a node that does not encrypt, so those that nobody sees must not keep any.
+ * A page that is hidden for this many milliseconds closes its stream. Without TLS, a browser shares
+ * six connections per node among all tabs, so hidden tabs must not hold any.
  */
 const HIDDEN_MS = 3_000;
 
@@ -90,14 +90,14 @@ function mayStream(): boolean {
 const queues = new Map<string, QueueNumbers>();
 let edition = 0;
 
-/** @param isFirst Perhaps nobody has counted yet how many messages come and go. */
+/** @param isFirst The first event may have no rates yet. */
 function take(event: WatchEvent, isFirst: boolean): void {
   const atMs = Date.parse(event.at);
   const { error, nodes, shards, findings = [] } = event;
   if (nodes && shards) clusterNumbers.value = { nodes, shards, findings };
   trouble.value = error?.detail;
   if (error !== undefined) {
-    // Somebody has taken the token away.
+    // The token was revoked.
     if (error.status === 401) loginWanted.value = error.detail;
     return;
   }
@@ -131,7 +131,7 @@ function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** Resolves when the page is in sight. */
+/** Resolves when the page is visible. */
 function inSight(): Promise<void> {
   if (document.visibilityState === "visible") return Promise.resolve();
   return new Promise((resolve) => {
@@ -139,7 +139,7 @@ function inSight(): Promise<void> {
   });
 }
 
-/** Resolves when nobody has to log in any more. */
+/** Resolves when a login is no longer required. */
 function loggedIn(): Promise<void> {
   return new Promise((resolve) => {
     const end = loginWanted.subscribe((reason) => {
@@ -150,7 +150,7 @@ function loggedIn(): Promise<void> {
   });
 }
 
-/** Reads the stream, again and again. */
+/** Reads the stream and reconnects when it ends. */
 export async function follow(): Promise<void> {
   let pauseMs = AGAIN_MS;
   let isPolling = false;
@@ -196,7 +196,7 @@ function textOf(error: unknown): string {
   return error instanceof Refusal ? error.message : "The node does not answer";
 }
 
-/** Calls back once the page has been out of sight for a while. */
+/** Calls back once the page has been hidden for a while. */
 function watchSight(hidden: () => void): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const look = () => {

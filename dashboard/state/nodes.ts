@@ -1,5 +1,5 @@
 /**
- * What the nodes tell of themselves besides the live numbers.
+ * Node status that the live stream does not include.
  *
  * @module
  */
@@ -12,33 +12,33 @@ import { useAnswer } from "./answers.ts";
 import { clusterNumbers } from "./live.ts";
 import { may } from "./session.ts";
 
-/** What nodes tell gets old by itself, in milliseconds. */
+/** The maximum age of a node status, in milliseconds. */
 const OLD_MS = 60_000;
 
-/** Changes when a node comes, goes, or leads more or less. */
+/** Changes when a node connects, disconnects, or gains or loses leaderships. */
 function stampOf(): string {
   const { nodes = [] } = clusterNumbers.value ?? {};
   return nodes.map(({ id, connected, leads, state }) => [id, connected, leads, state]).join();
 }
 
-/** The nodes as they describe themselves; none for those who may not know. */
+/** The node statuses; empty if the user lacks permission. */
 export function useNodes(everyMs: number): readonly Node[] {
   const what = may("monitor") ? endpoint("GET /v1/nodes") : undefined;
   const { value } = useAnswer(what, {}, { stamp: stampOf(), everyMs });
   return value?.nodes ?? [];
 }
 
-/** Which shards there are, and where the pages of each node are. */
+/** The shards, and the HTTP address of each node. */
 export const cluster = signal<Cluster | undefined>(undefined);
 
-/** The flag by which a command asks this node; nothing where it does so anyway. */
+/** The CLI flag that targets this node; empty if it is the default. */
 export function serverFlag(): string {
   const { nodes = [], nodeId } = cluster.value ?? {};
   const address = nodes.find(({ id }) => id === nodeId)?.address ?? location.hostname;
   return address === "127.0.0.1:7400" ? "" : ` --server ${address}`;
 }
 
-/** Keeps that fresh, for all who look at it. */
+/** Keeps `cluster` up to date for all components. */
 export function useFreshCluster(): void {
   const freshness = { stamp: stampOf(), everyMs: OLD_MS };
   const { value } = useAnswer(endpoint("GET /v1/cluster"), {}, freshness);

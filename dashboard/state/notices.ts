@@ -1,5 +1,5 @@
 /**
- * Short sentences about what somebody has just done. Those that tell of a success go by themselves.
+ * Notifications about user actions. Success notifications dismiss themselves.
  *
  * @module
  */
@@ -28,13 +28,13 @@ export function dismiss({ id }: Notice): void {
   notices.value = notices.value.filter((one) => one.id !== id);
 }
 
-/** Says why something was not done. */
+/** Shows an error notification. */
 export function tellError(error: unknown): void {
   if (!(error instanceof Refusal)) throw error;
   tell(sentenceOf(error), true);
 }
 
-/** An error in a sentence, and whether it may have been done. */
+/** Formats an error, noting whether the request may have been applied. */
 export function sentenceOf({ message, maybeDone }: Refusal): string {
   return maybeDone
     ? `${message}. The request may have been applied: check before you repeat it`

@@ -1,5 +1,5 @@
 /**
- * What people tell queues to do. Each returns what to say once it is done.
+ * Queue actions. Each returns its success message.
  *
  * @module
  */

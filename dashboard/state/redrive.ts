@@ -39,7 +39,7 @@ interface Letter {
   readonly queueId?: number | undefined;
 }
 
-/** Splits letters into requests, each for one dead-letter queue. */
+/** Splits dead letters into requests, each for one dead-letter queue. */
 function* batchesOf(
   letters: readonly Letter[],
 ): Generator<{ ids: string[]; queueId: number | undefined }> {
@@ -50,7 +50,8 @@ function* batchesOf(
 }
 
 /**
- * Retries or deletes these letters, and shows the outcome. It continues only while this tab is open.
+ * Retries or deletes these dead letters, and shows the outcome. It continues only while this tab is
+ * open.
  *
  * @returns The ids for which the cluster has confirmed it.
  */
@@ -138,7 +139,10 @@ export async function retryAll(queue: string, total: number): Promise<void> {
   report(verb, moved, moved + left, causes);
 }
 
-/** Shows a success only if all letters are done. Otherwise the notice stays until it is dismissed. */
+/**
+ * Shows a success only if all dead letters were processed. Otherwise the notice stays until it is
+ * dismissed.
+ */
 function report(verb: string, done: number, wanted: number, problem = ""): void {
   if (done === wanted) tell(`${verb} ${many(done, "dead letter")}`);
   else tell(`${verb} ${count(done)} of ${many(wanted, "dead letter")}. ${problem}`, true);

@@ -1,13 +1,13 @@
 /**
- * Which page is shown. It stands behind the `#` of the address, so that no request says it, and a proxy may have the
- * port at any path.
+ * Hash-based routing. The route is never sent to the server, so a proxy can mount the port under
+ * any path.
  *
  * @module
  */
 
 import { signal } from "@preact/signals";
 
-/** The parts of the address: `["queues", "orders"]`. */
+/** The route segments, such as `["queues", "orders"]`. */
 export const route = signal<readonly string[]>(read());
 
 function read(): readonly string[] {
@@ -24,7 +24,7 @@ function decoded(part: string): string {
 
 addEventListener("hashchange", () => route.value = read());
 
-/** The address of a page. */
+/** The URL of a page. */
 export function link(...parts: (string | number)[]): string {
   return `#/${parts.map(encodeURIComponent).join("/")}`;
 }

@@ -1,5 +1,6 @@
 /**
- * Who looks at the pages, and what they may do. The node decides that for each request: here it only says what to offer.
+ * The current user and their permissions. The node authorizes every request; this only decides
+ * which controls to show.
  *
  * @module
  */
@@ -9,10 +10,10 @@ import { matches, type Verb } from "../../queue/tables/access.ts";
 import { ask, endpoint, hasToken, keepToken, loginWanted, Refusal } from "../api/ask.ts";
 import type { Identity } from "../../http/common/shapes.ts";
 
-/** `undefined` until the node has said it. */
+/** `undefined` until the node has responded. */
 export const me = signal<Identity | undefined>(undefined);
 
-/** Asks the node who is there. */
+/** Fetches the current identity. */
 export async function findOut(): Promise<void> {
   const known = await ask(endpoint("GET /v1/whoami"));
   loginWanted.value = undefined;
@@ -20,9 +21,9 @@ export async function findOut(): Promise<void> {
 }
 
 /**
- * Takes a token.
+ * Logs in with a token.
  *
- * @throws {Refusal} If nobody has it. Then it is forgotten.
+ * @throws {Refusal} If the token is invalid. It is then discarded.
  */
 export async function logIn(token: string): Promise<void> {
   keepToken(token);
@@ -34,7 +35,7 @@ export async function logIn(token: string): Promise<void> {
   }
 }
 
-/** Forgets the token, and all that was seen with it. */
+/** Discards the token and all data loaded with it. */
 export function logOut(): void {
   keepToken(undefined);
   location.reload();
@@ -43,9 +44,9 @@ export function logOut(): void {
 export { hasToken };
 
 /**
- * Whether the user may do something.
+ * Whether the user has a permission.
  *
- * @param queue To this queue; to any, or to the cluster, where it is left out.
+ * @param queue If omitted, checks for any queue or for the cluster.
  */
 export function may(verb: Verb, queue?: string): boolean {
   return (me.value?.allow ?? []).some((permission) => {

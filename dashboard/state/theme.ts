@@ -1,5 +1,5 @@
 /**
- * Light or dark: as the system has it, until somebody chooses.
+ * The light or dark theme. It follows the system until the user chooses one.
  *
  * @module
  */
@@ -18,7 +18,7 @@ const kept = localStorage.getItem(KEY);
 
 export const theme = signal<Theme>(THEMES.find((one) => one === kept) ?? "system");
 
-/** Whether the page is dark right now: charts are painted with its colours. */
+/** Whether the dark theme is active. Charts need this to pick their colors. */
 export function isDark(): boolean {
   return theme.value === "system" ? isSystemDark.value : theme.value === "dark";
 }

@@ -1,5 +1,5 @@
 /**
- * Bodies of messages as text, as JSON, and byte by byte.
+ * Formats message bodies as text, JSON or a hex dump.
  *
  * @module
  */
@@ -22,13 +22,13 @@ export function escapeControls(text: string): string {
   );
 }
 
-/** In which forms a body can be shown, the best one first. */
+/** The formats in which a body can be shown, best first. */
 export function formsOf({ body }: Body): readonly Form[] {
   if (body === undefined) return ["hex"];
   return indented(body) === undefined ? ["text", "hex"] : ["json", "text", "hex"];
 }
 
-/** JSON with a line for each value; `undefined` for what is no JSON, or a bare word or number. */
+/** Pretty-prints JSON; `undefined` if the text is not JSON, or is a bare word or number. */
 export function indented(text: string): string | undefined {
   if (!/^\s*[[{]/.test(text)) return undefined;
   try {
@@ -46,7 +46,7 @@ const INDENT_DEPTH_MAX = 32;
 const TOKEN = /"(?:[^"\\]|\\.)*"|\s+|[^]/g;
 
 /**
- * Lays JSON out without reading it into values: large numbers keep their digits, and repeated names stay.
+ * Indents JSON without parsing it, which preserves large numbers and duplicate keys.
  *
  * @example
  * ```ts
@@ -74,7 +74,7 @@ export function layOut(json: string): string {
 }
 
 /**
- * Bytes as people compare them: where they are, sixteen in hexadecimal, and those that are letters.
+ * A hex dump: the offset, sixteen bytes in hexadecimal, and their printable characters.
  *
  * @example
  * ```ts

@@ -1,5 +1,5 @@
 /**
- * The errors of dead letters: their titles, and which of them are the same error.
+ * Titles and groups the errors of dead letters.
  *
  * @module
  */
@@ -59,7 +59,7 @@ function signatureOf(letter: Failure): Signature {
 
 export interface ErrorGroup<T> {
   readonly key: string;
-  /** The error, with `*` for the parts that vary if its letters differ. */
+  /** The error, with `*` for the parts that vary within the group. */
   readonly title: string;
   readonly reason: string | undefined;
   readonly letters: readonly T[];

@@ -1,5 +1,5 @@
 /**
- * Numbers and times as people read them.
+ * Formats numbers and times for display.
  *
  * @module
  */
@@ -17,7 +17,7 @@ export function brief(value: number): string {
 }
 
 /**
- * Messages a second.
+ * Formats a rate in messages per second.
  *
  * @example
  * ```ts
@@ -44,7 +44,7 @@ export function bytes(value: number): string {
   return `${size < 10 ? size.toFixed(1) : Math.round(size)} ${units[unit]}`;
 }
 
-/** The same for what is not always known. */
+/** Formats a size that may be unknown. */
 export function size(value: number | null | undefined): string {
   return typeof value === "number" ? bytes(value) : "–";
 }
@@ -52,7 +52,7 @@ export function size(value: number | null | undefined): string {
 const UNITS = [["d", 86_400_000], ["h", 3_600_000], ["min", 60_000], ["s", 1_000]] as const;
 
 /**
- * How long something takes, in one unit.
+ * Formats a duration in a single unit.
  *
  * @example
  * ```ts
@@ -68,18 +68,18 @@ export function span(ms: number): string {
   return "now";
 }
 
-/** How old something is, where its place says that this is an age. */
+/** Formats an age without "ago", for places that are already labeled as an age. */
 export function age(at: string | undefined, nowMs: number): string {
   return at === undefined ? "–" : span(nowMs - Date.parse(at));
 }
 
-/** How long ago something was. */
+/** Formats the time since a past event. */
 export function ago(at: string, nowMs = Date.now()): string {
   const ms = nowMs - Date.parse(at);
   return ms < 1_000 ? "now" : `${span(ms)} ago`;
 }
 
-/** How far away something is that is still to come. */
+/** Formats the time until a future event. */
 export function until(at: string, nowMs = Date.now()): string {
   const ms = Date.parse(at) - nowMs;
   return ms < 1_000 ? "now" : `in ${span(ms)}`;
@@ -96,7 +96,7 @@ const day = new Intl.DateTimeFormat("en-GB", {
   timeZoneName: "short",
 });
 
-/** A moment in the zone of whoever reads it: without the day where that is today. */
+/** Formats a time in the local time zone, omitting the date if it is today. */
 export function moment(at: string): string {
   const date = new Date(at);
   return date.toDateString() === new Date().toDateString() ? clock.format(date) : day.format(date);

@@ -1,12 +1,12 @@
 /**
- * Lines for charts: the minutes that the nodes remember, and behind them the seconds that this page has seen.
+ * Chart series: per-minute history from the nodes, followed by the per-second samples of this page.
  *
  * @module
  */
 
 import type { Trend } from "../../http/common/shapes.ts";
 
-/** Values of one moment, by name. `null` where nobody knows. */
+/** The values at one point in time, by name; `null` if unknown. */
 export type Values<Name extends string> = { readonly [N in Name]: number | null };
 
 export interface Series<Name extends string> {
@@ -18,14 +18,14 @@ type Minute = Trend["minutes"][number];
 
 const MINUTE_MS = 60_000;
 
-/** Where more time than this lies between two points, the line has a gap, in milliseconds. */
+/** Points further apart than this many milliseconds are drawn with a gap. */
 const GAP_MS = 90_000;
 
 /**
- * Joins both.
+ * Merges the per-minute history with the live samples.
  *
- * @param read What to show of a minute.
- * @param seen Later moments, in their order.
+ * @param read Selects the values of a minute.
+ * @param seen The live samples, in time order.
  */
 export function series<Name extends string>(
   names: readonly Name[],
@@ -46,11 +46,11 @@ export function series<Name extends string>(
     if (last !== undefined && atMs - last > GAP_MS) add(last + 1, undefined);
     add(atMs, one);
   };
-  // Before somebody has counted twice, there are no rates.
+  // Rates need two samples.
   const known = seen.filter((one) => names.some((name) => one[name] !== null));
   const seenFrom = known[0]?.atMs ?? Infinity;
   for (const minute of minutes) {
-    // The numbers are those of its end.
+    // A minute's counts are taken at its end.
     const atMs = Date.parse(minute.at) + MINUTE_MS;
     if (atMs < seenFrom) put(atMs, read(minute));
   }
@@ -58,7 +58,7 @@ export function series<Name extends string>(
   return { times, values };
 }
 
-/** Messages a second, of a minute. */
+/** The per-second rates of a minute. */
 export function ratesOf({ published, acked }: Minute): Values<"published" | "acked"> {
   return { published: published / 60, acked: acked / 60 };
 }

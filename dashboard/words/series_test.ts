@@ -5,7 +5,7 @@ function minute(at: string, published: number) {
   return { at, ready: 0, leased: 0, delayed: 0, dead: 0, published, acked: 0 };
 }
 
-Deno.test("minutes that nobody remembers are a gap, and what was seen here is more exact", () => {
+Deno.test("missing minutes leave a gap, and live samples take precedence", () => {
   const minutes = [
     minute("2026-12-24T18:00:00Z", 60),
     minute("2026-12-24T18:01:00Z", 120),

@@ -14,7 +14,7 @@ import { many } from "./numbers.ts";
 
 export type SettingName = keyof QueueSettings;
 
-/** The parts of the page, in their order. */
+/** The sections of the page, in order. */
 export const GROUPS = {
   delivery: "Delivery",
   failure: "Retries",
@@ -31,7 +31,7 @@ interface Row {
   readonly example?: string;
 }
 
-/** Every setting has a place here: without one the pages do not compile. */
+/** The type requires an entry for every setting. */
 export const SETTINGS: { readonly [N in SettingName]: Row } = {
   leaseMs: { group: "delivery", name: "Lease" },
   partitions: { group: "delivery", name: "Partitions" },
@@ -72,7 +72,7 @@ export function helpOf(name: SettingName): string {
   return SETTING_DESCRIPTIONS[name] + (example === undefined ? "" : ` Example: ${example}`);
 }
 
-/** How a setting is chosen. */
+/** The input control for a setting. */
 export function kindOf(name: SettingName): "switch" | "choice" | "text" {
   const setting = QUEUE_SETTINGS[name];
   if ("choices" in setting) return "choice";
@@ -88,7 +88,7 @@ export function usualOf(name: SettingName): QueueSettings[SettingName] {
   return QUEUE_SETTINGS[name].default;
 }
 
-/** Writes a value as {@linkcode read} reads it. */
+/** Formats a value so that {@linkcode read} can parse it. */
 export function write(name: SettingName, value: QueueSettings[SettingName]): string {
   if (typeof value === "object") return isFeeds(value) ? writeFeeds(value) : writeTags(value);
   if (typeof value !== "number" || value === 0) return String(value);
@@ -101,9 +101,9 @@ function isFeeds(value: QueueSettings["feeds" | "tags"]): value is QueueSettings
 }
 
 /**
- * Reads what somebody has typed.
+ * Parses user input.
  *
- * @throws {SyntaxError} Whose message says what it takes.
+ * @throws {SyntaxError} With a message that describes the accepted values.
  */
 export function read(name: SettingName, text: string): QueueSettings[SettingName] {
   const setting = QUEUE_SETTINGS[name];
@@ -126,7 +126,7 @@ function parse(name: SettingName, text: string): QueueSettings[SettingName] {
   return number;
 }
 
-/** What will be gone with new settings: a sentence for each loss. */
+/** Describes each kind of data loss that the new settings would cause. */
 export function lossesBy(
   now: QueueSettings,
   changes: Partial<QueueSettings>,

@@ -2,7 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import { queueSettings } from "../../queue/format/settings.ts";
 import { lossesBy, read, type SettingName, SETTINGS, usualOf, write } from "./settings.ts";
 
-Deno.test("every setting is read as it is written", () => {
+Deno.test("every setting round-trips through its form field", () => {
   for (const name of Object.keys(SETTINGS) as SettingName[]) {
     assertEquals(read(name, write(name, usualOf(name))), usualOf(name), name);
   }
@@ -12,13 +12,13 @@ Deno.test("every setting is read as it is written", () => {
   assertEquals(read("feeds", "mails?key=eu-*"), [{ queue: "mails", key: "eu-*" }]);
 });
 
-Deno.test("what cannot be a setting is refused with what to write", () => {
+Deno.test("an invalid setting is rejected with the expected format", () => {
   assertThrows(() => read("leaseMs", "30"), SyntaxError, "it needs a unit");
   assertThrows(() => read("leaseMs", "3 days"), SyntaxError, "leaseMs must be an integer from 100");
   assertThrows(() => read("maxDeliveries", "many"), SyntaxError, "it takes a number");
 });
 
-Deno.test("settings that lose something say what", () => {
+Deno.test("destructive setting changes describe the data loss", () => {
   const now = queueSettings({ historyMs: 60_000 });
   assertEquals(lossesBy(now, { leaseMs: 60_000 }, 10), []);
   assertEquals(lossesBy(now, { maxMessages: 5 }, 10), [], "publishers wait");
