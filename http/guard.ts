@@ -119,8 +119,8 @@ function preflight({ headers, method }: HttpRequest): Response | undefined {
 
 /**
  * Detects a browser request over plain HTTP, which has no `Origin` or `Sec-Fetch-Site`. A page can
- * change `Accept-Language` but cannot remove it. Node.js and Deno send it too, but with a header
- * that browsers omit over plain HTTP.
+ * change `Accept-Language` but cannot remove it. Node.js and Deno send it too, but with
+ * `Sec-Fetch-Mode` or Brotli in `Accept-Encoding`, which browsers omit over plain HTTP.
  */
 function isPlainlyOfBrowser(headers: RequestHeaders): boolean {
   return headers.has("accept-language") && !headers.has("sec-fetch-mode") &&

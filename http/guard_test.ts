@@ -1,7 +1,9 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Guard } from "./guard.ts";
 
-/** What a guard does with a request: the status of the answer, and who may look at it. */
+/**
+ * Runs a request through a guard, and returns the status and which origins may read the response.
+ */
 async function ask(
   headers: Record<string, string>,
   { url = "http://10.0.0.5:7401/v1/queues", method = "GET", isOpen = true } = {},
@@ -27,13 +29,13 @@ const node = {
   "sec-fetch-mode": "cors",
 };
 
-Deno.test("Guard lets programs pass, whatever they call the node", async () => {
+Deno.test("Guard allows non-browser clients with any host name", async () => {
   for (const headers of [{}, deno, node]) {
     assertEquals(await ask(headers, { url: "http://mq.example:7401/" }), "200");
   }
 });
 
-Deno.test("Guard lets pages of the port itself pass", async () => {
+Deno.test("Guard allows same-origin requests", async () => {
   const own = { origin: "http://10.0.0.5:7401", ...plain };
   assertEquals(await ask(own, { method: "POST" }), "200 same-origin");
   assertEquals(await ask(plain), "200 same-origin");
@@ -42,7 +44,7 @@ Deno.test("Guard lets pages of the port itself pass", async () => {
   assertEquals(await ask({ "sec-fetch-site": "none" }), "200 same-origin");
 });
 
-Deno.test("Guard gives pages of other origins nothing", async () => {
+Deno.test("Guard rejects cross-origin requests", async () => {
   for (const origin of ["https://evil.example", "null", "http://10.0.0.5:8080"]) {
     for (const method of ["GET", "POST", "OPTIONS"]) {
       assertEquals(await ask({ origin }, { method }), "403");
@@ -64,29 +66,29 @@ Deno.test("Guard gives pages of other origins nothing", async () => {
   }
 });
 
-Deno.test("Guard lets named origins in, and answers their browsers", async () => {
+Deno.test("Guard allows configured origins and responds to their preflight requests", async () => {
   const origin = "https://app.example";
   assertEquals(await ask({ origin, "sec-fetch-site": "cross-site" }), `200 ${origin}`);
   const question = { origin, "access-control-request-method": "PUT" };
   assertEquals(await ask(question, { method: "OPTIONS" }), `204 ${origin}`);
 });
 
-Deno.test("Guard gives nothing to a page whose name was made to point to the node", async () => {
+Deno.test("Guard rejects DNS rebinding", async () => {
   const url = "http://evil.example:7401/v1/queues";
   const origin = "http://evil.example:7401";
   assertEquals(await ask(plain, { url }), "403");
   assertEquals(await ask({ origin, ...plain }, { url, method: "POST" }), "403");
   assertEquals(await ask({ "sec-fetch-site": "same-origin" }, { url }), "403");
-  // It has no token.
+  // The attacking page has no token.
   assertEquals(await ask(plain, { url, isOpen: false }), "200 same-origin");
-  // Its certificate is not for that name.
+  // The node's certificate does not cover that name.
   assertEquals(await ask(plain, { url: url.replace("http", "https") }), "200 same-origin");
   for (const host of ["localhost", "[::1]", "broker", "mq1.example", "app.example"]) {
     assertEquals(await ask(plain, { url: `http://${host}:7401/` }), "200 same-origin", host);
   }
 });
 
-Deno.test("Guard says how to let a page in", async () => {
+Deno.test("Guard's error explains how to allow an origin", async () => {
   const guard = new Guard({ origins: [], names: [], isOpen: () => true });
   const request = new Request("http://10.0.0.5:7401/", {
     headers: { origin: "https://a.example" },

@@ -3,7 +3,7 @@ import type { Client, QueueReport } from "../../client/mod.ts";
 import { queueSettings } from "../../queue/mod.ts";
 import { Overviews } from "./overview.ts";
 
-/** A cluster of two nodes that tells what is in `queues`, and counts the questions. */
+/** A fake two-node cluster that reports `queues` and counts requests. */
 function setUp() {
   const queues = new Map<string, Partial<QueueReport>>();
   const asked = { reports: 0, statuses: 0 };
@@ -56,7 +56,7 @@ function setUp() {
   return { overviews: new Overviews(client, () => world.nowMs), queues, asked, world };
 }
 
-Deno.test("all who look at the same time see the same, and it is asked for once", async () => {
+Deno.test("concurrent callers share one overview and one request", async () => {
   const { overviews, queues, asked } = setUp();
   queues.set("orders", { published: 5, ready: 5, oldestAtMs: 1_000 });
   const [one, other] = await Promise.all([overviews.get(), overviews.get()]);
@@ -67,7 +67,7 @@ Deno.test("all who look at the same time see the same, and it is asked for once"
   assertEquals([consumers, ready, oldestAt], [2, 5, "1970-01-01T00:00:01.000Z"]);
 });
 
-Deno.test("what has not changed is the same object", async () => {
+Deno.test("unchanged entries keep their object identity", async () => {
   const { overviews, queues, world } = setUp();
   queues.set("orders", { published: 5 }).set("mails", { published: 1 });
   const first = await overviews.get();
@@ -77,13 +77,13 @@ Deno.test("what has not changed is the same object", async () => {
   assertStrictEquals(second.queues.get("orders"), first.queues.get("orders"));
   const { published, rates } = second.queues.get("mails")!;
   assertEquals([published, rates], [11, { published: 5, acked: 0 }]);
-  // It is quiet again.
+  // The queue is idle again.
   world.nowMs += 1_000;
   const third = await overviews.get(second);
   assertEquals(third.queues.get("mails")!.rates.published, 0);
 });
 
-Deno.test("queues that take long are counted seldom, and nodes are shown all the same", async () => {
+Deno.test("slow queue statistics are refreshed less often, while node status stays current", async () => {
   const { overviews, asked, world } = setUp();
   world.countMs = 2_000;
   let overview = await overviews.get();
@@ -103,7 +103,7 @@ Deno.test("queues that take long are counted seldom, and nodes are shown all the
   assertEquals(asked.reports, 3);
 });
 
-Deno.test("nodes that do not answer, or do not answer to this user, are there without details", async () => {
+Deno.test("unresponsive nodes, and nodes that deny the user, are listed without details", async () => {
   const { overviews } = setUp();
   const { nodes } = await overviews.get();
   assertEquals(nodes, [
@@ -131,7 +131,7 @@ Deno.test("nodes that do not answer, or do not answer to this user, are there wi
   ]);
 });
 
-Deno.test("a node that has just gone does not count as up any more", async () => {
+Deno.test("a node that has just disconnected no longer counts as up", async () => {
   const { overviews, world } = setUp();
   await overviews.get();
   world.isConnected = false;
@@ -139,7 +139,7 @@ Deno.test("a node that has just gone does not count as up any more", async () =>
   assertEquals([node!.connected, node!.state, node!.version], [false, "no answer", undefined]);
 });
 
-Deno.test("while shards have no leader, there are no queues, and it can be seen which shards those are", async () => {
+Deno.test("while shards have no leader, the overview omits queues and identifies those shards", async () => {
   const { overviews, world } = setUp();
   world.isWorking = false;
   world.leader = 0;

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { HttpNode } from "../../tests/cluster/http_port.ts";
 
-Deno.test("people get a page at /, and programs a hint", async () => {
+Deno.test("/ serves the dashboard to browsers and a hint to other clients", async () => {
   await using node = await HttpNode.start();
   const program = await node.ask("GET /");
   assertEquals(program.headers.get("content-type"), "text/plain; charset=utf-8");
@@ -22,7 +22,7 @@ Deno.test("people get a page at /, and programs a hint", async () => {
     const first = await node.ask(`GET /${file}`);
     const whole = await first.text();
     assertEquals(first.status, 200, file);
-    // What a browser has, it does not load again; and whoever takes no gzip gets the same.
+    // A cached file is not sent again, and a client without gzip gets the same content.
     const tag = first.headers.get("etag")!;
     const again = await node.ask(`GET /${file}`, { headers: { "if-none-match": tag } });
     assertEquals([again.status, await again.text()], [304, ""]);

@@ -13,7 +13,7 @@ const metrics: Metric[] = [
 
 const sample = 'flowmq_messages_total{queue="a\\"} 9\\n\\\\b",partition="0"} 1.5\n';
 
-Deno.test("users' text stays in its label, and a metric without numbers is left out", async () => {
+Deno.test("label values are escaped, and a metric without samples is omitted", async () => {
   const response = metricsResponse(new Request("http://node/metrics"), metrics);
   assertEquals(response.headers.get("content-type"), "text/plain; version=0.0.4; charset=utf-8");
   assertEquals(
@@ -22,7 +22,7 @@ Deno.test("users' text stays in its label, and a metric without numbers is left 
   );
 });
 
-Deno.test("who accepts OpenMetrics gets that", async () => {
+Deno.test("a client that accepts OpenMetrics gets that format", async () => {
   const headers = { accept: "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;q=0.2" };
   const response = metricsResponse(new Request("http://node/metrics", { headers }), metrics);
   assertEquals(

@@ -44,7 +44,7 @@ class Port implements AsyncDisposable {
     return { status: response.status, text: await response.text() };
   }
 
-  /** Reads metrics: by name and labels, the values. */
+  /** Returns metric values by name and labels. */
   async metrics(path = "/metrics"): Promise<Map<string, number>> {
     const { status, text } = await this.get(path);
     assertEquals(status, 200, text);
@@ -163,7 +163,7 @@ Deno.test("docs/MONITORING.md has all metrics", async () => {
   );
 });
 
-Deno.test("a node is ready while it has a leader, and says what is wrong", async () => {
+Deno.test("a node is ready while it has a leader, and reports why it is not", async () => {
   await using cluster = await TestCluster.start(3);
   await cluster.leader();
   await using port = new Port(cluster.nodes.get(1)!);
@@ -178,11 +178,11 @@ Deno.test("a node is ready while it has a leader, and says what is wrong", async
     const { text } = await port.get("/readyz?verbose");
     return text.includes("[-] shard 0 has no leader") && text.includes("cannot connect to node 3");
   });
-  // It is no use to start it again.
+  // Restarting the node would not help.
   assertEquals((await port.get("/livez")).status, 200);
 });
 
-Deno.test("a node whose disk stands still is not live", async () => {
+Deno.test("a node with a stalled disk fails the liveness check", async () => {
   const writes = { boundsMs: [], counts: [0], totalMs: 0, stalledMs: 40_000 };
   const node = {
     measure: () => Promise.resolve([{ clients: 0, shards: [{ writes }] }]),
@@ -190,12 +190,12 @@ Deno.test("a node whose disk stands still is not live", async () => {
   } as unknown as RunningNode;
   let isDiskLow = false;
   assertEquals(allIsWell(await liveness(node)), false);
-  // While the disk is full, writes wait for room.
+  // On a full disk, writes wait for free space.
   isDiskLow = true;
   assertEquals(allIsWell(await liveness(node)), true);
 });
 
-Deno.test("on a cluster with users, only who may monitor gets more than yes or no", async () => {
+Deno.test("on a cluster with users, health details and metrics require the monitor permission", async () => {
   await using cluster = await TestCluster.start(1);
   await using first = await cluster.connect();
   const ann = await first.users.add("ann", ["admin"]);
@@ -229,7 +229,7 @@ Deno.test("on a cluster with users, only who may monitor gets more than yes or n
   }
 });
 
-Deno.test("a request that cannot be answered is told why", async () => {
+Deno.test("an invalid request gets an error with the reason", async () => {
   await using cluster = await TestCluster.start(1);
   await using port = new Port(cluster.nodes.get(1)!);
   await using client = await cluster.connect();

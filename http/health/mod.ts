@@ -1,8 +1,8 @@
 /**
  * Health and metrics of a node.
  *
- * Health checks are public. Everything else requires the `monitor` permission, unless the cluster
- * has no users.
+ * The result of a health check is public. Details and metrics require the `monitor` permission,
+ * unless the cluster has no users.
  *
  * @module
  */

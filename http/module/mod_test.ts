@@ -24,7 +24,7 @@ for await (const delivery of queue.consume()) {
 }
 `;
 
-Deno.test("a script imports the client from a node, with its types, and goes there", async () => {
+Deno.test("a script imports the typed client from a node and connects to that node", async () => {
   await using cluster = await TestCluster.start(1);
   const directory = await Deno.makeTempDir({ prefix: "flowmq-module-" });
   const authority = await createAuthority();
@@ -86,7 +86,7 @@ Deno.test({
     const kept = [...Deno.readDirSync(releasedFolder)].map(({ name }) => name);
     const names = ["SHA256SUMS", ...Array.from(listed, ([name]) => name)];
     assertEquals(kept.toSorted(), names.toSorted());
-    // If this version is released, its module is still what the sources make.
+    // If this version is released, its module must still match the sources.
     if (!kept.includes(`${version}.js`)) return;
     const args = ["run", "--allow-all", "--no-lock", "packaging/client_module.ts", "--keep"];
     await runProgram(Deno.execPath(), args);

@@ -22,7 +22,9 @@ function serve(cluster: TestCluster, id = 1, tls?: Renewable<ServerTls>) {
   return { address, url: `http://${address}`, [Symbol.asyncDispose]: () => server.close() };
 }
 
-/** A client connects by the WebSocket of the platform, as in a browser, or by its own. */
+/**
+ * A client connects with the platform's WebSocket, as in a browser, or with its own implementation.
+ */
 const ways: Readonly<Record<string, (address: string) => Promise<Client>>> = {
   "by WebSockets of the platform": (address) => {
     const urlAt = (place: Address) => new URL(`http://${formatAddress(place)}/v1/socket`);
@@ -36,7 +38,7 @@ for (const [way, connectTo] of Object.entries(ways)) {
     await using cluster = await TestCluster.start(3);
     await using http = serve(cluster);
     await using client = await connectTo(http.address);
-    // More than is under way at a time, in both directions.
+    // More than fits in flight at once, in both directions.
     const bodies = Array.from({ length: 8 }, (_, i) => new Uint8Array(500_000).fill(i));
     // This machine may be very busy.
     await client.createQueue("films", { leaseMs: 300_000 });
@@ -53,7 +55,7 @@ for (const [way, connectTo] of Object.entries(ways)) {
 }
 
 for (const which of ["its own", "another"]) {
-  Deno.test(`a client over WebSocket goes on when ${which} node stops, which leads`, async () => {
+  Deno.test(`a client over WebSocket fails over when ${which} node, the leader, stops`, async () => {
     await using cluster = await TestCluster.start(3);
     const leader = await cluster.leader();
     const servers = [1, 2, 3].map((id) => serve(cluster, id));
@@ -74,7 +76,7 @@ for (const which of ["its own", "another"]) {
   });
 }
 
-Deno.test("a login and encryption hold over WebSocket, too", async () => {
+Deno.test("authentication and TLS work over WebSocket", async () => {
   await using cluster = await TestCluster.start(1);
   await using admin = await cluster.connect();
   const { token } = await admin.users.add("boss", ["admin"]);
@@ -92,7 +94,7 @@ Deno.test("a login and encryption hold over WebSocket, too", async () => {
   await assertRejects(() => connect(http.url, safe), TypeError, "name it with https");
 });
 
-Deno.test("who does not speak the protocol over WebSocket is told so", async () => {
+Deno.test("a WebSocket client that violates the protocol gets an error", async () => {
   await using cluster = await TestCluster.start(1);
   await using http = serve(cluster);
   const socket = new WebSocket(`${http.url}/v1/socket`);
@@ -110,7 +112,7 @@ Deno.test("who does not speak the protocol over WebSocket is told so", async () 
   await new Promise((resolve) => socket.onclose = resolve);
 });
 
-Deno.test("others than clients are told what the address is for", async () => {
+Deno.test("a plain HTTP request to the WebSocket endpoint gets an explanation", async () => {
   await using cluster = await TestCluster.start(1);
   await using http = serve(cluster);
   const response = await fetch(`${http.url}/v1/socket`);

@@ -3,7 +3,7 @@ import type { HttpHost } from "../common/host.ts";
 import { LimitError } from "../common/limit_error.ts";
 import { sqsHandler } from "./mod.ts";
 
-Deno.test("clients of SQS understand it when the node has too much to do", async () => {
+Deno.test("an overloaded node returns errors in the SQS format", async () => {
   const logins = { findKey: () => Promise.resolve(undefined) };
   const host = { messageBytesMax: 1_024, node: { logins }, clientFor: () => Promise.resolve() };
   const handler = sqsHandler(host as unknown as HttpHost);

@@ -65,8 +65,8 @@ export interface RequestHead {
 const PIECE_BYTES = 64 * 1024;
 
 /**
- * An upload stops waiting for memory once no upload has been admitted for the first duration, or at
- * the latest after the second. In milliseconds.
+ * An upload stops waiting for memory when none has been admitted for `RESERVE_MS`, or at the latest after
+ * `RESERVE_MS_MAX`.
  */
 const RESERVE_MS = 3_000;
 const RESERVE_MS_MAX = 20_000;

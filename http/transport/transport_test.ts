@@ -6,7 +6,7 @@ import { until } from "../../tests/waiting.ts";
 const MIB = 1 << 20;
 const PUBLISH = "POST /v1/queues/q/messages HTTP/1.1\r\nHost: node\r\n";
 const QUICK = { timeouts: { headMs: 300, stallMs: 300, bodyMs: 1_500, idleMs: 300 } };
-/** The port uses 16 times the largest message at least. */
+/** The memory limit is at least 16 times the largest message. */
 const SMALL = { bufferBytes: 1, messageBytesMax: MIB };
 
 async function metric(node: HttpNode, name: string, token?: string): Promise<number> {

@@ -27,7 +27,7 @@ import {
 
 const TIME = 1_700_000_000_000;
 
-/** A part with the settings of a queue, as far as they are unusual or not. */
+/** A snapshot part with the given queue settings. */
 function partitionPart(settings: Partial<QueueSettings>): SnapshotPart {
   const part = { kind: "partition", id: 7, queueId: 1, queueName: "jobs", number: 0, settings };
   return part as unknown as SnapshotPart;
@@ -46,7 +46,7 @@ const PARTS: readonly SnapshotPart[] = [
   { kind: "end", parts: 3 },
 ];
 
-Deno.test("messages that move keep their places, their content and their dates", () => {
+Deno.test("moved messages keep their offsets, content and publish times", () => {
   const messages = new PublishBatch(new PublishArena());
   messages.add("first", "a key", undefined, undefined);
   messages.addRecord(endedRecord);
@@ -67,12 +67,12 @@ Deno.test("messages that move keep their places, their content and their dates",
   ]]);
 });
 
-Deno.test("arrivedDate() knows nothing of messages that were published where they are", () => {
+Deno.test("arrivedDate() returns undefined for messages that were not moved", () => {
   const target = { partitionId: 7, sessionId: 1, baseSequence: 0 };
   assertEquals(arrivedDate(encodePublishCommand(target, [{ body: "a" }]), 0), undefined);
 });
 
-Deno.test("the state of a partition that moves comes part by part, without usual settings", () => {
+Deno.test("the state of a moving partition is encoded in parts, without default settings", () => {
   const head = {
     revision: 9,
     after: 4,
@@ -89,7 +89,7 @@ Deno.test("the state of a partition that moves comes part by part, without usual
   assertEquals(decodeCommand(bytes), command);
 });
 
-Deno.test("a part says how long it is, and is read as a whole or not at all", () => {
+Deno.test("a part carries its length and is decoded only if complete", () => {
   const read = PARTS.with(1, partitionPart(withoutLaterDefaults(SETTINGS)));
   for (const [at, part] of PARTS.entries()) {
     const bytes = encodePart(part, false);
@@ -101,7 +101,7 @@ Deno.test("a part says how long it is, and is read as a whole or not at all", ()
   assertThrows(() => decodePart(Uint8Array.of(...bytes!, 0)), MalformedFrameError);
 });
 
-Deno.test("commands that bring a partition are refused where they are cut off", () => {
+Deno.test("truncated arrival commands are rejected", () => {
   const messages = new PublishBatch(new PublishArena());
   messages.add("body", undefined, undefined, undefined);
   const head = { partitionId: 7, revision: 1, after: 0 };

@@ -335,7 +335,7 @@ const packed: Uint8Array[] = [
   ),
 ];
 
-Deno.test("each kind of command has the bytes that it always had", async () => {
+Deno.test("the encoding of every command kind is stable", async () => {
   const all = [...commands.map(encodeCommand), ...packed];
   const lines = all.map((bytes) => `${decodeCommand(bytes).kind} ${bytes.toHex()}`);
   const known = await Deno.readTextFile(new URL("testdata/commands.txt", import.meta.url));
@@ -343,7 +343,7 @@ Deno.test("each kind of command has the bytes that it always had", async () => {
   assertEquals(new Set(lines.map((line) => line.split(" ")[0])), new Set(Object.keys(COMMANDS)));
 });
 
-Deno.test("decodeCommand() gives back every kind of command that encodeCommand() was given", () => {
+Deno.test("every command kind round-trips through encodeCommand() and decodeCommand()", () => {
   for (const command of commands) {
     const bytes = encodeCommand(command);
     assertEquals(decodeCommand(bytes), command as Command);
@@ -355,7 +355,7 @@ Deno.test("decodeCommand() gives back every kind of command that encodeCommand()
   }
 });
 
-Deno.test("decodeCommand() tells a publish command by its numbers", () => {
+Deno.test("decodeCommand() decodes the numeric fields of a publish command", () => {
   const bytes = encodePublishCommand(
     { sessionId: 2 ** 40, partitionId: 3, baseSequence: 2 ** 35 },
     [{ body: "abc" }, { body: "" }],
@@ -397,7 +397,7 @@ Deno.test("decodeCommand() throws MalformedFrameError and nothing else on damage
   assert(property(uint8Array({ maxLength: 80 }), check));
 });
 
-Deno.test("decodeCommand() refuses unknown kinds and versions", () => {
+Deno.test("decodeCommand() rejects unknown kinds and versions", () => {
   const bytes = encodeCommand({ kind: "tick" });
   bytes[0] = 99;
   assertThrows(() => decodeCommand(bytes), MalformedFrameError, "unknown kind: 99");
@@ -416,7 +416,7 @@ Deno.test("decodeCommand() reads commands from before queues could be changed", 
     settings: queueSettings(),
   } as const;
   const settled = { kind: "partitionDone", partitionId: 6, action: "create" } as const;
-  // The machine knows what it means that there is neither a revision nor a pause.
+  // The state machine handles the missing revision and pause fields.
   assertEquals(decodeCommand(encodeCommand(created)), created);
   assertEquals(decodeCommand(encodeCommand(settled)), settled);
 });

@@ -11,7 +11,7 @@ import {
 
 const big = Number.MAX_SAFE_INTEGER;
 
-Deno.test("readMessageOptions() gives back what encodeMessageOptions() was given", () => {
+Deno.test("options round-trip through encodeMessageOptions() and readMessageOptions()", () => {
   const cases: MessageOptions[] = [
     { delayMs: 0 },
     { delayMs: 1 },
@@ -31,7 +31,7 @@ Deno.test("readMessageOptions() gives back what encodeMessageOptions() was given
   }
 });
 
-Deno.test("encodeMessageOptions() leaves out what says the same as its absence", () => {
+Deno.test("encodeMessageOptions() omits default values", () => {
   assertEquals(encodeMessageOptions({}), undefined);
   assertEquals(encodeMessageOptions({ priority: 0 }), undefined);
   assertEquals(encodeMessageOptions({ atMs: 0, priority: 3 }), new Uint8Array([8, 3]));
@@ -42,7 +42,7 @@ Deno.test("a delay of 0 is written as a date long past, which older versions rea
   assertEquals(bytes, new Uint8Array([2, 1, 0, 0, 0, 0, 0, 0, 0]));
 });
 
-Deno.test("encodeMessageOptions() refuses at once what no queue can do", () => {
+Deno.test("encodeMessageOptions() rejects invalid options", () => {
   const wrong: [options: MessageOptions, message: string][] = [
     [{ delayMs: -1 }, "delayMs is not a whole number from 0"],
     [{ delayMs: 1.5 }, "current value is 1.5"],
@@ -62,7 +62,7 @@ Deno.test("encodeMessageOptions() refuses at once what no queue can do", () => {
   assertThrows(() => encodeMessageOptions(number), TypeError, "number");
 });
 
-Deno.test("checkMessageOptions() refuses what a well-made client does not send", () => {
+Deno.test("checkMessageOptions() rejects options that a correct client never sends", () => {
   const delayAndTime = new Uint8Array(17).fill(1);
   delayAndTime[0] = 3;
   const farDelay = new Uint8Array([1, 0, 0, 0, 0, 0, 1, 0, 0]);

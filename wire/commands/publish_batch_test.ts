@@ -108,7 +108,7 @@ function expected(messages: readonly PlainMessage[]): PlainMessage[] {
   }));
 }
 
-Deno.test("PublishBatch lays out what decodeMessage() reads", () => {
+Deno.test("PublishBatch encodes what decodeMessage() reads", () => {
   assert(property(someMessages, (messages: PlainMessage[]) => {
     const command = encodePublishCommand(target, messages);
     assertEquals(checkPublishCommand(command, defaultLimits), -1);
@@ -160,7 +160,7 @@ Deno.test("PublishBatch keeps its messages when later batches of the arena outgr
   ));
 });
 
-Deno.test("PublishBatch.add() copies: the caller's array is its own afterwards", () => {
+Deno.test("PublishBatch.add() copies the body, so the caller can reuse its array", () => {
   const batch = new PublishBatch(new PublishArena());
   const body = new Uint8Array([1, 2, 3]);
   batch.add(body);
@@ -169,7 +169,7 @@ Deno.test("PublishBatch.add() copies: the caller's array is its own afterwards",
   assertEquals(decodeAll(command)[0]!.body, new Uint8Array([1, 2, 3]));
 });
 
-Deno.test("PublishBatch.add() refuses a key over 65,535 bytes", () => {
+Deno.test("PublishBatch.add() rejects a key over 65,535 bytes", () => {
   const batch = new PublishBatch(new PublishArena());
   assertThrows(() => batch.add("", "ü".repeat(32_768)), RangeError, "65536");
 });
@@ -208,7 +208,7 @@ Deno.test("checkPublishCommand() throws MalformedFrameError and nothing else on 
           if (error instanceof MalformedFrameError) return;
           throw error;
         }
-        // Whatever passes can be read by everyone.
+        // A command that passes validation must be decodable.
         decodeAll(command);
       },
     ),
@@ -277,12 +277,12 @@ Deno.test("measureMessage() counts what checkPublishCommand() counts", () => {
   }));
 });
 
-Deno.test("encodeHeaders() makes half characters whole ones, as text that is cut off may end in one", () => {
+Deno.test("encodeHeaders() replaces lone surrogates, which truncated strings can end in", () => {
   const headers = { title: "ready \ud83d", "half \ude00": "x" };
   assertEquals(decodeCbor(encodeHeaders(headers)), { title: "ready \ufffd", "half \ufffd": "x" });
 });
 
-Deno.test("encodeHeaders() refuses what is not text", () => {
+Deno.test("encodeHeaders() rejects values that are not strings", () => {
   assertThrows(
     () => encodeHeaders({ a: 1 } as unknown as MessageHeaders),
     TypeError,
@@ -291,7 +291,7 @@ Deno.test("encodeHeaders() refuses what is not text", () => {
   assertThrows(() => encodeHeaders(JSON.parse('{"__proto__": "x"}')), TypeError, "__proto__");
 });
 
-Deno.test("publishDetails() reads what each message asks for, and is not there where nobody asks", () => {
+Deno.test("publishDetails() reads per-message options, and returns undefined if there are none", () => {
   assert(property(someMessages, (messages: PlainMessage[]) => {
     const details = publishDetails(encodePublishCommand(target, messages));
     const asked = messages.map(({ key, options }) => ({
@@ -303,14 +303,14 @@ Deno.test("publishDetails() reads what each message asks for, and is not there w
   }));
 });
 
-Deno.test("a command of a log from before there were features is read, keys and all", () => {
+Deno.test("a command from before the features field is decoded, including its keys", () => {
   const command = encodePublishCommand(target, [{ body: "one", key: "k" }]);
   writeU32(command, 36, 0);
   assertEquals(publishDetails(command), undefined);
   assertEquals(decodeAll(command), expected([{ body: "one", key: "k" }]));
 });
 
-Deno.test("a publish command tells how many partitions its sender knew", () => {
+Deno.test("a publish command carries the partition count that its sender knew", () => {
   const batch = new PublishBatch(new PublishArena());
   batch.add("hello", "key");
   const command = batch.encodeCommand({ ...target, shard: 0, partitionCount: 1_024 });
@@ -320,7 +320,7 @@ Deno.test("a publish command tells how many partitions its sender knew", () => {
   assertEquals(decoded.kind === "publish" && decoded.partitionCount, 1_024);
 });
 
-Deno.test("PublishBatch.recordAt() gives a message that another batch takes as it is", () => {
+Deno.test("PublishBatch.recordAt() returns a record that another batch accepts unchanged", () => {
   const [one, other] = [0, 1].map(() => new PublishBatch(new PublishArena()));
   for (const text of ["a", "bb", "ccc"]) one!.add(text, `key of ${text}`);
   other!.addRecord(one!.recordAt(1));
@@ -328,7 +328,7 @@ Deno.test("PublishBatch.recordAt() gives a message that another batch takes as i
   assertEquals(other!.encodeCommand({ ...target, shard: 0 }), expected);
 });
 
-Deno.test("a publish command tells for how long messages are unique, and their records do not", () => {
+Deno.test("deduplication windows are stored in the publish command, not in its records", () => {
   const options = { unique: "u" };
   const time = { uniqueForMs: 300_000, uniqueDigest: "a1" };
   const messages = [{ body: "plain" }, { body: "one", options }, {
@@ -361,7 +361,7 @@ Deno.test("a publish command tells for how long messages are unique, and their r
   assertEquals(decodeFrame(concatBytes([head, batch.tail])).payload, command);
 });
 
-Deno.test("checkPublishCommand() refuses times that are cut off, out of range, or about no unique message", () => {
+Deno.test("checkPublishCommand() rejects deduplication windows that are truncated, out of range or without a key", () => {
   const make = (time: UniqueTime, options: MessageOptions = { unique: "u" }) =>
     encodePublishCommand(target, [{ body: "one", options, time }]);
   const check = (command: Uint8Array) => checkPublishCommand(command, defaultLimits);

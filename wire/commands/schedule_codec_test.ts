@@ -22,7 +22,7 @@ const schedule = {
 const dueMs = 1_800_000_001_000;
 const nextMs = 1_800_000_002_000;
 
-Deno.test("a command that fires a schedule holds its message where that of a publish is", () => {
+Deno.test("a fireSchedule command stores its message in the publish layout", () => {
   const command = encodeFireSchedule(schedule, dueMs, nextMs);
   const { bytes, details, labels, ...rest } = decodeFireSchedule(command);
   assertEquals(rest, { kind: "fireSchedule", partitionId: 6, number: 2 ** 50, dueMs, nextMs });
@@ -40,7 +40,7 @@ Deno.test("a command that fires a schedule holds its message where that of a pub
   });
 });
 
-Deno.test("a command that fires a schedule says how long its message lives, and its priority", () => {
+Deno.test("a fireSchedule command carries the TTL and priority of its message", () => {
   const plain = { headers: {}, body: schedule.message.body };
   const details = (message: Schedule["message"]) =>
     decodeFireSchedule(encodeFireSchedule({ ...schedule, message }, dueMs, nextMs)).details?.at(0);
@@ -53,13 +53,13 @@ Deno.test("a command that fires a schedule says how long its message lives, and 
     const unique = { delayMs: 500, unique: "u", ...until };
     assertEquals(details({ ...plain, ...unique }), unique);
   }
-  // The longest that the machine takes in is longer than a message can say.
+  // The state machine accepts a longer TTL than a message can encode.
   assertEquals(details({ ...plain, ttlMs: COMMAND_BOUNDS.commandTimeMsMax }), {
     ttlMs: messageTimeMsMax,
   });
 });
 
-Deno.test("decodeFireSchedule() throws on what is cut off", () => {
+Deno.test("decodeFireSchedule() rejects truncated input", () => {
   const command = encodeFireSchedule(schedule, dueMs, 0);
   for (const length of [0, 40, 44, 48]) {
     assertThrows(() => decodeFireSchedule(command.subarray(0, length)), MalformedFrameError);

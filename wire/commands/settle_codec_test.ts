@@ -29,7 +29,7 @@ Deno.test("encodeSettleFrame() makes a frame of the same command", () => {
   assertEquals(decodeSettle(frame.payload), extend);
 });
 
-Deno.test("checkSettleCommand() refuses wrong lengths, operations and counts", () => {
+Deno.test("checkSettleCommand() rejects invalid lengths, operations and counts", () => {
   const whole = encodeSettle(extend);
   for (let length = 0; length < whole.length; length++) {
     assertThrows(() => checkSettleCommand(whole.subarray(0, length)), MalformedFrameError);
@@ -58,7 +58,7 @@ Deno.test("checkSettleCommand() refuses wrong lengths, operations and counts", (
   }
 });
 
-Deno.test("what belongs to no session can be given back, and leased for another time", () => {
+Deno.test("a sessionless lease can be released, or extended by a custom duration", () => {
   const loose = { ...extend, sessionId: 0, leaseMs: 7 };
   assertEquals(decodeSettle(encodeSettle(loose)), loose);
   const back = { ...extend, sessionId: 0, operation: SettleOperation.return };
@@ -75,14 +75,14 @@ Deno.test("what belongs to no session can be given back, and leased for another 
   }
 });
 
-Deno.test("a consumer gives a message back with a delay and a reason", () => {
+Deno.test("a consumer releases a message with a delay and a reason", () => {
   const back = { ...extend, operation: SettleOperation.return, delayMs: 5, reason: "busy" };
   const bytes = encodeSettle(back);
   assertEquals(decodeSettle(bytes), back);
   assertEquals([isReturn(bytes), isReturn(encodeSettle(extend))], [true, false]);
 });
 
-Deno.test("checkSettleCommand() refuses options that do not fit the operation, or are out of range", () => {
+Deno.test("checkSettleCommand() rejects options that do not match the operation or are out of range", () => {
   const settle = { ...extend, operation: SettleOperation.nack, delayMs: 5, reason: "r" };
   checkSettleCommand(encodeSettle(settle));
   const wrong: [Partial<SettleCommand>, string][] = [

@@ -42,19 +42,19 @@ const head = {
   targets: [{ queue: "a", partition: 0 }, { queue: "b/ü", partition: 5 }],
 };
 
-Deno.test("an ack that publishes is read as it was written, with its messages", () => {
+Deno.test("a settleAndPublish command round-trips with its messages", () => {
   const command = encodeSettleAndPublish(head, batchOf("one", "two"));
   assertEquals(checkSettleAndPublish(command, limits), -1);
   assertEquals(decodeCommand(command), { kind: "settleAndPublish", ...head });
   assertEquals(textsIn(command, 2), ["one", "two"]);
 });
 
-Deno.test("checkSettleAndPublish() tells a message that is too large", () => {
+Deno.test("checkSettleAndPublish() reports an oversized message", () => {
   const command = encodeSettleAndPublish(head, batchOf("one", "x".repeat(101)));
   assertEquals(checkSettleAndPublish(command, limits), 1);
 });
 
-Deno.test("checkSettleAndPublish() throws at whatever is cut off, or does not fit together", () => {
+Deno.test("checkSettleAndPublish() rejects truncated or inconsistent input", () => {
   const command = encodeSettleAndPublish(head, batchOf("one", "two"));
   for (let length = 0; length < command.length; length++) {
     assertThrows(
@@ -69,7 +69,7 @@ Deno.test("checkSettleAndPublish() throws at whatever is cut off, or does not fi
   assertThrows(() => checkSettleAndPublish(oneTarget, limits), MalformedFrameError, "1 targets");
 });
 
-Deno.test("a transfer is read as it was written, and holds its messages like a publish", () => {
+Deno.test("a transfer round-trips and stores its messages in the publish layout", () => {
   const batch = batchOf("one");
   batch.addRecord(batchOf("two").area);
   const transfer = { partitionId: 9, sourceShard: 65_535, firstId: 2 ** 34, lastId: 2 ** 34 + 8 };
@@ -83,7 +83,7 @@ Deno.test("a transfer is read as it was written, and holds its messages like a p
   assertEquals(labels?.partitionOf(1, 7), partitionOfKey("k", 7));
 });
 
-Deno.test("messages that come back to a queue have no labels to copy them by", () => {
+Deno.test("messages that return to a queue have no labels for fan-out", () => {
   const head = { partitionId: 9, sourceShard: 1, firstId: 3, lastId: 3, comesBack: true };
   const { details, labels } = decodeCommand(
     encodeTransfer(head, batchOf("one")),
@@ -91,7 +91,7 @@ Deno.test("messages that come back to a queue have no labels to copy them by", (
   assertEquals([details?.at(0), labels], [{ key: "k" }, undefined]);
 });
 
-Deno.test("the headers of a dead letter tell its death, and lose it again", () => {
+Deno.test("dead-letter headers can be added, parsed and removed", () => {
   const death = {
     queue: "mail",
     partition: 2,

@@ -19,7 +19,7 @@ import {
 } from "./bytes.ts";
 import { MalformedFrameError } from "./errors.ts";
 
-Deno.test("readU64() gives back what writeU64() wrote, where DataView finds it too", () => {
+Deno.test("readU64() and writeU64() round-trip and agree with DataView", () => {
   assert(property(maxSafeNat(), nat({ max: 7 }), (value: number, offset: number) => {
     const bytes = new Uint8Array(16);
     writeU64(bytes, offset, value);
@@ -38,7 +38,7 @@ Deno.test("setU64() and getU64() agree with writeU64() and readU64()", () => {
   assertThrows(() => getU64(viewOf(new Uint8Array(8).fill(255)), 0), MalformedFrameError);
 });
 
-Deno.test("readU32() and readU16() give back what was written", () => {
+Deno.test("u32 and u16 values round-trip", () => {
   assert(property(nat({ max: 0xffff_ffff }), (value: number) => {
     const bytes = new Uint8Array(8);
     writeU32(bytes, 1, value);
@@ -50,7 +50,7 @@ Deno.test("readU32() and readU16() give back what was written", () => {
   }));
 });
 
-Deno.test("readU64() refuses numbers that JavaScript cannot count with", () => {
+Deno.test("readU64() rejects values beyond the safe integer range", () => {
   const bytes = new Uint8Array(8).fill(0xff);
   assertThrows(() => readU64(bytes, 0), MalformedFrameError);
   writeU64(bytes, 0, Number.MAX_SAFE_INTEGER);
@@ -69,7 +69,7 @@ Deno.test("isUtf8() agrees with TextDecoder on any bytes", () => {
       return false;
     }
   };
-  // Few random bytes are UTF-8: the leads and continuations that decide are made frequent.
+  // Random bytes are rarely valid UTF-8, so favor the boundary lead and continuation bytes.
   const interesting = [
     0x41,
     0x80,
@@ -105,12 +105,12 @@ Deno.test("utf8Length() counts what TextEncoder writes, lone surrogates included
   for (const text of ["\ud800", "\udc00", "a\ud800b", "\udc00\ud800", "\ud83d\ude00"]) check(text);
 });
 
-Deno.test("decodeUtf8() refuses what is not UTF-8", () => {
+Deno.test("decodeUtf8() rejects invalid UTF-8", () => {
   assertEquals(decodeUtf8(encodeUtf8("\ufeffgrün")), "\ufeffgrün");
   assertThrows(() => decodeUtf8(new Uint8Array([0xff])), MalformedFrameError);
 });
 
-Deno.test("concatBytes() joins", () => {
+Deno.test("concatBytes() concatenates arrays", () => {
   const whole = concatBytes([new Uint8Array([1]), new Uint8Array(0), new Uint8Array([2, 3])]);
   assertEquals([...whole], [1, 2, 3]);
 });

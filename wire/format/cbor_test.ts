@@ -91,7 +91,7 @@ function normalized(value: unknown): unknown {
   return value instanceof Uint8Array ? [...value] : value;
 }
 
-Deno.test("decodeCbor() gives back what encodeCbor() was given", () => {
+Deno.test("values round-trip through encodeCbor() and decodeCbor()", () => {
   const { value } = letrec((tie) => ({
     value: oneof(
       { maxDepth: 5 },
@@ -113,7 +113,7 @@ Deno.test("decodeCbor() gives back what encodeCbor() was given", () => {
   }));
 });
 
-Deno.test("encodeCbor() takes arrays, bytes and maps of another realm", () => {
+Deno.test("encodeCbor() accepts arrays, bytes and maps from another realm", () => {
   const code = `({ list: ["a", [new Uint8Array([7])]], bytes: new Uint8Array([1, 2]) })`;
   const foreign = runInNewContext(code);
   assertEquals(foreign.bytes instanceof Uint8Array, false);
@@ -123,7 +123,7 @@ Deno.test("encodeCbor() takes arrays, bytes and maps of another realm", () => {
   });
 });
 
-Deno.test("decodeCbor() leaves the byte order mark that a text begins with", () => {
+Deno.test("decodeCbor() preserves a leading byte order mark", () => {
   for (const length of [0, 1, 20, 64, 300]) {
     const text = `\ufeff\ufeff${"x".repeat(length)}`;
     const value = { [text]: [text, { a: 1.5, b: null, c: [] }], bytes: new Uint8Array([1, 2]) };
@@ -144,7 +144,7 @@ Deno.test("decodeCbor() throws MalformedFrameError and nothing else on any bytes
   );
 });
 
-Deno.test("decodeCbor() notices every cut and every byte too many", () => {
+Deno.test("decodeCbor() rejects truncated input and trailing bytes", () => {
   const whole = encodeCbor({
     text: "abc",
     list: [1, 70_000, 2 ** 40, -5, 1.5, true],
@@ -156,7 +156,7 @@ Deno.test("decodeCbor() notices every cut and every byte too many", () => {
   assertThrows(() => decodeCbor(new Uint8Array([...whole, 0])), MalformedFrameError, "behind it");
 });
 
-Deno.test("decodeCbor() refuses lengths and counts that cannot be there before it allocates", () => {
+Deno.test("decodeCbor() rejects impossible lengths and counts before allocating", () => {
   for (
     const hex of ["5affffffff", "7affffffff", "9affffffff", "baffffffff", "9b00000000ffffffff00"]
   ) {
@@ -171,7 +171,7 @@ Deno.test("decodeCbor() bounds the depth of nesting", () => {
   assertThrows(() => decodeCbor(nested(100_000)), MalformedFrameError, "deeper");
 });
 
-Deno.test("decodeCbor() makes no records, dates, sets or references of what it is given", () => {
+Deno.test("decodeCbor() does not decode records, dates, sets or references", () => {
   // Tags that cbor-x gives a meaning of its own: records, packed values, shared references, sets.
   for (
     const hex of [
@@ -187,14 +187,14 @@ Deno.test("decodeCbor() makes no records, dates, sets or references of what it i
   }
 });
 
-Deno.test("decodeCborMap() refuses what is no map, and the key __proto__", () => {
+Deno.test("decodeCborMap() rejects non-maps and the key __proto__", () => {
   assertThrows(() => decodeCborMap(encodeCbor([1])), MalformedFrameError, "not a CBOR map");
   assertThrows(() => decodeCborMap(new Uint8Array(0)), MalformedFrameError, "not a CBOR map");
   const polluted = new Uint8Array([0xa1, 0x69, ...new TextEncoder().encode("__proto__"), 0xa0]);
   assertThrows(() => decodeCborMap(polluted), MalformedFrameError, "__proto__");
 });
 
-Deno.test("checkTextMap() takes maps of text to text only", () => {
+Deno.test("checkTextMap() accepts only maps of strings to strings", () => {
   const check = (value: unknown) => {
     const bytes = encodeCbor(value);
     checkTextMap(bytes, 0, bytes.length);

@@ -4,10 +4,10 @@ import { MalformedFrameError } from "./errors.ts";
 import { encodeFrame, FrameParser } from "./frame.ts";
 import { type FrameSink, FrameWriter, readFrames } from "./frame_stream.ts";
 
-/** Takes what is written, at most `step` bytes a time, and only while it is open. */
+/** Accepts at most `step` bytes per write, and only while it is open. */
 class RecordingSink implements FrameSink {
   readonly writes: Uint8Array[] = [];
-  /** The arrays themselves that were handed over, for what may not be copied. */
+  /** The buffers that were passed in, to verify zero-copy writes. */
   readonly buffers: ArrayBufferLike[] = [];
   failure: Error | undefined;
 
@@ -37,7 +37,7 @@ Deno.test("FrameWriter sends all small frames of one turn in one write", async (
   assertEquals(writer.waitingBytes, 0);
 });
 
-Deno.test("FrameWriter writes a big part from where it is, in order", async () => {
+Deno.test("FrameWriter writes a large part without copying, in order", async () => {
   const sink = new RecordingSink();
   const writer = new FrameWriter(sink);
   const big = crypto.getRandomValues(new Uint8Array(50_000));
@@ -51,7 +51,7 @@ Deno.test("FrameWriter writes a big part from where it is, in order", async () =
   assertEquals(sink.buffers[1], big.buffer);
 });
 
-Deno.test("FrameWriter goes on after short writes", async () => {
+Deno.test("FrameWriter continues after short writes", async () => {
   const sink = new RecordingSink(7);
   const writer = new FrameWriter(sink);
   const frame = encodeFrame(1, 0, 1, new Uint8Array(40).map((_, i) => i));
@@ -75,7 +75,7 @@ Deno.test("FrameWriter.flushed() does not wait for what is sent later", async ()
   assertEquals([sink.writes.length < 10, writer.waitingBytes > 0], [true, true]);
 });
 
-Deno.test("FrameWriter tells of a failed write once and drops what is sent later", async () => {
+Deno.test("FrameWriter reports a failed write once and drops later sends", async () => {
   const sink = new RecordingSink();
   sink.failure = new Error("gone");
   const failures: unknown[] = [];
@@ -89,7 +89,7 @@ Deno.test("FrameWriter tells of a failed write once and drops what is sent later
   assertEquals(writer.waitingBytes, 0);
 });
 
-Deno.test("readFrames() says after each read whether it ended in a frame, and that it is over", async () => {
+Deno.test("readFrames() reports the end of each read, and whether it ended inside a frame", async () => {
   const stream = concatBytes([encodeFrame(1, 0, 1), encodeFrame(2, 0, 2), encodeFrame(3, 0, 3)]);
   const reads = [stream.subarray(0, 30), stream.subarray(30)];
   const events: (number | string)[] = [];

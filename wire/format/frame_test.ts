@@ -43,7 +43,7 @@ Deno.test("FrameParser finds the same frames wherever the stream is cut, in chun
         parser.filled(count);
         at += count;
       }
-      // Looked at only now: payloads stay valid while the parser goes on.
+      // Checked only now, to show that payloads stay valid while the parser continues.
       assertEquals(found.map(plain), frames);
       assertEquals(concatBytes(found.map((frame) => frame.bytes)), stream);
       assertEquals(parser.pendingBytes, 0);
@@ -61,7 +61,7 @@ Deno.test("FrameParser throws MalformedFrameError and nothing else on any bytes"
   }));
 });
 
-Deno.test("FrameParser refuses a length over the limit as soon as it can be read", () => {
+Deno.test("FrameParser rejects a length over the limit as soon as it can be read", () => {
   const length = new Uint8Array(4);
   writeU32(length, 0, 1_001);
   const error = assertThrows(
@@ -73,7 +73,7 @@ Deno.test("FrameParser refuses a length over the limit as soon as it can be read
   assertThrows(() => new FrameParser(() => {}).push(length), MalformedFrameError, "shorter");
 });
 
-Deno.test("FrameParser does not allocate what a length only claims", () => {
+Deno.test("FrameParser does not allocate for a declared length before the bytes arrive", () => {
   const parser = new FrameParser(() => {}, { chunkBytes: 1_024 });
   const header = new Uint8Array(12);
   writeFrameHeader(header, 0, 1, 0, 1, 16_000_000);
@@ -81,7 +81,7 @@ Deno.test("FrameParser does not allocate what a length only claims", () => {
   assertEquals(parser.space().length <= 4_096, true);
 });
 
-Deno.test("FrameParser takes a frame of many chunks", () => {
+Deno.test("FrameParser accepts a frame that spans many chunks", () => {
   const payload = crypto.getRandomValues(new Uint8Array(60_000));
   const found: Frame[] = [];
   const parser = new FrameParser((frame) => found.push(frame), { chunkBytes: 1_024 });
@@ -90,7 +90,7 @@ Deno.test("FrameParser takes a frame of many chunks", () => {
   assertEquals(found[1]!.payload, payload);
 });
 
-Deno.test("decodeFrame() takes exactly one frame, as a view", () => {
+Deno.test("decodeFrame() accepts exactly one frame and returns a view", () => {
   const bytes = encodeFrame(20, 3, 7, new Uint8Array([1, 2]));
   const frame = decodeFrame(bytes);
   assertEquals(plain(frame), {
@@ -106,7 +106,7 @@ Deno.test("decodeFrame() takes exactly one frame, as a view", () => {
   assertThrows(() => decodeFrame(new Uint8Array([...bytes, 0])), MalformedFrameError);
 });
 
-Deno.test("FrameParser takes a first frame of a smaller limit, and any other behind it", () => {
+Deno.test("FrameParser applies the smaller limit only to the first frame", () => {
   const sizes: number[] = [];
   const options = { frameBytesMax: 1_000, firstFrameBytesMax: 100 };
   const parser = new FrameParser(({ payload }) => sizes.push(payload.length), options);

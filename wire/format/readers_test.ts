@@ -36,12 +36,12 @@ Deno.test("a declared message is read field by field, and its type follows from 
   assertEquals(readMessage(long, "message"), long);
 });
 
-Deno.test("what is absent or not declared is not in a message that was read", () => {
+Deno.test("absent and undeclared fields are omitted from a decoded message", () => {
   const given = { name: "Ada", born: undefined, friends: [], later: true };
   assertEquals(Object.keys(readMessage(given, "message")), ["name", "friends", "visits"]);
 });
 
-Deno.test("a reader names the field that is wrong, and says what it should be", () => {
+Deno.test("a reader's error names the invalid field and the expected type", () => {
   const good = { name: "Ada", friends: [], visits: 0 };
   const cases: [() => unknown, string][] = [
     [() => readMessage([], "message"), "message as it is not a map: found object"],

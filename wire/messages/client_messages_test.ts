@@ -528,7 +528,7 @@ const replies: ServerReply[] = [
   { kind: "error", code: 99, name: "internal", message: "oh", maybeApplied: true },
 ];
 
-Deno.test("decodeRequest() gives back every request that encodeRequest() was given", () => {
+Deno.test("every request round-trips through encodeRequest() and decodeRequest()", () => {
   assertEquals(
     new Set<string>(requests.map(({ kind }) => kind)),
     new Set(Object.keys(RequestType)),
@@ -544,7 +544,7 @@ Deno.test("decodeRequest() gives back every request that encodeRequest() was giv
   }
 });
 
-Deno.test("decodeRequest() reads a peek that asks for nothing special", () => {
+Deno.test("decodeRequest() reads a peek without filters", () => {
   const peek = { kind: "peek", partitionId: 3, fromOffset: 0, count: 1 } as const;
   const frame = decodeFrame(encodeRequest(peek, 0, 1));
   assertEquals(decodeRequest(frame.type, frame.payload), peek);
@@ -552,7 +552,7 @@ Deno.test("decodeRequest() reads a peek that asks for nothing special", () => {
   assertThrows(() => decodeRequest(RequestType.peek, strange), MalformedFrameError, "lost");
 });
 
-Deno.test("decodeReply() gives back every reply that encodeReply() was given", () => {
+Deno.test("every reply round-trips through encodeReply() and decodeReply()", () => {
   assertEquals(new Set<string>(replies.map(({ kind }) => kind)), new Set(Object.keys(ReplyType)));
   for (const reply of replies) {
     const frame = decodeFrame(encodeReply(reply, 7, 8));
@@ -561,7 +561,7 @@ Deno.test("decodeReply() gives back every reply that encodeReply() was given", (
   }
 });
 
-Deno.test("decodeRequest() does not know types of a later version, and says so without an error", () => {
+Deno.test("decodeRequest() returns undefined for the types of a later version", () => {
   for (const type of [0, 9, 99, 128, 200, 255]) {
     assertEquals(decodeRequest(type, encodeCbor({})), undefined);
   }
@@ -634,7 +634,7 @@ Deno.test("decodeRequest() and decodeReply() throw MalformedFrameError and nothi
   }));
 });
 
-Deno.test("decodePush() gives back every push that encodePush() was given", () => {
+Deno.test("every push round-trips through encodePush() and decodePush()", () => {
   const pushes: ServerPush[] = [
     { kind: "drained", term: 9, consumerId: 3, partitionId: 4 },
     { kind: "sessionEnded", sessionId: 2 ** 44, reason: "timedOut" },
@@ -649,13 +649,13 @@ Deno.test("decodePush() gives back every push that encodePush() was given", () =
   assertEquals(decodePush(254, encodeCbor({})), undefined);
 });
 
-Deno.test("no number stands for two types of frames", () => {
+Deno.test("frame type numbers are unique", () => {
   const types = [{ ...RequestType, publishUniqueFor, settleByReturn }, ReplyType, PushType]
     .flatMap((table) => Object.values<number>(table));
   assertEquals(new Set(types).size, types.length);
 });
 
-Deno.test("encodeError() puts the name of the code beside it", () => {
+Deno.test("encodeError() includes the name of the code", () => {
   const error = { code: ErrorCode.queueNotFound, message: "no such queue", maybeApplied: false };
   const frame = decodeFrame(encodeError(error, 0, 5));
   assertEquals(decodeReply(frame.type, frame.payload), {
@@ -665,7 +665,7 @@ Deno.test("encodeError() puts the name of the code beside it", () => {
   });
 });
 
-Deno.test("encodeError() cuts off what would make a message too long", () => {
+Deno.test("encodeError() truncates a long message", () => {
   const message = `No queue ${"\u{1f407}".repeat(errorMessageLengthMax)}`;
   const error = { code: ErrorCode.queueNotFound, message, maybeApplied: false };
   const { type, payload } = decodeFrame(encodeError(error, 0, 5));
@@ -679,14 +679,14 @@ Deno.test("encodeError() cuts off what would make a message too long", () => {
   });
 });
 
-Deno.test("errorName() knows every code, and no code twice", () => {
+Deno.test("every error code is unique and has a name", () => {
   const codes = Object.entries(ErrorCode);
   assertEquals(new Set(codes.map(([, code]) => code)).size, codes.length);
   for (const [name, code] of codes) assertEquals(errorName(code), name);
   assertEquals(errorName(1_000), undefined);
 });
 
-Deno.test("the attach of a client that holds as much as it can is below its limits", () => {
+Deno.test("an attach with the maximum number of held deliveries is within its limits", () => {
   const payloadBytes = (count: number): number => {
     const held = new Array(count).fill([Number.MAX_SAFE_INTEGER, 2 ** 31]);
     const ids = { sessionId: 2 ** 52, consumerId: 2 ** 31, partitionId: 2 ** 31 };
@@ -703,7 +703,7 @@ Deno.test("the attach of a client that holds as much as it can is below its limi
   assertEquals(3 * heldCountMax < attachLimits.itemsMax, true);
 });
 
-Deno.test("the attach of a consumer may name more deliveries than other requests may have items", () => {
+Deno.test("an attach can list more deliveries than the item limit of other requests", () => {
   const held = new Array(30_000).fill([7, 1]);
   const ids = { sessionId: 3, consumerId: 4, partitionId: 5 };
   const request = { kind: "attachConsumer", ...ids, prefetch: 6, drain: false, held } as const;

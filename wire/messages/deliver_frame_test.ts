@@ -90,7 +90,7 @@ Deno.test("visitDeliveries() throws MalformedFrameError and nothing else on dama
   );
 });
 
-Deno.test("visitDeliveries() notices every cut", () => {
+Deno.test("visitDeliveries() rejects every truncation", () => {
   const one = { offset: 1, deliveryCount: 1, term: 1, index: 1, publishedAtMs: 1 };
   const { payload } = build([{ ...one, record: new Uint8Array([0, 1]) }], 1);
   for (let length = 0; length < payload.length; length++) {
@@ -98,7 +98,7 @@ Deno.test("visitDeliveries() notices every cut", () => {
   }
 });
 
-Deno.test("DeliverBuilder lets nothing of used memory into a frame, whether the frame fits or not", () => {
+Deno.test("DeliverBuilder leaks no bytes of reused memory, whether or not the frame fits", () => {
   assert(property(array(anyDelivery), nat({ max: 1_000 }), (deliveries: Plain[], bytes: number) => {
     const used = new Uint8Array(bytes).fill(0xaa);
     assertEquals(build(deliveries, 1, used).bytes, build(deliveries, 1).bytes);

@@ -3,7 +3,7 @@ import { queueSettings } from "../../queue/mod.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { allSettings } from "./queue_messages.ts";
 
-Deno.test("allSettings() fills in what is missing, and refuses what is of another type", () => {
+Deno.test("allSettings() fills in defaults and rejects values of the wrong type", () => {
   assertEquals(allSettings({ leaseMs: 500 }, "settings"), queueSettings({ leaseMs: 500 }));
   assertEquals(allSettings({}, "settings"), queueSettings());
   assertThrows(

@@ -16,7 +16,7 @@ import {
   PeerFrameType,
 } from "./peer_messages.ts";
 
-Deno.test("a peer's hello comes back as it went", () => {
+Deno.test("a peer hello round-trips", () => {
   const hello = {
     protocol: 1,
     clusterId: "c-1",
@@ -29,7 +29,7 @@ Deno.test("a peer's hello comes back as it went", () => {
   assertEquals(decodePeerHello(frame.payload), hello);
 });
 
-Deno.test("a standing comes back as it went, with and without founders", () => {
+Deno.test("a node state round-trips with and without initial members", () => {
   const standing = {
     incarnation: "a1",
     isBlank: true,
@@ -56,7 +56,7 @@ Deno.test("a standing comes back as it went, with and without founders", () => {
   }
 });
 
-Deno.test("a pong brings the mark of its ping, and the time if both sides are new enough", () => {
+Deno.test("a pong echoes the mark of its ping, and carries the time if both sides support it", () => {
   const ping = decodeFrame(encodePing(123_456)).payload;
   for (const clock of [{ clockMs: 2e12 }, { clockMs: 2e12, calendarMs: 3e12 }]) {
     assertEquals(decodePong(decodeFrame(encodePong(ping, clock)).payload), {
@@ -71,7 +71,7 @@ Deno.test("a pong brings the mark of its ping, and the time if both sides are ne
   }
 });
 
-Deno.test("frames about replicas come back as they went, and nothing else passes", () => {
+Deno.test("replica frames round-trip, and malformed ones are rejected", () => {
   for (const type of ["join", "stale"] as const) {
     const frame = decodeFrame(encodeReplicaFrame(type, 2, 2 ** 50));
     assertEquals([frame.type, frame.shard], [PeerFrameType[type], 2]);

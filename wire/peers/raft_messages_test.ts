@@ -47,7 +47,7 @@ const messages: Message[] = [
   { kind: "timeoutNow", ...envelope },
 ];
 
-Deno.test("decodeRaftMessage() gives back every message that encodeRaftMessage() was given", () => {
+Deno.test("every Raft message round-trips through encodeRaftMessage() and decodeRaftMessage()", () => {
   for (const message of messages) {
     const frame = decodeFrame(encodeRaftMessage(3, message));
     assertEquals([frame.type, frame.shard], [PeerFrameType.raft, 3]);
@@ -65,7 +65,7 @@ Deno.test("decodeRaftMessage() ignores the kinds that only version 0.1.0 sends",
   assertThrows(() => decodeRaftMessage(payload), MalformedFrameError, "unknown kind: 15");
 });
 
-Deno.test("decodeRaftMessage() gives the log records of an append request apart", () => {
+Deno.test("decodeRaftMessage() returns the log records of an append request separately", () => {
   const records = new Uint8Array([1, 2, 3, 4, 5]);
   const head = encodeRaftMessage(3, messages[0]!, records.length);
   const frame = decodeFrame(concatBytes([head, records]));

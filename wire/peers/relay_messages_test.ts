@@ -33,14 +33,14 @@ Deno.test("relay frames carry a whole client frame in either direction", () => {
   }
 });
 
-Deno.test("a relay login brings the hash of the token", () => {
+Deno.test("a relay login carries the token hash", () => {
   const { type, payload } = decodeFrame(encodeRelayLogin(7, "5d".repeat(32)));
   assertEquals(type, PeerFrameType.relayLogin);
   assertEquals(decodeRelayAddress(payload), { connectionId: 7, toLeader: true, isNode: false });
   assertEquals(relayedLogin(payload), "5d".repeat(32));
 });
 
-Deno.test("decodeRelayAddress() refuses what is cut off", () => {
+Deno.test("decodeRelayAddress() rejects truncated input", () => {
   const { payload } = decodeFrame(encodeRelayClose({ connectionId: 1, toLeader: true }));
   for (let length = 0; length < payload.length; length++) {
     assertThrows(() => decodeRelayAddress(payload.subarray(0, length)), MalformedFrameError);

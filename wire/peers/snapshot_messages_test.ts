@@ -38,7 +38,7 @@ const begin = {
   message,
 };
 
-Deno.test("a snapshot's begin, chunks, acks and abort come back as they were", () => {
+Deno.test("snapshot begin, chunk, ack and abort frames round-trip", () => {
   const first = decodeFrame(encodeSnapshotBegin(3, begin));
   assertEquals([first.type, first.shard], [PeerFrameType.snapshotBegin, 3]);
   assertEquals(decodeSnapshotBegin(first.payload), begin);
@@ -55,7 +55,7 @@ Deno.test("a snapshot's begin, chunks, acks and abort come back as they were", (
   assertEquals(decodeSnapshotAbort(abort.payload), 9);
 });
 
-Deno.test("decodeSnapshotBegin() throws on what cannot be a snapshot", () => {
+Deno.test("decodeSnapshotBegin() rejects an invalid snapshot", () => {
   const read = (other: Partial<typeof begin>) =>
     decodeSnapshotBegin(decodeFrame(encodeSnapshotBegin(0, { ...begin, ...other })).payload);
   assertEquals(read({ neededIndex: 501, entries: 0 }).neededIndex, 501);
@@ -69,7 +69,7 @@ Deno.test("decodeSnapshotBegin() throws on what cannot be a snapshot", () => {
   assertThrows(() => read({ message: other }), MalformedFrameError, "timeoutNow");
 });
 
-Deno.test("the frames of a snapshot throw when they are cut off", () => {
+Deno.test("truncated snapshot frames are rejected", () => {
   const { payload } = decodeFrame(encodeSnapshotBegin(0, begin));
   for (let length = 0; length < payload.length; length += 5) {
     assertThrows(() => decodeSnapshotBegin(payload.subarray(0, length)), MalformedFrameError);

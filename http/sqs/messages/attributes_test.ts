@@ -3,7 +3,7 @@ import { SqsError } from "../protocol/errors.ts";
 import type { MessageAttributes } from "./attributes.ts";
 import { attributeFilter, checkAttributes, digestOfTrace, showAttributes } from "./attributes.ts";
 
-/** Digests that the real service has answered, as recorded by the LocalStack project (Apache-2.0). */
+/** Digests from the real service, as recorded by the LocalStack project (Apache-2.0). */
 const RECORDED: [MessageAttributes, string][] = [
   [{ k: text("x") }, "a45daa70926828a2f0a1db3418e6feb4"],
   [{ MyAttribute: text("foobar") }, "adb59cd4678ea5a855436b949cd07ab6"],
@@ -12,7 +12,7 @@ const RECORDED: [MessageAttributes, string][] = [
   [{ Hello: text("There"), "Help.Me": text("Me") }, "83fee93c1bcd8b9a5a923ffacdc636c7"],
 ];
 
-/** Digests by the rule that the documentation of SQS gives. */
+/** Digests computed by the algorithm in the SQS documentation. */
 const COMPUTED: [MessageAttributes, string][] = [
   [{ size: text("9", "Number") }, "24761cbfa15862f75e3810bb013442fe"],
   [{ price: text("19.90", "Number.decimal") }, "1dd39ef0e55c37dfba66254d4806c991"],
@@ -38,7 +38,7 @@ function binary(BinaryValue: string, DataType = "Binary") {
   return { BinaryValue, DataType };
 }
 
-Deno.test("attributes have the digests that SDKs check, and come back from headers", () => {
+Deno.test("attributes have the digests that SDKs check, and round-trip through headers", () => {
   for (const [attributes, digest] of [...RECORDED, ...COMPUTED]) {
     const checked = checkAttributes(attributes)!;
     assertEquals(checked.digest, digest);
@@ -52,7 +52,7 @@ Deno.test("the trace has its own digest", () => {
   assertEquals(digestOfTrace(trace), "5ae4d5d7636402d80f4eb6d213245a88");
 });
 
-Deno.test("attributes read well as headers", () => {
+Deno.test("attributes are stored as readable headers", () => {
   const { headers } = checkAttributes({
     table: text("7"),
     size: text("9", "Number"),
@@ -66,7 +66,7 @@ Deno.test("attributes read well as headers", () => {
   });
 });
 
-Deno.test("attributes are refused that SQS does not take", () => {
+Deno.test("attributes that SQS does not accept are rejected", () => {
   const refused: [MessageAttributes, RegExp][] = [
     [
       { ErrorDetails: text("") },
@@ -98,16 +98,16 @@ Deno.test("receivers choose attributes by names and prefixes", () => {
   for (const name of ["All", ".*", "*"]) assertEquals(chosen(name), all);
 });
 
-Deno.test("a receiver may ask for very many attributes of messages with very many headers", () => {
+Deno.test("filtering many headers by many attribute names is fast", () => {
   const names = Array.from({ length: 100_000 }, (_, i) => `none-${i}.*`);
   const headers = Object.fromEntries(Array.from({ length: 2_000 }, (_, i) => [`header-${i}`, ""]));
   const startMs = performance.now();
   assertEquals(showAttributes(headers, attributeFilter(names)!), undefined);
-  // Whoever compares each name with each header takes some seconds.
+  // Comparing every name with every header would take seconds.
   assert(performance.now() - startMs < 2_500);
 });
 
-Deno.test("headers of other ways in are attributes where they can be", () => {
+Deno.test("headers from non-SQS publishers become attributes where valid", () => {
   const headers = {
     traceparent: "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01",
     "content type": "text/plain",

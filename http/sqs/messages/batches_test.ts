@@ -10,10 +10,10 @@ function full(): Promise<never> {
   return Promise.reject(new FlowMQError("The queue is full", { code: ErrorCode.queueFull }));
 }
 
-Deno.test("a full queue is no fault of the sender, and SDKs try again if it takes nothing", async () => {
+Deno.test("a full queue is not a sender fault, and a fully rejected batch is retryable", async () => {
   const entries = [{ Id: "a" }, { Id: "b" }];
   const error = await assertRejects(() => answerBatch(call, entries, full), SqsError);
-  // All SDKs know that they can try again after this one.
+  // All SDKs retry this code.
   assertEquals([error.code, error.status], ["ThrottlingException", 400]);
   const { Failed } = await answerBatch(
     call,

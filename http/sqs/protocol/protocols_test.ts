@@ -10,7 +10,7 @@ function formOf(members: Record<string, string>) {
   return readForm(`${new URLSearchParams(members)}`, new Uint8Array());
 }
 
-Deno.test("a form and JSON say the same", () => {
+Deno.test("the query and JSON protocols parse to the same input", () => {
   const form = formOf({
     "QueueUrl": "http://127.0.0.1/000000000000/orders",
     "SendMessageBatchRequestEntry.1.Id": "a",
@@ -35,7 +35,7 @@ Deno.test("a form and JSON say the same", () => {
   assertEquals(readJsonInput("SendMessageBatch", body), json);
 });
 
-Deno.test("values of the wrong type are refused by their names", () => {
+Deno.test("values of the wrong type are rejected by name", () => {
   const body = new TextEncoder().encode('{"Entries":[{"Id":5}]}');
   const error = assertThrows(() => readJsonInput("DeleteMessageBatch", body), SqsError);
   assertEquals(
@@ -44,7 +44,7 @@ Deno.test("values of the wrong type are refused by their names", () => {
   );
 });
 
-Deno.test("numbers in JSON can be texts", () => {
+Deno.test("numbers in JSON can be strings", () => {
   const read = (MaxResults: unknown) =>
     readJsonInput("ListQueues", new TextEncoder().encode(JSON.stringify({ MaxResults })));
   assertEquals(read("10"), { MaxResults: 10 });
@@ -58,7 +58,7 @@ Deno.test("a form can name the only item of a list or a map without a number", (
   assertEquals(read("SetQueueAttributes", "Attribute.Name=DelaySeconds&Attribute.Value=5"), {
     Attributes: { DelaySeconds: "5" },
   });
-  // So does boto3 write an empty list.
+  // This is how boto3 encodes an empty list.
   assertEquals(read("GetQueueAttributes", "AttributeNames="), {});
 });
 
@@ -67,7 +67,7 @@ Deno.test("form items are read whatever their numbers are", () => {
   assertEquals(readQueryInput("GetQueueAttributes", form), { AttributeNames: ["a", "b", "c"] });
 });
 
-Deno.test("a form holds the letters that were sent, or is refused", () => {
+Deno.test("a form preserves its characters or is rejected", () => {
   const read = (query: string, body: string) =>
     readForm(query, new TextEncoder().encode(body)).get("MessageBody");
   assertEquals(read("MessageBody=t%C3%A9+%26", "Action=SendMessage"), "t\u00e9 &");
@@ -76,7 +76,7 @@ Deno.test("a form holds the letters that were sent, or is refused", () => {
   assertThrows(() => read("MessageBody=%C3", ""), SqsError, "UTF-8");
 });
 
-Deno.test("a form with very many members is read in their time, and not in its square", () => {
+Deno.test("a large form is parsed in linear time", () => {
   const others = Array.from({ length: 100_000 }, (_, i) => [`other-${i}`, ""]);
   const entries = Array.from(
     { length: 1_000 },
@@ -86,11 +86,11 @@ Deno.test("a form with very many members is read in their time, and not in its s
   const startMs = performance.now();
   const { Entries } = readQueryInput("SendMessageBatch", form);
   assertEquals((Entries as unknown[]).length, 1_000);
-  // It takes a few milliseconds. Whoever looks through all members for each one takes 20 seconds.
+  // This takes a few milliseconds. A quadratic scan takes 20 seconds.
   assert(performance.now() - startMs < 2_000);
 });
 
-Deno.test("users' text stays text in XML", async () => {
+Deno.test("user input is escaped in XML", async () => {
   const answer = xmlAnswer("ListQueueTags", { Tags: { "<a>": 'x&"\r\n' } }, "1");
   assertEquals(
     await answer.text(),
@@ -100,7 +100,7 @@ Deno.test("users' text stays text in XML", async () => {
   );
 });
 
-Deno.test("the address of a queue is the one that the client has used", () => {
+Deno.test("a queue URL has the origin that the client used", () => {
   const headers = { "x-forwarded-proto": "https", "x-forwarded-host": "queues.example.com" };
   const request = new Request("http://10.0.0.7:7401/", { headers });
   const url = queueUrl(publicUrlOf(request), "eu/orders");

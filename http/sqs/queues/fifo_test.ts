@@ -4,7 +4,7 @@ import type { ClientCore } from "../../../client/cluster/core.ts";
 import { type QueueInfo, QueueNotFoundError } from "../../../client/mod.ts";
 import { forgetQueue, isFifo, queueInfo } from "./fifo.ts";
 
-/** A client whose cluster answers as the test says, at the time that it says. */
+/** A client whose responses and clock the test controls. */
 class FakeCluster {
   nowMs = 0;
   asked = 0;
@@ -17,7 +17,7 @@ class FakeCluster {
       return this.answer();
     },
   };
-  /** No time passes while somebody waits, but for those who wait in vain. */
+  /** Waiting does not advance the clock, but timeouts still fire. */
   readonly runtime = {
     clock: { setTimeout: (callback: () => void) => setTimeout(callback, 1), clearTimeout },
   };
@@ -28,7 +28,7 @@ class FakeCluster {
   }
 }
 
-Deno.test("the cluster is asked about a queue once a second, and nobody waits for that", async () => {
+Deno.test("queue info is refreshed once per second in the background", async () => {
   const cluster = new FakeCluster();
   const first = await Promise.all([0, 0, 0].map((nowMs) => cluster.revisionAt(nowMs)));
   assertEquals(first, [1, 1, 1]);
@@ -41,7 +41,7 @@ Deno.test("the cluster is asked about a queue once a second, and nobody waits fo
   assertEquals(cluster.asked, 2);
 });
 
-Deno.test("who comes late sees the queue as it is now", async () => {
+Deno.test("a request that finds a stale entry waits for fresh queue info", async () => {
   const cluster = new FakeCluster();
   await cluster.revisionAt(0);
   cluster.revision = 2;
@@ -54,7 +54,7 @@ Deno.test("who comes late sees the queue as it is now", async () => {
   await assertRejects(() => cluster.revisionAt(5_000), QueueNotFoundError);
 });
 
-Deno.test("messages go on while nobody can tell about their queue", async () => {
+Deno.test("cached queue info is used while the catalog is unavailable", async () => {
   const cluster = new FakeCluster();
   await cluster.revisionAt(0);
   cluster.answer = () => new Promise(() => {});
@@ -63,7 +63,7 @@ Deno.test("messages go on while nobody can tell about their queue", async () => 
   assertEquals(cluster.asked, 2);
 });
 
-Deno.test("FIFO queues have the name and the order", () => {
+Deno.test("a FIFO queue needs both a FIFO name and ordering", () => {
   const isIt = (name: string, order: "fifo" | "key") =>
     isFifo({ name, settings: { order } } as QueueInfo);
   assertEquals(isIt("orders.fifo", "key"), true);
