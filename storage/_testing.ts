@@ -1,5 +1,5 @@
 /**
- * What the tests of this folder share: a clock that a test drives, logs, entries, and chance from a seed.
+ * Helpers for the storage tests: a manual clock, log and entry builders, and seeded randomness.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { decodeRecords, encodeRecords, type RecordEntry } from "./files/record.t
 import { SegmentedLog } from "./log/segmented_log.ts";
 import type { ShardStore } from "./shard/shard_store.ts";
 
-/** A clock that stands still until a test runs it. */
+/** A clock that advances only when a test runs it. */
 export class TestClock {
   nowMs = 0;
   #timers: { atMs: number; callback: () => void }[] = [];
@@ -21,7 +21,7 @@ export class TestClock {
     return this.#timers.push({ atMs: this.nowMs + ms, callback });
   }
 
-  /** Lets the next timer go off, and everything that follows from it happen. */
+  /** Fires the next timer and runs the resulting microtasks. */
   async step(): Promise<boolean> {
     await runMicrotasks();
     this.#timers.sort((a, b) => a.atMs - b.atMs);
@@ -33,7 +33,7 @@ export class TestClock {
     return true;
   }
 
-  /** Lets time pass until a promise is settled. */
+  /** Advances time until a promise settles. */
   async run<T>(promise: Promise<T>): Promise<T> {
     let done = false;
     const end = () => void (done = true);
@@ -48,12 +48,12 @@ export class TestClock {
   }
 }
 
-/** Lets everything happen that needs no timer. */
+/** Runs all work that does not need a timer. */
 export function runMicrotasks(): Promise<void> {
   return new Promise((resolve) => void setImmediate(resolve));
 }
 
-/** Chance from a seed. */
+/** A seeded pseudorandom number generator. */
 export function randomFrom(seed: number): () => number {
   let state = (seed + 1) * 0x9e3779b9 >>> 0;
   return () => {
@@ -100,7 +100,7 @@ export class LogRig {
   }
 }
 
-/** An entry whose data are made from its index and term. */
+/** An entry whose data is derived from its index and term. */
 export function entryAt(index: number, term = 1, dataBytes = 20): Entry {
   const data = new Uint8Array(dataBytes);
   for (let i = 0; i < dataBytes; i++) data[i] = index * 31 + term * 7 + i;
@@ -112,12 +112,12 @@ export function entriesFrom(low: number, high: number, term = 1, dataBytes = 20)
   return Array.from({ length: high - low }, (_, i) => entryAt(low + i, term, dataBytes));
 }
 
-/** The same entries as if they had come from a peer; some may be left out. */
+/** The entries as if decoded from a peer's frame. Indexes may have gaps. */
 export function received(entries: readonly Entry[]): RecordEntry[] {
   return decodeRecords(encodeRecords(entries).slice(), true);
 }
 
-/** An entry without what only some entries have, for comparing. */
+/** Strips an entry to its basic fields, for comparison. */
 export function plain(entry: Entry): Entry {
   const { index, term, kind, data } = entry;
   return { index, term, kind, data };

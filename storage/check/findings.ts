@@ -1,5 +1,5 @@
 /**
- * What a look over a data directory finds.
+ * The results of verifying a data directory.
  *
  * @module
  */
@@ -11,11 +11,11 @@ import {
   UnsupportedFormatError,
 } from "../files/errors.ts";
 
-/** Something that is not as it should be, or not as one might expect. */
+/** A problem or irregularity in a data directory. */
 export interface Finding {
   /**
-   * - `damage`: what was written is not what is there;
-   * - `remark`: what the end of a process may leave, and the next start sees to.
+   * - `damage`: the data differs from what was written;
+   * - `remark`: a normal result of a process exit, which the next start cleans up.
    */
   readonly kind: "damage" | "remark";
   readonly path: string;
@@ -25,9 +25,9 @@ export interface Finding {
 }
 
 /**
- * Turns what reading a file throws into a finding.
+ * Converts an error from reading a file into a finding.
  *
- * @throws The error itself, where it says nothing about the file.
+ * @throws The error itself, if it is not about the file's contents.
  */
 export function findingOf(error: unknown): Finding {
   if (error instanceof CorruptFileError) {

@@ -1,6 +1,6 @@
 /**
- * Looks into the directory of a shard without changing anything. Beside a running node, the directory must be
- * a view (`read_only_view.ts`). In that the newest segment may end in the middle of a write, and look torn.
+ * Read-only inspection of a shard's directory. While a node is running, use a view
+ * (`read_only_view.ts`). There the newest segment may end mid-write and appear torn.
  *
  * @module
  */
@@ -21,27 +21,27 @@ export interface SegmentSummary {
   readonly firstIndex: number;
   /** `firstIndex - 1` where the segment is empty. */
   readonly lastIndex: number;
-  /** How long the good part of the file is. */
+  /** The length of the valid part of the file. */
   readonly bytes: number;
   readonly sparse: boolean;
 }
 
 export interface ShardSummary {
   readonly hardState: HardState | undefined;
-  /** Who took part when the shard was made; `undefined` where it was never finished. */
+  /** The members when the shard was created, or `undefined` if creation never finished. */
   readonly configuration: Configuration | undefined;
-  /** The id of this replica, `undefined` where it is that of the node. */
+  /** This replica's id, or `undefined` if it is the node's id. */
   readonly replica: NodeId | undefined;
   readonly segments: readonly SegmentSummary[];
   readonly snapshot: StoredSnapshot | undefined;
-  /** Where each term begins, behind the sparse segments. */
+  /** The first index of each term after the sparse segments. */
   readonly terms: readonly { readonly firstIndex: number; readonly term: number }[];
-  /** The ends that the next start would cut off. */
+  /** The torn tails that the next start would truncate. */
   readonly tornTails: readonly TornTail[];
 }
 
 /**
- * Reads all of a shard, and says what is there.
+ * Reads a whole shard and summarizes it.
  *
  * @throws {CorruptRecordError} when a record is damaged.
  * @throws {CorruptFileError} when a file is damaged or missing.
@@ -76,12 +76,12 @@ export function inspectShard(files: FileSystem, directory: string): ShardSummary
 
 export interface FoundState {
   readonly stored: StoredSnapshot;
-  /** The state, piece by piece. It can be read once. */
+  /** The state in chunks. It can be iterated only once. */
   readonly state: Iterable<Uint8Array>;
 }
 
 /**
- * Finds the newest good snapshot of a shard, with its state.
+ * Finds a shard's newest valid snapshot and its state.
  *
  * @throws {CorruptFileError} when the file that names the log is damaged.
  */
@@ -100,10 +100,10 @@ export interface LocatedEntry {
 }
 
 /**
- * Reads the records of a shard, one after the other. Their data are good until the next one is asked
- * for.
+ * Iterates over a shard's records. A record's data is valid until the next iteration.
  *
- * @throws {CorruptRecordError} at a damaged record. In the newest segment the records just end there.
+ * @throws {CorruptRecordError} at a corrupt record, except in the newest segment, where iteration
+ *   just ends.
  * @throws {CorruptFileError} at a damaged header of any other segment.
  */
 export function* readShardRecords(

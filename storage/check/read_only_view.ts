@@ -1,12 +1,13 @@
 /**
- * A directory as it is at one moment, for reading: also while a node uses it.
+ * A read-only, point-in-time view of a directory, usable while a node is running.
  *
- * All files are opened at once, and each is read up to the length that it had then. So it does not matter what
- * the node appends, replaces or removes meanwhile; only the newest segment may end in the middle of a write.
- * The files of logs are locked as files that are read: a node that gives back their space does not cut them
- * off meanwhile (`trash.ts`). No write waits for that.
+ * All files are opened up front, and each is read only up to its size at that time. So later
+ * appends, replacements and deletions have no effect, although the newest segment may end
+ * mid-write. Log files get a shared lock, which stops the node from truncating them to reclaim
+ * space (`trash.ts`). The lock does not block writes.
  *
- * After a crash the journal may hold what the logs lack (`journal.ts`). They look as the next start will make them.
+ * After a crash, the journal may hold writes that the logs lack (`journal.ts`). The view shows the
+ * logs as they will be after replay.
  *
  * @module
  */
@@ -28,32 +29,32 @@ import {
 import { usedBytes } from "../segments/record_group.ts";
 import { decodeSegmentHeader, readHeaderBytes, segmentFirstIndex } from "../segments/segment.ts";
 
-/** How often to begin again because files were made or removed between listing and opening them. */
+/** Attempts to open the view when files are created or deleted between listing and opening. */
 const attemptsMax = 20;
 
-/** Files that are left out: those that `fsck` found, which few may read, and those that are being given back. */
+/** Excludes `fsck`'s `lost+found`, which few users may read, and files that are being freed. */
 function isForeign(name: string): boolean {
   return name === "lost+found" || name.endsWith(".trash");
 }
 
-/** A directory that does not change. */
+/** An immutable view of a directory. */
 export class ReadOnlyView implements FileSystem, Disposable {
   readonly #directories = new Map<string, DirectoryEntry[]>();
   readonly #files = new Map<string, FrozenFile>();
-  /** Why logs may lack something that a journal held. */
+  /** Set if a journal is corrupt, in which case the logs may be incomplete. */
   journalDamage: CorruptFileError | undefined;
 
   /**
    * Opens everything in a directory.
    *
-   * @throws What the file system throws, such as for a directory that is not there.
+   * @throws File system errors, for example if the directory does not exist.
    */
   constructor(files: FileSystem, directory: string) {
     for (let attempt = 1;; attempt++) {
       try {
         const journals = this.#readJournals(files, directory);
         this.#open(files, directory, journals);
-        // An old file must not be seen beside the one that has replaced it.
+        // The view must not show an old file together with its replacement.
         if (this.#isStillSo(files) || attempt === attemptsMax) return;
         this[Symbol.dispose]();
       } catch (error) {
@@ -74,7 +75,7 @@ export class ReadOnlyView implements FileSystem, Disposable {
     return bytes;
   }
 
-  /** What a journal holds for files that lack it. */
+  /** Reports files with writes that exist only in a journal. */
   get findings(): Finding[] {
     return [...this.#files].filter(([, file]) => file.missingBytes > 0).map(([path, file]) => {
       const reason = `${file.missingBytes} bytes are in the journal only; the next start adds them`;
@@ -139,7 +140,7 @@ export class ReadOnlyView implements FileSystem, Disposable {
     this.#directories.clear();
   }
 
-  /** Whether the same files are there as were opened. */
+  /** Whether the directory listings still match the files that were opened. */
   #isStillSo(files: FileSystem): boolean {
     return [...this.#directories].every(([directory, entries]) => {
       const names = files.list(directory).filter(({ name }) => !isForeign(name));
@@ -148,7 +149,7 @@ export class ReadOnlyView implements FileSystem, Disposable {
     });
   }
 
-  /** By path: what the next start writes to files of logs. */
+  /** The writes that the next start would replay, by log file path. */
   #readJournals(files: FileSystem, directory: string): Map<string, readonly JournalWrite[]> {
     const found = new Map<string, readonly JournalWrite[]>();
     this.journalDamage = undefined;
@@ -189,27 +190,27 @@ export class ReadOnlyView implements FileSystem, Disposable {
 
 function openShared(files: FileSystem, path: string): FileHandle {
   const file = files.open(path, { read: true });
-  // Other files never get shorter. And the lock of the directory must not be touched.
+  // Other files never shrink, and the directory's lock file must not be touched.
   if (!/\.(seg|snap)$/.test(path) || file.share()) return file;
-  // The file is in the trash by now, and its end is being cut off.
+  // The file has moved to the trash and is being truncated.
   file.close();
   throw missing(path);
 }
 
-/** How much is read at once to find out where a file ends in zeros. */
+/** The read size when searching for trailing zeros. */
 const chunkBytes = 64 * 1024;
 
 /**
- * A file with the length that it had when it was opened. The newest segment of a log may end in room for
- * what is to be written: that reads as zeros.
+ * A file frozen at the size it had when opened. Preallocated space at the end of a log's newest
+ * segment reads as zeros.
  */
 class FrozenFile implements FileHandle {
   readonly #path: string;
   readonly #file: FileHandle;
   readonly #size: number;
-  /** What a journal holds, and the file lacks. */
+  /** Journal writes that the file lacks. */
   readonly #missing: readonly JournalWrite[];
-  /** Where that room begins. The node may write there meanwhile. */
+  /** The start of the preallocated space, which the node may be writing to. */
   readonly #roomFrom: number = Infinity;
 
   constructor(
@@ -220,7 +221,7 @@ class FrozenFile implements FileHandle {
   ) {
     this.#path = path;
     this.#file = file;
-    // While a node runs, nothing is missing.
+    // While a node is running, no writes are missing.
     this.#missing = journaled.filter((write) => !isThere(file, write));
     const ends = this.#missing.map(({ position, parts }) => position + parts[0]!.length);
     this.#size = Math.max(file.size(), ...ends);
@@ -236,11 +237,11 @@ class FrozenFile implements FileHandle {
       const header = decodeSegmentHeader(readHeaderBytes(this), this.#path);
       return header?.firstGroup === undefined ? this.#findZeros() : usedBytes(this, header);
     } catch {
-      return this.#size; // whoever reads that part is told
+      return this.#size; // reading that part reports the error
     }
   }
 
-  /** Where the zeros begin that the file ends in. */
+  /** The offset of the file's trailing zeros. */
   #findZeros(): number {
     const chunk = new Uint8Array(chunkBytes);
     for (let end = this.#size; end > 0; end -= chunkBytes) {
@@ -260,7 +261,7 @@ class FrozenFile implements FileHandle {
       buffer.fill(0, Math.min(count, Math.max(0, this.#roomFrom - position)), count);
       return count;
     } catch (error) {
-      // If the disk cannot read a part of a file any more, that is damage, too.
+      // An unreadable part of a file also counts as corruption.
       const reason = `it cannot be read at byte ${position}: ${(error as Error).message}`;
       throw new CorruptFileError(this.#path, reason);
     }
@@ -305,7 +306,7 @@ class FrozenFile implements FileHandle {
     return true;
   }
 
-  /** The file stays open for the next reader, until the view ends. */
+  /** The file stays open for other readers until the view is disposed. */
   close(): void {}
 
   end(): void {
@@ -313,13 +314,13 @@ class FrozenFile implements FileHandle {
   }
 }
 
-/** Whether a file has what a journal says. */
+/** Whether a file already contains a journal write. */
 function isThere(file: FileHandle, { position, parts: [bytes] }: JournalWrite): boolean {
   const found = new Uint8Array(bytes!.length);
   try {
     readFull(file, found, position);
   } catch {
-    return false; // the disk cannot read that part any more
+    return false; // that part of the disk is unreadable
   }
   return found.every((byte, i) => byte === bytes![i]);
 }

@@ -1,9 +1,9 @@
 /**
- * Checks every byte of a data directory without changing any: what a start would refuse, and also what
- * it would mend or not look at.
+ * Verifies every byte of a data directory without modifying it. Reports what startup would reject,
+ * and also what it would repair or ignore.
  *
- * The check goes on behind a damaged file, so that one run finds all damage. This folder does not know what
- * the state in a snapshot means: the caller passes a function that reads it.
+ * Verification continues past a corrupt file, so one run finds all corruption. Snapshot state is
+ * opaque to the storage layer, so the caller passes a function that decodes it.
  *
  * @module
  */
@@ -40,7 +40,7 @@ const shardNames = new Set(["configuration", "hard-state-a", "hard-state-b"]);
 /**
  * Reads the state in a snapshot.
  *
- * @throws {Error} with a message for people when it is no good state.
+ * @throws {Error} with a human-readable message when the state is invalid.
  */
 export type ReadState = (shard: number, state: Iterable<Uint8Array>) => IndexSet;
 
@@ -48,7 +48,7 @@ export interface Verification {
   /** `undefined` where it cannot be read. */
   readonly meta: DataDirectoryMeta | undefined;
   readonly shards: readonly number[];
-  /** The number of good records in all logs. */
+  /** The number of valid records in all logs. */
   readonly records: number;
   readonly findings: readonly Finding[];
 }
@@ -83,7 +83,7 @@ export function verifyDataDirectory(
     if (isKnown) continue;
     const path = joinPath(directory, name);
     if (isJournal(name)) {
-      // Nobody can read it without the meta file, whose damage is among the findings already.
+      // A journal cannot be read without the meta file, whose corruption is already reported.
       if (meta !== undefined) guard(findings, () => readJournal(files, path, salt));
       continue;
     }
@@ -142,7 +142,7 @@ class ShardVerifier {
     this.#noteStrangers(shardFile, logDirectory);
     const { extent, archived, records } = log;
     if (extent === undefined) return { findings: this.#findings, records };
-    // If none can be read, that is among the findings already.
+    // If no snapshot is readable, that is already reported.
     if (snapshots.newest !== undefined || snapshots.damaged.length === 0) {
       guard(this.#findings, () => checkSnapshot(extent, snapshots, logDirectory));
     }
@@ -160,7 +160,7 @@ class ShardVerifier {
     return { findings: this.#findings, records };
   }
 
-  /** A shard that was never finished holds nothing, and is made anew. */
+  /** A shard whose creation never finished holds no data and will be created again. */
   #verifyUnmade(path: string) {
     const hasLog = this.#files.list(this.#directory)
       .some(({ name }) => segmentFirstIndex(name) !== undefined);
@@ -198,7 +198,7 @@ class ShardVerifier {
     }
   }
 
-  /** Notes files that do not count. */
+  /** Reports unused and unknown files. */
   #noteStrangers(shardFile: ShardFile | undefined, logDirectory: string): void {
     for (const { name, isDirectory } of this.#files.list(this.#directory)) {
       const isLog = logDirectory === this.#directory ? isLogFile(name) : name === shardFile?.log;
@@ -222,7 +222,7 @@ function stranger(path: string, name: string): Finding {
   return { kind: "remark", path, reason };
 }
 
-/** Does a part of the check; damage that it throws becomes a finding. */
+/** Runs one check and converts corruption errors into findings. */
 function guard<T>(findings: Finding[], check: () => T): T | undefined {
   try {
     return check();

@@ -1,5 +1,5 @@
 /**
- * Checks every byte of the files of term and vote (`hard_state.ts`).
+ * Verifies every byte of the hard state files (`hard_state.ts`).
  *
  * @module
  */
@@ -18,7 +18,7 @@ const fileBytes = slotDistance + slotBytes;
 
 const slotOffsets = [0, slotDistance];
 
-/** A file and the slots in it, where they are good. */
+/** A file and its slots. An invalid slot is `undefined`. */
 interface SlotFile {
   readonly path: string;
   readonly bytes: Uint8Array;
@@ -26,9 +26,9 @@ interface SlotFile {
 }
 
 /**
- * Looks for what is wrong with term and vote.
+ * Verifies a shard's hard state.
  *
- * @throws {UnsupportedFormatError} when a newer program wrote them.
+ * @throws {UnsupportedFormatError} when a newer version wrote it.
  */
 export function verifyHardState(files: FileSystem, directory: string, shard: number): Finding[] {
   const findings: Finding[] = [];
@@ -52,7 +52,7 @@ export function verifyHardState(files: FileSystem, directory: string, shard: num
   return findings;
 }
 
-/** All bytes between the slots are zero, and there are none behind them. */
+/** The bytes between the slots must be zero, and the file must end after the second slot. */
 function verifyGaps(path: string, bytes: Uint8Array): Finding[] {
   if (bytes.length !== fileBytes) {
     const reason = `it has ${bytes.length} bytes, and should have ${fileBytes}`;
@@ -86,7 +86,7 @@ function verifySlot(
     const isSame = twin.term === slot.term && twin.vote === slot.vote;
     return isSame ? [] : damage(`generation ${due} is another one in the other file`);
   }
-  // The process ended between the writes of the two files. Nobody was answered before both.
+  // The process died between writing the two files. Nothing is acknowledged until both are written.
   if (due === newest && slot.generation === due - 2) {
     const reason = `it ends with generation ${slot.generation}, the other file with ${newest}`;
     return [{ kind: "remark", path, offset, reason }];

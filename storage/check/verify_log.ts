@@ -1,5 +1,5 @@
 /**
- * Checks every byte of a log, and goes on behind what is damaged.
+ * Verifies every byte of a log, continuing past corruption.
  *
  * @module
  */
@@ -15,15 +15,15 @@ import { type Finding, findingOf } from "./findings.ts";
 
 export interface VerifiedLog {
   readonly findings: readonly Finding[];
-  /** The number of good records. */
+  /** The number of valid records. */
   readonly records: number;
-  /** How far the log goes; `undefined` where damage leaves that open. */
+  /** The log's extent, or `undefined` if corruption makes it unknown. */
   readonly extent: LogExtent | undefined;
-  /** The entries in front of the log. */
+  /** The indexes of the archived entries. */
   readonly archived: IndexSet;
 }
 
-/** Looks for what is wrong with the segments of a log. */
+/** Verifies the segments of a log. */
 export function verifyLog(
   files: FileSystem,
   directory: string,

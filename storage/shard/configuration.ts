@@ -1,12 +1,11 @@
 /**
- * The members of a cluster as they come out of a file.
+ * Validates a Raft configuration read from a file.
  *
  * @module
  */
 
 import type { Configuration } from "../../raft/state/types.ts";
 
-/** Tells whether a value read from a file is a configuration. */
 export function isConfiguration(value: unknown): value is Configuration {
   if (typeof value !== "object" || value === null) return false;
   const { voters, votersOutgoing, learners, learnersNext, autoLeave } = value as Configuration;

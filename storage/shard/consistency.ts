@@ -1,5 +1,5 @@
 /**
- * What must agree between the files of a shard: its log, its snapshots, term and vote.
+ * Consistency checks across a shard's log, snapshots and hard state.
  *
  * @module
  */
@@ -10,17 +10,17 @@ import { joinPath } from "../../runtime/file_system.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import type { FoundSnapshots } from "./snapshot_files.ts";
 
-/** How far a log goes. */
+/** The index range of a log. */
 export interface LogExtent {
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** The first index that is kept in any form, also in front of the log. */
+  /** The first index that is retained, including the archive. */
   readonly reachIndex: number;
-  /** Known also for the entry right before the first. */
+  /** Also defined for `firstIndex - 1`. */
   term(index: number): number | undefined;
 }
 
-/** How far a log goes, with the segments in front of it. */
+/** The extent of a log and its archive. */
 export function extentOf(
   log: Omit<LogExtent, "reachIndex">,
   archive: readonly ArchivedSegment[],
@@ -31,8 +31,8 @@ export function extentOf(
 }
 
 /**
- * Checks that the snapshot stands for all entries that the log no longer has, and for none that it
- * never had.
+ * Checks that the snapshot covers every entry that the log has dropped, and none that the log never
+ * had.
  *
  * @throws {CorruptFileError} when that does not hold.
  */
@@ -75,8 +75,7 @@ export function checkSnapshot(
 }
 
 /**
- * Checks that the log has all that was committed, and no entry of a term that the node does not know
- * of.
+ * Checks that the log has every committed entry, and no entry with a term above the stored one.
  *
  * @throws {CorruptFileError} when that does not hold.
  */

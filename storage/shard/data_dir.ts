@@ -1,5 +1,6 @@
 /**
- * The data directory of a node: whose it is, how far it has come, and that only one process uses it.
+ * A node's data directory: its owner, its lifecycle state, and the lock that limits it to one
+ * process.
  *
  * @module
  */
@@ -26,30 +27,30 @@ import type { MemberList } from "../../queue/mod.ts";
 import { completeLogs, removeJournals } from "../log/journal_recovery.ts";
 import { removeShardFile } from "./shard_file.ts";
 
-/** The newest format of the meta file that we read, and the one that we write. */
+/** The meta file version that is written, and the newest that can be read. */
 const metaVersion = 2;
 
-/** Directories beside our files: `secure` has the certificates and secrets of the node. */
+/** Other directories that are allowed here. `secure` holds the node's certificates and secrets. */
 export const neighbours: ReadonlySet<string> = new Set(["lost+found", "secure"]);
 
-/** Names that may be in a directory before it is ours. */
+/** Names that may exist in a directory before it is initialized. */
 const harmlessNames = new Set(["lock", "meta.new", ...neighbours]);
 
 const lostPrefix = "lost-";
 
 /**
- * How far a data directory has come.
+ * The lifecycle state of a data directory.
  *
- * - `blank`: it never held anything that anybody counts on;
- * - `founding`: the node has decided that the cluster begins now, and with whom;
- * - `member`: it has replicas, or had them: where one is missing, it was lost;
- * - `lost`: what it held cannot be told any more. Such a node never founds a cluster;
- * - `joining`: a cluster that was there before has given the node its number. It founds none, either;
- * - `removed`: the cluster has let the node go. Nobody uses the directory any more.
+ * - `blank`: it has never held data that the cluster relies on;
+ * - `founding`: the node has decided to bootstrap the cluster, and with which members;
+ * - `member`: it has or had replicas, so a missing one was lost;
+ * - `lost`: its previous contents are unknown. The node never bootstraps a cluster;
+ * - `joining`: an existing cluster has assigned the node its id. It never bootstraps one either;
+ * - `removed`: the node was removed from the cluster, and the directory is no longer used.
  */
 export type Standing = "blank" | "founding" | "member" | "lost" | "joining" | "removed";
 
-/** The nodes that a cluster began with, each with the incarnation of its directory at that time. */
+/** A cluster's initial members, each with the incarnation that its directory had at bootstrap. */
 export type Founders = Readonly<Record<number, string>>;
 
 /** Records that other nodes were recovered as a cluster without this one, and how this node responds. */
@@ -63,25 +64,28 @@ export interface SplitRecord {
 export interface DataDirectoryMeta {
   /** `null` while the node does not know it. */
   readonly clusterId: string | null;
-  /** How many shards that cluster began with. Versions before 0.3.0 do not tell: the id and the members say it. */
+  /**
+   * The cluster's initial shard count. Versions before 0.3.0 omit it, and it is derived from the id
+   * and the members.
+   */
   readonly firstShards?: number;
   /** The cluster id came from a member, and is not the digest of this node's `--cluster`. */
   readonly isAdopted?: boolean;
-  /** 0 while a node that joins waits for its number. */
+  /** 0 while a joining node waits for its id. */
   readonly nodeId: number;
-  /** Chosen at random when the directory was made: a directory that was wiped has another. */
+  /** Chosen at random when the directory is created, so a wiped directory gets a new one. */
   readonly incarnation: string;
   readonly standing: Standing;
-  /** The nodes that the cluster began with, if this one was among them. */
+  /** The cluster's initial members, if this node was one of them. */
   readonly founders?: Founders;
-  /** A replica of this node that others know: any new one must get a higher number. */
+  /** The highest replica id of this node that peers know. A new replica must get a higher one. */
   readonly newestReplica?: number;
   /**
-   * How many shards a member has, or had, replicas of. Version 0.1.0 does not tell: then it is the number that the
-   * cluster began with.
+   * The number of shards that a member has or had replicas of. Version 0.1.0 omits it, which means
+   * the initial shard count.
    */
   readonly shards?: number;
-  /** The newest list of the nodes of the cluster that this one knows; absent as long as there is none. */
+  /** The newest member list that this node knows, if any. */
   readonly members?: MemberList;
   /** The node was found running elsewhere, so this directory must not take its place at a new address. */
   readonly isCopy?: boolean;
@@ -96,33 +100,32 @@ export interface DataDirectoryMeta {
   readonly split?: SplitRecord;
 }
 
-/** What a node gets from the cluster that it joins. */
+/** What a joining node receives from the cluster. */
 export type Membership = Required<
   Pick<DataDirectoryMeta, "nodeId" | "clusterId" | "firstShards" | "members">
 >;
 
 export interface DataDirectoryOptions {
-  /** The node that it has to belong to; 0 for a node that joins, and has no number yet. */
+  /** The expected owner, or 0 for a joining node that has no id yet. */
   readonly nodeId: number;
   /**
-   * The clusters that it may belong to, the likeliest first. They do not matter to a directory that knows the nodes of its
-   * cluster.
+   * The acceptable cluster ids, most likely first. Ignored if the directory has a member list.
    *
    * @default {any}
    */
   readonly clusterIds?: Iterable<string> | undefined;
-  /** The id of this process, for the error that another one gets. */
+  /** This process's id, shown in the error that a second process gets. */
   readonly pid?: number | undefined;
   readonly random: () => number;
   /**
-   * Other nodes have copies of all that this one holds: a damaged meta file may be replaced, and everything
-   * in the directory given up.
+   * Other nodes have copies of all data, so a corrupt meta file may be replaced and all replicas
+   * discarded.
    *
    * @default {false}
    */
   readonly replaceable?: boolean;
   /**
-   * Called while another process has the directory: whether to try again.
+   * Called while another process holds the lock. Returns whether to retry.
    *
    * @default {never}
    */
@@ -143,7 +146,7 @@ export class DataDirectory {
   readonly #writeMeta: (meta: DataDirectoryMeta) => Promise<void>;
   #meta: DataDirectoryMeta;
   #writing: Promise<void> = Promise.resolve();
-  /** The damage for which all shards were given up. */
+  /** The corruption that caused all shards to be discarded. */
   readonly damage: CorruptFileError | undefined;
 
   private constructor(
@@ -162,12 +165,12 @@ export class DataDirectory {
   }
 
   /**
-   * Opens a data directory, or makes one. Nobody else can open it until it is closed.
+   * Opens or creates a data directory, and locks it until it is closed.
    *
    * @throws {DataDirectoryLockedError} when another process uses it.
    * @throws {DataDirectoryMismatchError} when it belongs to another node or cluster.
-   * @throws {ForeignDirectoryError} when it holds files of somebody else.
-   * @throws {UnsupportedFormatError} when a newer program made it.
+   * @throws {ForeignDirectoryError} when it holds unrelated files.
+   * @throws {UnsupportedFormatError} when a newer version wrote it.
    * @throws {CorruptFileError} when its meta file is damaged or missing.
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -194,8 +197,8 @@ export class DataDirectory {
   /**
    * Shares the directory that another thread of this process has open.
    *
-   * @param meta What the meta file says.
-   * @param write Has the other thread write the meta file.
+   * @param meta The contents of the meta file.
+   * @param write Asks the other thread to write the meta file.
    */
   static share(
     files: FileSystem,
@@ -210,7 +213,7 @@ export class DataDirectory {
     return this.#meta;
   }
 
-  /** A secret number of this directory, for {@linkcode ShardStoreOptions}. */
+  /** This directory's secret salt, for {@linkcode ShardStoreOptions}. */
   get salt(): number {
     return saltOf(this.#meta);
   }
@@ -223,14 +226,13 @@ export class DataDirectory {
     return this.#files.exists(this.shardDirectory(shard));
   }
 
-  /** Whether a replica of a shard was given up, and is still kept. */
+  /** Whether a discarded replica of a shard is still on disk. */
   hasLost(shard: number): boolean {
     return this.#files.exists(joinPath(this.path, `${lostPrefix}shard-${shard}`));
   }
 
   /**
-   * Notes how far the node has come, and the nodes that the cluster began with, if this one was among
-   * them.
+   * Records the lifecycle state, and the initial members if this node is one of them.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -239,7 +241,7 @@ export class DataDirectory {
   }
 
   /**
-   * Notes which cluster it belongs to, and how many shards that began with.
+   * Records the cluster id and the initial shard count.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -248,7 +250,7 @@ export class DataDirectory {
   }
 
   /**
-   * Notes what the cluster has told a node that joins.
+   * Records what the cluster assigned to a joining node.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -257,8 +259,8 @@ export class DataDirectory {
   }
 
   /**
-   * Notes that the node is a member with replicas of so many shards. From now on it may run them: where one is missing
-   * later, it was lost.
+   * Records that the node is a member with replicas of this many shards. It may run them from now
+   * on, and a replica that is missing later was lost.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -267,7 +269,7 @@ export class DataDirectory {
   }
 
   /**
-   * Notes a replica of this node that others know: any new one must get a higher number.
+   * Records a replica id of this node that peers know. A new replica must get a higher one.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -276,8 +278,8 @@ export class DataDirectory {
   }
 
   /**
-   * Notes which nodes there are by now, and how many shards the cluster began with, where that is known: the nodes do
-   * not say it any more.
+   * Records the current members, and the initial shard count if known, which can no longer be
+   * derived from them.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -321,13 +323,13 @@ export class DataDirectory {
     if (names.some((name) => facts[name] !== (this.#meta[name] ?? false))) await this.#write(facts);
   }
 
-  /** Changes the meta file, one change after the other. */
+  /** Updates the meta file. Updates are serialized. */
   #write(change: Partial<DataDirectoryMeta>): Promise<void> {
     this.#writing = this.#writing.then(async () => {
-      // News of an older replica may come late: the highest number counts.
+      // An update about an older replica may arrive late, so keep the highest id.
       const newestReplica = Math.max(this.#meta.newestReplica ?? 0, change.newestReplica ?? 0);
       const meta = { ...this.#meta, ...change, ...(newestReplica > 0 && { newestReplica }) };
-      // A node may learn it while it is still starting.
+      // A node may learn of its removal while it is still starting.
       if (this.#meta.standing === "removed") meta.standing = "removed";
       await this.#writeMeta(meta);
       this.#meta = meta;
@@ -336,9 +338,9 @@ export class DataDirectory {
   }
 
   /**
-   * Gives up a shard. Nothing of it is used any more, but it is kept until {@linkcode discardLost}:
-   * perhaps no other node has what it holds. Of several only the first is kept, since later ones were
-   * never complete.
+   * Discards a shard's replica. It is no longer used, but stays on disk until
+   * {@linkcode discardLost}, because it may hold the only copy of some data. Only the first
+   * discarded replica is kept, since later ones were never complete.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -347,7 +349,7 @@ export class DataDirectory {
   }
 
   /**
-   * Removes a shard that was given up: another replica has taken its place.
+   * Deletes a discarded replica after another has replaced it.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -364,8 +366,8 @@ export class DataDirectory {
 }
 
 /**
- * Takes the file `lock`, and the directory itself: people remove a lock that seems to be left over, and the
- * next process makes another file of that name.
+ * Locks both the file `lock` and the directory itself. An operator may delete a lock file that
+ * looks stale, and the next process would then create and lock a new one.
  */
 async function takeLock(
   files: FileSystem,
@@ -416,19 +418,22 @@ async function openMeta(
       if (meta.standing === "removed") throw new RemovedNodeError(path, meta.nodeId);
       if (meta.split?.isStopped) throw new LeftOutNodeError(path, meta.nodeId);
     }
-    // The process that made the file may have ended before its name was durable.
+    // The process that created the file may have died before syncing the directory.
     await files.syncDirectory(path);
     return { meta };
   } catch (error) {
     if (!(error instanceof CorruptFileError) || !options.replaceable) throw error;
-    // Without a replica there is nothing that could be given up.
+    // Without a replica there is nothing to discard.
     if (!files.list(path).some(({ name }) => isOurs(name))) throw error;
     await setAllAside(files, path);
     return { meta: await makeMeta(files, path, options, "lost"), damage: error };
   }
 }
 
-/** Completes the logs after a crash. If that cannot be done, any of them may lack something: all are given up. */
+/**
+ * Replays the journals after a crash. If that fails, any log may be incomplete, so all replicas are
+ * discarded.
+ */
 async function openJournals(
   files: FileSystem,
   path: string,
@@ -447,22 +452,22 @@ async function openJournals(
   return damage === undefined ? {} : { damage };
 }
 
-/** Whether other nodes have all that the node of a directory has, by the list that it knows. */
+/** Whether other nodes have copies of this node's data, according to its member list. */
 function hasCopies({ nodeId, members }: DataDirectoryMeta): boolean {
   return members!.nodes.some(({ id, change }) => id !== nodeId && change !== "joining");
 }
 
-/** A secret number of a data directory. */
+/** Derives a data directory's secret salt. */
 export function saltOf({ incarnation }: Pick<DataDirectoryMeta, "incarnation">): number {
   return crc32c(new TextEncoder().encode(incarnation));
 }
 
 /**
- * Reads whose a data directory is, without opening it.
+ * Reads a data directory's meta file without opening the directory.
  *
- * @throws {CorruptFileError} when the file is damaged, or missing beside what a node has written.
- * @throws {ForeignDirectoryError} when there are files of somebody else, and none of a node.
- * @throws {UnsupportedFormatError} when a newer program made it.
+ * @throws {CorruptFileError} when the file is corrupt, or missing although node data exists.
+ * @throws {ForeignDirectoryError} when the directory holds only unrelated files.
+ * @throws {UnsupportedFormatError} when a newer version wrote it.
  */
 export function readMeta(files: FileSystem, path: string): DataDirectoryMeta | undefined {
   const metaPath = joinPath(path, "meta");
@@ -476,7 +481,7 @@ export function readMeta(files: FileSystem, path: string): DataDirectoryMeta | u
   if (!Number.isSafeInteger(meta.nodeId) || typeof meta.incarnation !== "string") {
     throw new CorruptFileError(metaPath, "it names no node");
   }
-  // Version 1 had no standing: its directories belong to members.
+  // Version 1 had no `standing` field. Its directories belong to members.
   return { ...meta, standing: meta.standing ?? "member" };
 }
 
@@ -521,7 +526,7 @@ function writeMeta(files: FileSystem, path: string, meta: DataDirectoryMeta): Pr
   return writeCheckedFile(files, joinPath(path, "meta"), "meta", metaVersion, meta);
 }
 
-/** Tells whether a directory in a data directory is that of a replica that was given up. */
+/** Whether a directory name is that of a discarded replica. */
 export function isLostShard(name: string): boolean {
   return name.startsWith(lostPrefix) && isShardDirectory(name.slice(lostPrefix.length));
 }
@@ -530,12 +535,12 @@ function isShardDirectory(name: string): boolean {
   return /^shard-\d+$/.test(name);
 }
 
-/** Whether a name is that of a shard's directory, given up or not: only nodes make such names. */
+/** Whether a name is that of a shard directory, discarded or not. Only nodes create such names. */
 function isOurs(name: string): boolean {
   return isShardDirectory(name.startsWith(lostPrefix) ? name.slice(lostPrefix.length) : name);
 }
 
-/** @throws {ForeignDirectoryError} when there are files, and none that a node has written. */
+/** @throws {ForeignDirectoryError} when the directory holds only unrelated files. */
 function checkNotForeign(files: FileSystem, path: string): void {
   const names = files.list(path).map(({ name }) => name);
   const isForeign = !names.some((name) => name === "meta" || isOurs(name)) &&
@@ -549,7 +554,7 @@ async function setAllAside(files: FileSystem, path: string): Promise<void> {
   }
 }
 
-/** Renames a shard's directory out of the way; removes it where an earlier one is still kept. */
+/** Renames a shard's directory aside, or deletes it if an earlier one is still kept. */
 async function setAside(files: FileSystem, path: string, name: string): Promise<void> {
   const from = joinPath(path, name);
   const to = joinPath(path, `${lostPrefix}${name}`);
@@ -559,13 +564,16 @@ async function setAside(files: FileSystem, path: string, name: string): Promise<
   await syncDirectory(files, path);
 }
 
-/** Removes a shard's directory, the file that makes it a shard first: a crash must not leave half a shard. */
+/**
+ * Deletes a shard's directory, starting with `configuration` so that a crash cannot leave a partial
+ * shard.
+ */
 async function removeShard(files: FileSystem, path: string): Promise<void> {
   await removeShardFile(files, path);
   attempt("give up", path, () => removeTree(files, path));
 }
 
-/** Removes a directory with all that is in it. */
+/** Deletes a directory recursively. */
 function removeTree(files: FileSystem, path: string): void {
   for (const { name, isDirectory } of files.list(path)) {
     const inner = joinPath(path, name);

@@ -1,11 +1,12 @@
 /**
- * Term and vote, kept so that no single damaged byte and no crash can make a node vote twice.
+ * Stores the hard state (term and vote) so that no crash or single corrupt byte can make a node
+ * vote twice.
  *
- * Two files, `hard-state-a` and `hard-state-b`, hold the same. Each has two slots, 4,096 bytes apart:
- * generation n goes to slot n mod 2 of both files, then both are synced. A crash can tear the slots
- * that are being written. The other slots still hold the generation before, and nobody was answered on
- * the strength of the torn one. Damage in one file leaves the other. The highest readable generation
- * counts; every start writes it once more in its place.
+ * The files `hard-state-a` and `hard-state-b` are identical copies. Each has two slots, 4,096 bytes
+ * apart. Generation n is written to slot n mod 2 of both files, and then both are synced. A crash
+ * can tear the slots being written, but the other slots still hold the previous generation, and no
+ * response depended on the torn one. Corruption in one file leaves the other. The highest readable
+ * generation wins, and every start rewrites it in place.
  *
  * ```text
  *  0  u8×4 magic "FMHS"
@@ -42,7 +43,7 @@ const version = 1;
 
 export const slotBytes = fileHeaderBytes;
 
-/** How far the second slot is from the first, so that one write never touches both. */
+/** The distance between the slots, chosen so that one write never touches both. */
 export const slotDistance = 4096;
 
 export interface Slot extends HardState {
@@ -50,7 +51,7 @@ export interface Slot extends HardState {
   readonly shard: number;
 }
 
-/** The files of term and vote of a shard. */
+/** A shard's pair of hard state files. */
 export class HardStateFiles {
   readonly #directory: string;
   readonly #shard: number;
@@ -58,7 +59,7 @@ export class HardStateFiles {
   readonly #whenFull: WhenFull;
   #generation: number;
   #current: HardState;
-  /** A file that lacked the newest generation when both were opened: a crash tore it, or it was damaged. */
+  /** A file that lacked the newest generation when opened, because it was torn or corrupt. */
   readonly mended: string | undefined;
 
   private constructor(
@@ -80,8 +81,8 @@ export class HardStateFiles {
   }
 
   /**
-   * Opens the files, and mends what a crash or damage has done to one of them. With `create` they are
-   * made, with term 0, where there are none.
+   * Opens the files and repairs a torn or corrupt copy. With `create`, missing files are created
+   * with term 0.
    *
    * @throws {CorruptFileError} when neither file is readable.
    * @throws {StorageFailedError} when the file system fails.
@@ -122,10 +123,10 @@ export class HardStateFiles {
       mended,
     );
     try {
-      // The room for both slots is taken now: an election must not fail for want of it.
+      // Allocate both slots now, so that an election cannot fail for lack of disk space.
       if (found === undefined) state.#write(new Uint8Array(slotDistance + slotBytes), 0);
-      // Once more in its place in both files. So a torn or damaged slot is whole again, and a slot that was
-      // only in the page cache is surely on disk. The generation before it stays as it is.
+      // Rewrite the current slot in both files. This repairs a torn or corrupt slot, and persists
+      // one that was only in the page cache. The previous generation is untouched.
       state.#writeSlot(state.current);
       await state.#sync();
       await files.syncDirectory(directory);
@@ -152,7 +153,8 @@ export class HardStateFiles {
         this.#writeSlot(state);
         break;
       } catch (error) {
-        // Some file systems never write in place, and need room. The generation before stays as it is.
+        // Copy-on-write file systems need free space even to overwrite. The previous generation is
+        // untouched.
         if (!(error instanceof DiskFullError)) throw error;
         await this.#whenFull(error);
       }
@@ -184,14 +186,14 @@ export class HardStateFiles {
     });
   }
 
-  /** The file that errors name. */
+  /** The path used in error messages. */
   get #path(): string {
     return joinPath(this.#directory, hardStateNames[0]);
   }
 }
 
 /**
- * Reads term and vote; `undefined` where there are no files, or none that were ever finished.
+ * Reads the hard state. Returns `undefined` if the files are missing or were never finished.
  *
  * @throws {CorruptFileError} when neither is readable.
  */
@@ -222,7 +224,7 @@ function hasGeneration(files: FileSystem, path: string, generation: number): boo
     readSlots(readSlotBytes(files, path), path).some((slot) => slot.generation === generation);
 }
 
-/** All of a file, with zeros where it is too short. */
+/** Reads a whole file, padded with zeros if it is too short. */
 function readSlotBytes(files: FileSystem, path: string): Uint8Array {
   const file = files.open(path, { read: true });
   try {
@@ -235,8 +237,8 @@ function readSlotBytes(files: FileSystem, path: string): Uint8Array {
 }
 
 /**
- * Whether a file holds at most a part of the first generation, which goes to the second slot and says
- * term 0: a crash tore it when the shard was made, and nothing was ever answered for.
+ * Whether a file holds at most part of the first generation, which goes to the second slot and has
+ * term 0. A crash tore it while the shard was being created, so no response depended on it.
  */
 function isUnfinished(bytes: Uint8Array): boolean {
   const isZero = (byte: number) => byte === 0;
@@ -261,9 +263,9 @@ function encodeSlot(slot: Slot): Uint8Array {
 }
 
 /**
- * Reads a slot; `undefined` where it is no good slot.
+ * Returns `undefined` for an invalid slot.
  *
- * @throws {UnsupportedFormatError} when it is a good slot of a newer version.
+ * @throws {UnsupportedFormatError} when the slot is valid but has a newer version.
  */
 export function decodeSlot(bytes: Uint8Array, path: string): Slot | undefined {
   if (fileVersion(bytes, magic, version, path) === undefined) return undefined;

@@ -1,9 +1,9 @@
 /**
- * The file `configuration` of a shard, and the directories of logs beside it.
+ * A shard's `configuration` file, and the log directories next to it.
  *
- * It says which replica of the shard this is, who took part when the shard was made, and where the log is: in
- * the directory of the shard itself, or in one named `log-N` in it, if the log came from another node. So one
- * rename replaces the whole log.
+ * The file records the replica id, the members when the shard was created, and the log's location.
+ * That is the shard's directory, or a subdirectory `log-N` if the log came from another node. So
+ * one rename replaces the whole log.
  *
  * @module
  */
@@ -17,21 +17,21 @@ import { type FileSystem, joinPath, parentPath } from "../../runtime/file_system
 import { segmentFirstIndex } from "../segments/segment.ts";
 import { snapshotIndex } from "./snapshot_file.ts";
 
-/** The newest format of the configuration file that we read, and the one that we write. */
+/** The file version that is written, and the newest that can be read. */
 const configurationVersion = 2;
 
 export interface ShardFile {
   readonly replica: NodeId;
-  /** Who took part when the shard was made. */
+  /** The members when the shard was created. */
   readonly configuration: Configuration;
-  /** The directory of the log, `undefined` for the one of the shard itself. */
+  /** The log's subdirectory, or `undefined` for the shard's own directory. */
   readonly log: string | undefined;
 }
 
 /**
- * Reads the file; `undefined` where there is none.
+ * Returns `undefined` if the file does not exist.
  *
- * @throws {CorruptFileError} when it is not what was written.
+ * @throws {CorruptFileError} when it is corrupt.
  */
 export function readShardFile(files: FileSystem, directory: string): ShardFile | undefined {
   const path = joinPath(directory, "configuration");
@@ -63,7 +63,7 @@ export function writeShardFile(
   return writeCheckedFile(files, path, "configuration", configurationVersion, content);
 }
 
-/** Removes the file, durably: from then on the directory holds no shard. */
+/** Durably deletes the file, after which the directory no longer counts as a shard. */
 export async function removeShardFile(files: FileSystem, directory: string): Promise<void> {
   const path = joinPath(directory, "configuration");
   if (!files.exists(path)) return;
@@ -75,7 +75,7 @@ export function logDirectoryOf(files: FileSystem, directory: string): string {
   return joinPath(directory, readShardFile(files, directory)?.log ?? "");
 }
 
-/** The directories of logs from other nodes, whole or not. */
+/** The directories of logs received from other nodes, complete or not. */
 function logDirectories(files: FileSystem, directory: string): string[] {
   return files.list(directory)
     .filter(({ name, isDirectory }) => isDirectory && isLogDirectory(name))
@@ -104,17 +104,14 @@ export async function removeLog(
   await syncDirectory(files, synced);
 }
 
-/**
- * Removes logs that the file does not name, and segments and snapshots that are not finished or not
- * needed.
- */
+/** Deletes logs that the file does not name, and unfinished or obsolete segments and snapshots. */
 export async function removeLeftovers(
   files: FileSystem,
   directory: string,
   log: string | undefined,
 ): Promise<void> {
-  // The file that was read may be in the page cache only. The old log must not go before the new one is
-  // durable under its name.
+  // The file that was read may exist only in the page cache. The old log must stay until the switch
+  // to the new one is durable.
   if (log !== undefined) await syncDirectory(files, directory);
   for (const name of logDirectories(files, directory)) {
     if (name !== log) await removeLog(files, joinPath(directory, name), true);
@@ -137,7 +134,7 @@ function isLogFile(name: string): boolean {
     isLeftOver(name);
 }
 
-/** A segment or a snapshot that was being written, or whose space was being given back. */
+/** A segment or snapshot that was being written or freed. */
 function isLeftOver(name: string): boolean {
   return /^\d{20}\.(seg|snap)\.(new|trash)$/.test(name);
 }

@@ -1,6 +1,6 @@
 /**
- * The log of a shard and its snapshots, in one directory. When a log comes from another node, it is another
- * one of these, and takes the place of this one.
+ * A shard's log and snapshots, in one directory. A log received from another node is a new instance
+ * that replaces this one.
  *
  * @module
  */
@@ -23,50 +23,50 @@ import { removeSnapshotsBut } from "./snapshot_files.ts";
 import type { ArchivedSegment } from "../segments/sparse_segment.ts";
 import type { Pause } from "../files/unfinished_file.ts";
 
-/** A snapshot that somebody reads, and the log that it needs: both stay until it is released. */
+/** A snapshot that is being read. It and the entries it needs are retained until it is released. */
 export interface PinnedSnapshot {
   readonly stored: StoredSnapshot;
   /** The entries that the snapshot needs. */
   readonly live: IndexSet;
-  /** The log was replaced meanwhile: there is nothing more to read. */
+  /** Set once the log has been replaced. Nothing more can be read. */
   readonly stale: boolean;
   read(position: number, length: number): Uint8Array;
   /**
-   * Reads all of it, unless it is released meanwhile.
+   * Verifies the whole snapshot, unless it is released meanwhile.
    *
-   * @throws {CorruptFileError} when it is not what was written.
+   * @throws {CorruptFileError} when it is corrupt.
    */
   check(pause: Pause): Promise<void>;
   release(): void;
 }
 
-/** The log from an entry on, which stays until it is released. */
+/** Retains the log from a given entry onward until released. */
 export interface KeptLog {
-  /** The log was replaced meanwhile: there is nothing more to read. */
+  /** Set once the log has been replaced. Nothing more can be read. */
   readonly isStale: boolean;
   release(): void;
 }
 
-/** What somebody reads. */
+/** A reader's claim on a state and the entries it needs. */
 interface Pin {
-  /** The state that it is about is that after this entry. */
+  /** The last entry applied to the pinned state. */
   readonly index: number;
-  /** The first entry that is needed for it. */
+  /** The first entry that the state needs. */
   readonly neededIndex: number;
   release(): void;
 }
 
 /** A snapshot that is being written. */
 export interface SnapshotInProgress {
-  /** Writes the next piece of the state. */
+  /** Appends a chunk of the state. */
   write(bytes: Uint8Array): void;
   /**
-   * Makes it the newest snapshot, once it and the log up to its index are durable and it has been read
-   * back. Then the snapshot before it goes. Says whether it is the newest; not so where the log was replaced,
-   * or needed its room, or the store closed, meanwhile.
+   * Publishes the snapshot once it and the log up to its index are durable and it has been read
+   * back, then deletes the previous one. Returns `false` if meanwhile the log was replaced, the log
+   * needed the disk space, or the store was closed.
    */
   finish(live: IndexSet, pause: Pause): Promise<boolean>;
-  /** Removes what there is of it, after it failed. */
+  /** Deletes the partial snapshot after a failure. */
   discard(): void;
 }
 
@@ -78,11 +78,11 @@ export interface LogSurroundings {
   readonly live: IndexSet | undefined;
 }
 
-/** The log of a shard, the segments in front of it, and its snapshots. */
+/** A shard's log, archived segments and snapshots. */
 export class ShardLog {
   readonly directory: string;
   readonly log: SegmentedLog;
-  /** The log, with the segments in front of it. */
+  /** The log together with its archive. */
   readonly front: LogFront;
   readonly #files: FileSystem;
   readonly #shard: number;
@@ -91,7 +91,7 @@ export class ShardLog {
   #live: IndexSet | undefined;
   #writer: SnapshotFileWriter | undefined;
   readonly #pins = new Set<Pin>();
-  /** Another log has taken its place, or the store is closed. */
+  /** Set when another log has replaced this one, or the store is closed. */
   #isOver = false;
 
   constructor(
@@ -114,7 +114,7 @@ export class ShardLog {
     return this.#snapshot;
   }
 
-  /** The state of the newest snapshot, piece by piece. */
+  /** The state of the newest snapshot, in chunks. */
   readState(): Generator<Uint8Array> | undefined {
     return this.#snapshot && this.#reader(this.#snapshot).pieces();
   }
@@ -125,8 +125,8 @@ export class ShardLog {
   }
 
   /**
-   * Begins to write a snapshot of an entry of the log. `untilDurable` waits until the log is durable up to an
-   * index, and returns nothing where it is so already.
+   * Starts writing a snapshot at a log entry. `untilDurable` waits until the log is durable up to
+   * an index, and returns `undefined` if it already is.
    */
   beginSnapshot(
     metadata: ShardSnapshotMetadata,
@@ -148,7 +148,7 @@ export class ShardLog {
       },
       finish: async (live, pause) => {
         if (this.#writer !== writer) return false;
-        // The state may be that after entries which are durable on other nodes only.
+        // The state may include entries that so far are durable only on other nodes.
         const waiting = untilDurable(index);
         if (waiting !== undefined) await waiting;
         if (this.#writer !== writer) return false;
@@ -157,7 +157,7 @@ export class ShardLog {
         if (snapshot === undefined || this.#isOver) return false;
         this.#writer = undefined;
         this.#snapshot = snapshot;
-        // Until the snapshot before it is surely removed, the entries that it needs have to stay.
+        // The previous snapshot's entries must be retained until its deletion is durable.
         this.#live = undefined;
         await removeSnapshotsBut(this.#files, this.directory, index, this.log.trash);
         if (this.#snapshot === snapshot) this.#live = live;
@@ -171,8 +171,8 @@ export class ShardLog {
   }
 
   /**
-   * The log waits for room on the disk. A snapshot that itself waits for the log gives up its room: otherwise
-   * they would wait for each other.
+   * Called when the log is waiting for disk space. Discards a snapshot that is itself waiting for
+   * the log, to avoid a deadlock.
    */
   yieldRoom(durableIndex: number): void {
     const writer = this.#writer;
@@ -182,8 +182,8 @@ export class ShardLog {
   }
 
   /**
-   * Gives up whole segments up to an index, but none that the newest snapshot needs, or one that is being
-   * read. Returns nothing where there is no snapshot.
+   * Deletes whole segments up to an index, except those needed by the newest snapshot or a pinned
+   * one. Returns `undefined` if there is no snapshot.
    */
   compact(lastIndex: number): Promise<void> | undefined {
     if (this.#snapshot === undefined) return undefined;
@@ -192,19 +192,22 @@ export class ShardLog {
     return this.front.truncatePrefix(last);
   }
 
-  /** Rewrites segments to what the newest snapshot needs. Returns nothing where that has to wait. */
+  /**
+   * Rewrites segments to the entries that the newest snapshot needs. Returns `undefined` if that
+   * must wait.
+   */
   rewrite(lastIndex: number, work: RewriteWork): Promise<void> | undefined {
     const [live, snapshot] = [this.#live, this.#snapshot];
     if (live === undefined || snapshot === undefined) return undefined;
-    // An older state that is being read may need more.
+    // An older pinned state may need more entries.
     for (const { index } of this.#pins) if (index < snapshot.index) return undefined;
     return this.front.rewrite(Math.min(lastIndex, snapshot.index), live, work);
   }
 
   /**
-   * Says which entries the newest snapshot needs, where it was made by an earlier process.
+   * Sets the live entries of the newest snapshot, if an earlier process created it.
    *
-   * @throws {CorruptFileError} when one of them is not there.
+   * @throws {CorruptFileError} when one of them is missing.
    */
   noteLive(live: IndexSet): void {
     const { archived } = this.log;
@@ -217,7 +220,7 @@ export class ShardLog {
     this.#live = live;
   }
 
-  /** Keeps the newest snapshot, and the log that it needs, until they have been read. */
+  /** Retains the newest snapshot and the entries it needs until released. */
   pinSnapshot(): PinnedSnapshot | undefined {
     const [live, stored] = [this.#live, this.#snapshot];
     if (live === undefined || stored === undefined || this.#isOver) return undefined;
@@ -245,8 +248,8 @@ export class ShardLog {
   }
 
   /**
-   * Keeps the entries that the state after the last applied one needs, `index`. The first of them is `neededIndex`, or
-   * comes later.
+   * Retains the entries needed by the state at `index`, the last applied entry. None of them
+   * precedes `neededIndex`.
    */
   keep(index: number, neededIndex: number): KeptLog {
     const isOver = () => this.#isOver;
@@ -262,13 +265,13 @@ export class ShardLog {
     return pin;
   }
 
-  /** Ends all work on old segments and snapshots: the store is closed. */
+  /** Stops all compaction and snapshot work when the store closes. */
   stop(): void {
     this.front.stop();
     this.#end();
   }
 
-  /** Another log takes the place of this one: no work on its files is begun any more. */
+  /** Called when another log replaces this one. No further work on its files starts. */
   retire(): void {
     this.front.retire();
     this.#end();

@@ -1,9 +1,9 @@
 /**
- * Everything a shard keeps on disk: its log with the snapshots, and term and vote (`mod.ts`).
+ * A shard's persistent state: log, snapshots and hard state (see `mod.ts`).
  *
- * All `persist()` calls that wait while the disk is busy share the next write and the next sync
- * (group commit). Within a group, term and vote are durable before the first entry is written, so
- * the log never holds a term that the node does not know of.
+ * All `persist()` calls that arrive while the disk is busy share the next write and sync (group
+ * commit). Within a group, the hard state is durable before the first entry is written, so the log
+ * never holds a term above the stored one.
  *
  * @module
  */
@@ -53,47 +53,49 @@ import type { Trash } from "../segments/trash.ts";
 const noBytes = new Uint8Array(0);
 
 export interface ShardStoreOptions extends SegmentedLogOptions {
-  /** Who takes part. It counts only for a shard that is made now; others know it. */
+  /** The initial members. Used only for a new shard: an existing one has them on disk. */
   readonly configuration: Configuration;
-  /** The id of this replica in Raft, or a way to get one. Like `configuration` it counts only for a new shard. */
+  /** This replica's Raft id, or a function that allocates it. Also used only for a new shard. */
   readonly replica: NodeId | (() => Promise<NodeId>);
 }
 
 /** Calls that wait for the same sync. */
 interface Group {
   hardState: HardState | undefined;
-  /** Logs that one from another node replaces. */
+  /** Logs that are being replaced by one from another node. */
   readonly replaced: ShardLog[];
   readonly promise: Promise<void>;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** What a shard has on disk. */
+/** A shard's on-disk state. */
 export class ShardStore implements LogStorage {
   readonly #files: FileSystem;
   readonly #directory: string;
   readonly #logOptions: SegmentedLogOptions;
-  /** Log and snapshots as readers see them. On disk, those before them may still be the ones that count. */
+  /** The log and snapshots that readers see. On disk, their predecessors may still be current. */
   #current: ShardLog;
   readonly #hardStateFiles: HardStateFiles;
   #shardFile: ShardFile;
   /** Files of snapshots that could not be read when the store was opened. */
   readonly damagedSnapshots: readonly string[];
-  /** The number in the name of the last log that was begun: one that is given up may end later. */
+  /**
+   * The number of the last log directory that was started. An abandoned one may still be in use.
+   */
   #logNumber: number;
-  /** Logs that have been given to `installSnapshot()` and are not yet the one on disk. */
+  /** The number of logs passed to `installSnapshot()` that are not yet current on disk. */
   #installing = 0;
   #durableBefore = 0;
-  /** Term and vote as of the last call of `persist()`. */
+  /** The hard state as of the last `persist()` call. */
   #hardState: HardState;
   /** The group that new calls join. */
   #waiting: Group | undefined;
   /** The group that is being written. */
   #inFlight: Group | undefined;
-  /** The loop that writes one group after the other, while there are any. */
+  /** The write loop, which runs while groups are pending. */
   #writing: Promise<void> | undefined;
-  /** Old segments that are being given up or rewritten, now or before. */
+  /** Settles when all compactions and rewrites started so far have ended. */
   #reclaiming: Promise<void> = Promise.resolve();
   #failure: unknown;
   #closed = false;
@@ -119,7 +121,7 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Opens what is in a directory, or makes a new shard there.
+   * Opens the shard in a directory, or creates it.
    *
    * @throws {CorruptRecordError} when a record of the log is damaged.
    * @throws {CorruptFileError} when a file is damaged or missing.
@@ -223,7 +225,7 @@ export class ShardStore implements LogStorage {
     }
   }
 
-  /** The id of this replica in Raft. */
+  /** This replica's Raft id. */
   get replica(): NodeId {
     return this.#shardFile.replica;
   }
@@ -238,27 +240,29 @@ export class ShardStore implements LogStorage {
     return this.#installing > 0 ? Math.min(this.#durableBefore, lastIndex) : durableIndex;
   }
 
-  /** A file of term and vote that was mended from the other one when the store was opened. */
+  /**
+   * The hard state file that was repaired from the other copy when the store was opened, if any.
+   */
   get mendedHardState(): string | undefined {
     return this.#hardStateFiles.mended;
   }
 
-  /** With the segments in front of the log. */
+  /** Includes the archive. */
   get logBytes(): number {
     return this.#current.front.bytes + this.#current.log.bytes;
   }
 
-  /** How many bytes of the log are yet to be written, or to be made durable. */
+  /** Log bytes that are not yet written or not yet durable. */
   get pendingBytes(): number {
     return this.#current.log.pendingBytes;
   }
 
-  /** With the segments in front of the log. */
+  /** Includes the archive. */
   get segmentCount(): number {
     return this.#current.front.segmentCount + this.#current.log.segmentCount;
   }
 
-  /** All segments as they are now, the oldest first. */
+  /** The current segments, oldest first. */
   get segments(): ArchivedSegment[] {
     return this.#current.front.segments;
   }
@@ -267,18 +271,21 @@ export class ShardStore implements LogStorage {
     return this.#current.front.memoryBytes + this.#current.log.memoryBytes;
   }
 
-  /** Term and vote, and the configuration of the snapshot, or without one that before all entries. */
+  /** The hard state, and the snapshot's configuration or, without a snapshot, the initial one. */
   initialState(): { readonly hardState: HardState; readonly configuration: Configuration } {
     const { configuration } = this.#current.snapshot ?? this.#shardFile;
     return { hardState: this.#hardState, configuration };
   }
 
-  /** The log has all entries from this index on. Before it there may be a few: {@linkcode entry}. */
+  /**
+   * The log is complete from this index onward. Some earlier entries may remain: see
+   * {@linkcode entry}.
+   */
   firstIndex(): number {
     return this.#current.log.firstIndex;
   }
 
-  /** The first index that is kept in any form. */
+  /** The first index that is retained, including the archive. */
   get reachIndex(): number {
     return this.#current.front.firstIndex;
   }
@@ -294,14 +301,16 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * The entry at an index of the log, or of one before it that the newest snapshot needs; see
+   * An entry of the log, or an earlier one that the newest snapshot needs. See
    * {@linkcode SegmentedLog.entry}.
    */
   entry(index: number): RecordEntry {
     return this.#current.front.entry(index);
   }
 
-  /** The same, until the next entry is read; see {@linkcode SegmentedLog.borrowEntry}. */
+  /**
+   * Like `entry()`, but valid only until the next read. See {@linkcode SegmentedLog.borrowEntry}.
+   */
   borrowEntry(index: number): RecordEntry {
     return this.#current.front.borrowEntry(index);
   }
@@ -316,12 +325,12 @@ export class ShardStore implements LogStorage {
     return this.#current.log.records(low, high, bytesMax);
   }
 
-  /** Where membership changes were, from an index on, when the store was opened. */
+  /** The indexes of membership changes from `low` onward, as found when the store was opened. */
   changeIndexes(low: number): number[] {
     return this.#current.log.changeIndexes.filter((index) => index >= low);
   }
 
-  /** The newest snapshot, without its data: {@linkcode readState} reads them. */
+  /** The newest snapshot without its data, which {@linkcode readState} reads. */
   snapshot(): Snapshot | undefined {
     const { storedSnapshot } = this;
     if (storedSnapshot === undefined) return undefined;
@@ -333,19 +342,19 @@ export class ShardStore implements LogStorage {
     return this.#current.snapshot;
   }
 
-  /** The state of the newest snapshot, piece by piece. */
+  /** The state of the newest snapshot, in chunks. */
   readState(): Generator<Uint8Array> | undefined {
     return this.#current.readState();
   }
 
-  /** Begins to write a snapshot of this node's own making. There is one at a time. */
+  /** Starts writing a local snapshot. Only one is written at a time. */
   beginSnapshot(metadata: ShardSnapshotMetadata): SnapshotInProgress {
     return this.#current.beginSnapshot(metadata, (index) => this.#untilDurable(index));
   }
 
   /**
-   * Waits until the log is durable up to an index. Where it is so already there must be no waiting: what is
-   * being written may itself wait for the room that a snapshot makes.
+   * Waits until the log is durable up to an index. Must not wait if it already is: the write in
+   * progress may itself be waiting for the space that a snapshot frees.
    */
   #untilDurable(index: number): Promise<void> | undefined {
     const isDurable = this.#installing === 0 && this.durableIndex >= index;
@@ -353,9 +362,9 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Gives back the space of entries at the beginning of the log: whole segments, and nothing that the
-   * newest snapshot, or one that is being read, needs. Resolves when their space is given back, or the store
-   * is closed or its log replaced before.
+   * Deletes whole segments at the start of the log, except those needed by the newest snapshot or a
+   * pinned one. Resolves when their space is freed, or earlier if the store is closed or its log
+   * replaced.
    *
    * @throws {StorageFailedError} when the file system fails: the process must end.
    */
@@ -366,18 +375,18 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Says which entries the newest snapshot needs, where it was made by an earlier process.
+   * Sets the live entries of the newest snapshot, if an earlier process created it.
    *
-   * @throws {CorruptFileError} when one of them is not there.
+   * @throws {CorruptFileError} when one of them is missing.
    */
   noteLive(live: IndexSet): void {
     this.#current.noteLive(live);
   }
 
   /**
-   * Rewrites segments of which the newest snapshot needs little, so that one message that waits for long
-   * keeps no more than its own record. `lastIndex` is the last index that Raft may lose. Appends never wait
-   * for this. It resolves when all segments have been looked at and their space is given back.
+   * Rewrites segments that hold few live entries, so that a long-waiting message retains only its
+   * own record. `lastIndex` is the last index that Raft can do without. Appends never wait for
+   * this. Resolves when all segments have been examined and their space is freed.
    *
    * @throws {CorruptRecordError} when a record that is needed is damaged or missing.
    * @throws {StorageFailedError} when the file system fails.
@@ -387,7 +396,10 @@ export class ShardStore implements LogStorage {
     await this.#reclaim(this.#current.rewrite(lastIndex, work), trash);
   }
 
-  /** Waits for work on old segments, if there is any, and then for their space. So does `close()`. */
+  /**
+   * Waits for compaction work, if any, and then for its space to be freed. `close()` waits for it
+   * too.
+   */
   async #reclaim(work: Promise<void> | undefined, trash: Trash): Promise<void> {
     if (work === undefined) return;
     this.#reclaiming = Promise.allSettled([this.#reclaiming, work]).then(() => {});
@@ -396,7 +408,7 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Gives back the space of segments that are kept to be written again: the disk is low.
+   * Deletes the spare segments when disk space is low.
    *
    * @throws {StorageFailedError} when the file system fails: the process must end.
    */
@@ -404,22 +416,24 @@ export class ShardStore implements LogStorage {
     if (this.#failure === undefined && !this.#closed) this.#current.log.spares.giveBack();
   }
 
-  /** How many bytes of segments there are from an index on. */
+  /** Total size of the segments from an index onward. */
   bytesFrom(index: number): number {
     return this.#current.log.bytesFrom(index);
   }
 
-  /** Keeps the newest snapshot, and the log that it needs, until they have been read. */
+  /** Retains the newest snapshot and the entries it needs until released. */
   pinSnapshot(): PinnedSnapshot | undefined {
     return this.#current.pinSnapshot();
   }
 
-  /** Keeps the entries that the state after an applied one needs, for {@linkcode entry}. */
+  /** Retains the entries that the state at an applied index needs, for {@linkcode entry}. */
   keepLog(index: number, neededIndex: number): KeptLog {
     return this.#current.keep(index, neededIndex);
   }
 
-  /** Prepares for a log and a snapshot from another node. This node's own stay as they are. */
+  /**
+   * Prepares to receive a log and a snapshot from another node. The local ones are not affected.
+   */
   stage(metadata: ShardSnapshotMetadata): Promise<StagedShard> {
     const name = `log-${++this.#logNumber}`;
     const directory = joinPath(this.#directory, name);
@@ -427,9 +441,9 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Puts log and snapshot of another node in place of this node's own. Reads find the new log at
-   * once. Resolves, in order with calls of `persist()`, when a power cut would leave the new log;
-   * until then it leaves the old one.
+   * Replaces the local log and snapshot with those from another node. Reads see the new log at
+   * once. Resolves, in order with `persist()` calls, when the switch is durable. Until then a power
+   * cut leaves the old log.
    *
    * @throws {StorageFailedError} when the file system fails, now or before: the process must end.
    */
@@ -458,9 +472,9 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Writes entries, and term and vote if they are given. Resolves when all of it would survive a
-   * power cut, one call after the other. The entries can be read at once. They take the place of
-   * those in the log with their indexes, and of all behind.
+   * Writes entries and, if given, the hard state. Calls resolve in order, once their data is
+   * durable. The entries are readable at once, and replace any existing entries from their first
+   * index onward.
    *
    * @throws {StorageFailedError} when the file system fails, now or before: the process must end.
    */
@@ -473,7 +487,7 @@ export class ShardStore implements LogStorage {
     this.#current.log.append(entries);
     if (!changed && entries.length === 0) {
       this.#hardState = next;
-      // There is nothing to write: it is done when everything before it is.
+      // Nothing to write, so resolve together with the preceding writes.
       return this.#waiting?.promise ?? this.#inFlight?.promise ?? Promise.resolve();
     }
     const group = this.#joinGroup();
@@ -482,8 +496,8 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Whether there is something to write. Raft hands out a commit index alone only when members have changed:
-   * without it, a node that comes back would ask the old members for their votes.
+   * Whether the hard state needs a write. Raft emits a new commit index alone only after a
+   * membership change. Without it, a restarted node would request votes from the old members.
    */
   #isNews({ term, vote, commit }: HardState): boolean {
     const current = this.#hardState;
@@ -497,7 +511,7 @@ export class ShardStore implements LogStorage {
     this.#hardState = hardState;
   }
 
-  /** The group that is written next. Begins to write, unless that is under way. */
+  /** Returns the group that is written next, and starts the write loop if needed. */
   #joinGroup(): Group {
     this.#waiting ??= newGroup();
     this.#writing ??= this.#write();
@@ -505,7 +519,7 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Waits for everything that was given to `persist()`, and closes the files.
+   * Waits for all `persist()` calls and closes the files.
    *
    * @param commit A commit index to store, if it is higher than the stored one.
    * @throws {StorageFailedError} when the file system fails.
@@ -531,14 +545,14 @@ export class ShardStore implements LogStorage {
     }
   }
 
-  /** Writes one group after the other until none is left. Never rejects. */
+  /** Writes groups until none is pending. Never rejects. */
   async #write(): Promise<void> {
-    // All calls of this turn become one group.
+    // Batch all calls of this event loop turn into one group.
     await afterSends();
     while (this.#waiting !== undefined) {
       const group = this.#inFlight = this.#waiting;
       this.#waiting = undefined;
-      // Another log may take its place before this is done.
+      // The log may be replaced before this write finishes.
       const log = this.#current.log;
       const shardFile = this.#shardFile;
       const plan = log.takePlan();
@@ -555,7 +569,7 @@ export class ShardStore implements LogStorage {
     this.#writing = undefined;
   }
 
-  /** Makes another log the one that counts, and removes those before it. */
+  /** Switches to a new log on disk and deletes its predecessors. */
   async #replace({ replaced }: Group, shardFile: ShardFile, next: SegmentedLog): Promise<void> {
     await this.#nameLog(shardFile, replaced);
     this.#installing -= replaced.length;
@@ -569,8 +583,9 @@ export class ShardStore implements LogStorage {
   }
 
   /**
-   * Writes into `configuration` where the log is. On a full disk it waits, as a write to the log does: if it
-   * failed, the next start would go on with the log before, and fill the disk with this one again.
+   * Records the log's location in `configuration`. Waits if the disk is full, as log writes do. If
+   * it failed instead, the next start would resume with the old log and fill the disk with the new
+   * one again.
    */
   async #nameLog(shardFile: ShardFile, replaced: Group["replaced"]): Promise<void> {
     const { whenFull } = completeOptions(this.#logOptions);
@@ -585,9 +600,9 @@ export class ShardStore implements LogStorage {
     }
   }
 
-  /** Writes term and vote, and the commit index as far as the log is durable. */
+  /** Writes term and vote, and the commit index capped at the durable index. */
   async #writeHardState({ term, vote, commit }: HardState): Promise<void> {
-    // While one log replaces another, a crash leaves either of them: both must hold so much.
+    // While a log is being replaced, a crash may leave either one, so both must reach this index.
     const sure = Math.min(commit, this.durableIndex, this.#current.log.durableIndex);
     await this.#hardStateFiles.write({ term, vote, commit: sure });
   }
@@ -606,7 +621,7 @@ function newGroup(): Group {
   return { hardState: undefined, replaced: [], promise, resolve, reject };
 }
 
-/** Makes the directory of a new shard. */
+/** Creates the directory of a new shard. */
 async function prepare(files: FileSystem, directory: string): Promise<void> {
   await makeDirectoryDurable(files, directory);
   const hasLog = files.list(directory).some(({ name }) => {

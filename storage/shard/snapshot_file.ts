@@ -1,5 +1,5 @@
 /**
- * A snapshot of a shard's state in a file, named after the index that it stands for.
+ * The file format of a shard's snapshot. The file is named after the snapshot's last index.
  *
  * ```text
  *  0  u8×8 magic "FLOWMQSN"
@@ -16,7 +16,8 @@
  * 64  the configuration, as JSON; then the state
  * ```
  *
- * The state is bytes to this folder. It is written in pieces, so that a large one holds nothing up.
+ * The state is opaque to the storage layer. It is written in chunks, so a large state does not
+ * block other work.
  *
  * @module
  */
@@ -32,7 +33,7 @@ import { invariant } from "../files/invariant.ts";
 import { readU32, readU64, writeU32, writeU64 } from "../files/record.ts";
 import { type Pause, UnfinishedFile } from "../files/unfinished_file.ts";
 
-/** The newest format of snapshots that we read, and the one that we write. */
+/** The snapshot version that is written, and the newest that can be read. */
 const snapshotVersion = 1;
 
 const configurationBytesMax = 1024 * 1024;
@@ -42,11 +43,11 @@ const chunkBytes = 1024 * 1024;
 
 const magic = new TextEncoder().encode("FLOWMQSN");
 
-/** What a snapshot stands for, and what it needs beside it. */
+/** A snapshot's position in the log, and the log range that it depends on. */
 export interface ShardSnapshotMetadata extends SnapshotMetadata {
   /**
-   * The lowest index of the log that the state refers to, `index + 1` where it refers to none: the log
-   * must reach back to here for the snapshot to be of use.
+   * The lowest log index that the state references, or `index + 1` if none. The snapshot is usable
+   * only if the log reaches back this far.
    */
   readonly neededIndex: number;
 }
@@ -68,7 +69,7 @@ export function snapshotIndex(name: string): number | undefined {
   return /^\d{20}\.snap$/.test(name) ? Number(name.slice(0, 20)) : undefined;
 }
 
-/** Writes one snapshot, piece by piece. */
+/** Writes one snapshot in chunks. */
 export class SnapshotFileWriter {
   readonly #file: UnfinishedFile;
   readonly #files: FileSystem;
@@ -93,7 +94,7 @@ export class SnapshotFileWriter {
     this.#file = new UnfinishedFile(files, path, fileHeaderBytes + this.#configuration.length);
   }
 
-  /** The entry that the snapshot is taken after. */
+  /** The last entry that the snapshot covers. */
   get index(): number {
     return this.#metadata.index;
   }
@@ -103,17 +104,17 @@ export class SnapshotFileWriter {
     return this.#file.bodyBytes;
   }
 
-  /** Writes the next piece of the state. Its bytes may be changed afterwards. */
+  /** Appends a chunk of the state. The caller may reuse the buffer afterward. */
   write(bytes: Uint8Array): void {
     this.#checkOpen();
     this.#file.append(bytes);
   }
 
   /**
-   * Makes the file whole and durable, reads it back, and gives it its name. Returns `undefined` where the
-   * file was given up meanwhile.
+   * Completes, syncs, reads back and publishes the file. Returns `undefined` if it was discarded
+   * meanwhile.
    *
-   * @throws {CorruptFileError} when what is read is not what was written.
+   * @throws {CorruptFileError} when verification fails.
    */
   async finish(pause: Pause): Promise<StoredSnapshot | undefined> {
     this.#checkOpen();
@@ -131,19 +132,19 @@ export class SnapshotFileWriter {
     invariant(!this.#file.isClosed, "nothing is written to a snapshot that was given up");
   }
 
-  /** Gives the file up; a `finish()` that is under way comes to its end without it. */
+  /** Deletes the file. A running `finish()` returns without a snapshot. */
   discard(): void {
     if (!this.#isAbandoned) this.#file.remove();
   }
 
-  /** Closes the file and leaves it where it is: the next start removes it. */
+  /** Closes the file and leaves it for the next start to delete. */
   abandon(): void {
     this.#isAbandoned = true;
     this.#file.close();
   }
 }
 
-/** Reads a snapshot in pieces, for as long as that takes: also when it was replaced meanwhile. */
+/** Reads a snapshot in chunks. Keeps working if the snapshot is replaced meanwhile. */
 export class SnapshotFileReader {
   readonly #path: string;
   readonly #file: FileHandle;
@@ -159,7 +160,7 @@ export class SnapshotFileReader {
     this.#bytes = stored.bytes;
   }
 
-  /** Reads a piece of the state, as long as `length` or as much as there is. */
+  /** Reads up to `length` bytes of the state. */
   read(position: number, length: number): Uint8Array {
     const due = Math.max(0, Math.min(length, this.#bytes - position));
     const piece = readPiece(this.#file, this.#path, this.#start + position, due);
@@ -168,15 +169,15 @@ export class SnapshotFileReader {
   }
 
   /**
-   * Checks all of it, piece by piece.
+   * Verifies the whole file, yielding after each chunk.
    *
-   * @throws {CorruptFileError} when it is not what was written.
+   * @throws {CorruptFileError} when it is corrupt.
    */
   check(): Generator<void, StoredSnapshot> {
     return checkSnapshot(this.#file, this.#path, undefined);
   }
 
-  /** Reads all of it piece by piece, and closes the file. */
+  /** Yields the state in chunks, then closes the file. */
   *pieces(): Generator<Uint8Array> {
     try {
       for (let at = 0; at < this.#bytes; at += chunkBytes) yield this.read(at, chunkBytes);
@@ -185,16 +186,15 @@ export class SnapshotFileReader {
     }
   }
 
-  /** Closes the file. */
   close(): void {
     this.#file.close();
   }
 }
 
 /**
- * Reads and checks all of a snapshot.
+ * Verifies a whole snapshot file.
  *
- * @throws {CorruptFileError} when it is not what was written.
+ * @throws {CorruptFileError} when it is corrupt.
  * @throws {UnsupportedFormatError} when its format is newer.
  */
 export function checkSnapshotFile(
@@ -214,7 +214,7 @@ export function checkSnapshotFile(
   }
 }
 
-/** Checks a snapshot piece by piece. */
+/** Verifies a snapshot, yielding after each chunk. */
 function* checkSnapshot(
   file: FileHandle,
   path: string,
@@ -257,7 +257,7 @@ function* checkSnapshot(
   };
 }
 
-/** Reads some bytes, or as many as there are. */
+/** Reads up to `length` bytes. */
 function readPiece(file: FileHandle, path: string, position: number, length: number): Uint8Array {
   const piece = new Uint8Array(length);
   return piece.subarray(0, attempt("read", path, () => readFull(file, piece, position)));

@@ -1,5 +1,5 @@
 /**
- * The snapshots in the directory of a log: one, and for a moment also the one before it.
+ * The snapshots in a log's directory. There is one, and briefly also its predecessor.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export interface FoundSnapshots {
   readonly damaged: readonly string[];
 }
 
-/** Finds the newest snapshot that is good. */
+/** Finds the newest valid snapshot. */
 export function findSnapshots(
   files: FileSystem,
   directory: string,

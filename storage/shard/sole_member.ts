@@ -1,13 +1,14 @@
 /**
- * Makes the replica of a shard its only member, while no node uses it: the others are lost for good.
+ * Makes an offline replica the only member of its shard, after the other replicas are permanently
+ * lost.
  *
- * The log stays as it is, to its last entry. A snapshot of that entry says who takes part from then on, so that no
- * change of members in the log counts any more. Two small steps do it, and after a crash between them all can be done
- * again:
+ * The log is kept up to its last entry. A snapshot at that entry defines the new membership and
+ * overrides all membership changes in the log. There are two steps, and the operation can be
+ * repeated after a crash between them:
  *
- * 1. The replica gets a new name. Under that it has promised nothing to its old members, and they cannot speak to it.
- *    It has no vote yet, so a node that starts now waits.
- * 2. The snapshot gets its name. That ends it.
+ * 1. The replica gets a new id. Under it, the replica has made no promises to the old members, and
+ *    they cannot address it. It is not a voter yet, so a node that starts now waits.
+ * 2. The snapshot is published, which completes the operation.
  *
  * @module
  */
@@ -21,14 +22,14 @@ import { type ShardSnapshotMetadata, SnapshotFileWriter } from "./snapshot_file.
 /** The state of a shard after the last entry of its log. */
 export interface LastState
   extends Omit<SnapshotMetadata, "configuration">, Pick<ShardSnapshotMetadata, "neededIndex"> {
-  /** Its bytes, piece by piece. */
+  /** The encoded state, in chunks. */
   readonly pieces: Iterable<Uint8Array>;
 }
 
 /**
- * See the module comment.
+ * Makes a replica the only member of its shard.
  *
- * @param replica The new name: one that no replica of the node has had.
+ * @param replica The new id, which no replica of this node has used before.
  * @throws {CorruptFileError} when there is no shard in the directory.
  * @throws {StorageFailedError} when the file system fails.
  */

@@ -1,9 +1,9 @@
 /**
- * A log and a snapshot from another node, while they arrive.
+ * Staging area for a log and a snapshot that are being received from another node.
  *
- * Of the log, only the entries come that the snapshot needs. They go into sparse segments, and the log begins
- * behind the snapshot. All is written to a directory `log-N` of its own, as it will be used. When all of it is
- * durable, `ShardStore.installSnapshot()` makes it the log of the shard.
+ * Only the entries that the snapshot needs are transferred. They go into sparse segments, and the
+ * log starts after the snapshot. Everything is written in its final layout to a separate directory,
+ * `log-N`. Once it is durable, `ShardStore.installSnapshot()` makes it the shard's log.
  *
  * @module
  */
@@ -28,7 +28,7 @@ import type { Pause } from "../files/unfinished_file.ts";
 
 export class StagedShard {
   readonly metadata: ShardSnapshotMetadata;
-  /** The log, which begins behind the snapshot and is still empty. */
+  /** The empty log that starts after the snapshot. */
   readonly log: SegmentedLog;
   /** The entries that have arrived. */
   readonly held: IndexSet = new IndexSet();
@@ -59,7 +59,7 @@ export class StagedShard {
   }
 
   /**
-   * Makes the directory.
+   * Creates the staging directory.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -75,7 +75,7 @@ export class StagedShard {
     return staged;
   }
 
-  /** The segments in front of the log, once all has arrived. */
+  /** The archived segments, complete once the transfer has finished. */
   get archived(): readonly ArchivedSegment[] {
     return this.#archived;
   }
@@ -89,20 +89,20 @@ export class StagedShard {
     return this.#writer.bytes;
   }
 
-  /** The snapshot, once all has arrived and is durable. */
+  /** The snapshot, once the transfer is complete and durable. */
   get stored(): StoredSnapshot | undefined {
     return this.#stored;
   }
 
-  /** Takes the next piece of the state. */
+  /** Appends a chunk of the state. */
   writeState(bytes: Uint8Array): void {
     this.#writer.write(bytes);
   }
 
   /**
-   * Takes the next entries.
+   * Appends received entries.
    *
-   * @throws {MalformedRecordError} when they cannot come here.
+   * @throws {MalformedRecordError} when they are out of range or out of order.
    */
   append(entries: readonly RecordEntry[]): void {
     const { index: lastIndex, term: lastTerm, neededIndex } = this.metadata;
@@ -124,7 +124,7 @@ export class StagedShard {
   }
 
   /**
-   * Makes the entries durable that have arrived.
+   * Makes the entries received so far durable.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -153,8 +153,8 @@ export class StagedShard {
   }
 
   /**
-   * Makes all of it durable, and checks the state against its CRC-32C. Says whether it is right, and
-   * was not abandoned meanwhile.
+   * Makes everything durable and verifies the state's CRC-32C. Returns `false` on a mismatch, or if
+   * the transfer was abandoned meanwhile.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
@@ -183,7 +183,7 @@ export class StagedShard {
   }
 
   /**
-   * Removes all that has arrived. Nothing of it may be under way.
+   * Deletes everything received. No operation may be in progress.
    *
    * @throws {StorageFailedError} when the file system fails.
    */
