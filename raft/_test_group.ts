@@ -1,5 +1,5 @@
 /**
- * A group of cores with disks in memory, for unit tests: everything happens when the test says so.
+ * A Raft group with in-memory storage for unit tests. The test drives every step.
  *
  * @module
  */
@@ -20,18 +20,16 @@ import {
   type Snapshot,
 } from "./mod.ts";
 
-/** What tests of a single core leave open. */
+/** Optional settings for a test's Raft node. */
 export type TestConfig = Partial<Omit<RaftConfig, "storage">> & {
   voters?: readonly NodeId[];
   storage?: MemoryStorage;
 };
 
-/** Bytes of a text. */
 export function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** The text of bytes. */
 export function text(data: Uint8Array): string {
   return new TextDecoder().decode(data);
 }
@@ -53,14 +51,14 @@ export function storageOf(
   return storage;
 }
 
-/** Makes a single core. */
+/** Creates a single Raft node. */
 export function makeRaft(config: TestConfig = {}): Raft {
   const { voters = [1, 2, 3], ...rest } = config;
   const storage = config.storage ?? new MemoryStorage(bootstrapConfiguration(voters));
   return new Raft({ id: 1, random: () => 0, ...rest, storage });
 }
 
-/** A core, its disk and what it has applied. */
+/** A Raft node with its storage and applied entries. */
 export class TestNode {
   readonly id: NodeId;
   readonly storage: MemoryStorage;
@@ -80,14 +78,14 @@ export class TestNode {
     this.raft = makeRaft({ ...config, storage: this.storage });
   }
 
-  /** Does one ready; returns the messages that may be sent. */
+  /** Processes one ready and returns the messages that may be sent. */
   work(): Message[] {
     const ready = this.raft.ready();
     const messages = [...ready.messages];
     this.applied.push(...ready.committedEntries);
     this.reads.push(...ready.readStates);
     if (isAwaited(ready)) this.writing.push(ready);
-    // Reads see at once what is being written; a crash is not simulated here.
+    // Writes are readable at once. Crashes are not simulated here.
     if (ready.snapshot !== undefined) this.storage.installSnapshot(ready.snapshot);
     if (ready.hardState !== undefined) this.storage.setHardState(ready.hardState);
     this.storage.append(ready.entries);
@@ -96,7 +94,7 @@ export class TestNode {
     return messages;
   }
 
-  /** All writes so far are durable; returns the answers that may be sent. */
+  /** Reports all writes so far as durable, and returns the responses that may now be sent. */
   finishWrites(): Message[] {
     const messages: Message[] = [];
     for (const ready of this.writing.splice(0)) {
@@ -106,13 +104,13 @@ export class TestNode {
     return messages;
   }
 
-  /** Starts again from the disk. */
+  /** Restarts from storage. */
   restart(): void {
     this.writing = [];
     this.raft = makeRaft({ ...this.config, storage: this.storage });
   }
 
-  /** Makes a snapshot of what is applied and drops the log behind it. */
+  /** Takes a snapshot at the applied index and compacts the log. */
   compact(): Snapshot {
     const index = this.raft.appliedIndex;
     const { configuration } = this.raft;
@@ -136,22 +134,21 @@ export class TestNode {
   }
 }
 
-/** Some nodes and what is in flight between them. */
+/** A set of nodes and the messages in flight between them. */
 export class TestGroup {
   readonly nodes = new Map<NodeId, TestNode>();
   inFlight: Message[] = [];
-  /** Everything that was delivered. */
+  /** All delivered messages. */
   readonly delivered: Message[] = [];
-  /** Messages that are lost. */
+  /** Selects the messages to drop. */
   loses: (message: Message) => boolean = () => false;
 
   constructor(ids: readonly NodeId[], config: TestConfig = {}) {
     for (const id of ids) this.add(id, { voters: ids, ...config });
   }
 
-  /** Adds a node. */
   add(id: NodeId, config: TestConfig): TestNode {
-    // Time-outs differ, so that elections are not split for ever.
+    // Timeouts differ per node, so that split votes do not repeat forever.
     const node = new TestNode({ random: () => (id % 8) / 8, ...config, id });
     this.nodes.set(id, node);
     return node;
@@ -165,12 +162,12 @@ export class TestGroup {
     return this.node(id).raft;
   }
 
-  /** Cuts a node off; none heals everything. */
+  /** Partitions the given nodes from the rest. Without arguments, heals the partition. */
   isolate(...ids: NodeId[]): void {
     this.loses = ({ from, to }) => ids.includes(from) !== ids.includes(to);
   }
 
-  /** Works and delivers until nothing is left to do. */
+  /** Processes readies and delivers messages until the group is idle. */
   run(): void {
     for (let round = 0; round < 10_000; round++) {
       for (const node of this.nodes.values()) {
@@ -202,7 +199,7 @@ export class TestGroup {
     return this.raft(id);
   }
 
-  /** Proposes texts, one entry each, and lets all of it arrive. */
+  /** Proposes one entry per string and runs the group until it is idle. */
   propose(id: NodeId, ...texts: string[]): void {
     const result = this.raft(id).propose(texts.map(bytes));
     if (result.kind !== "accepted") throw new Error(`Not accepted: ${JSON.stringify(result)}`);
@@ -222,7 +219,7 @@ export function only<K extends Message["kind"]>(
   return found[0]!;
 }
 
-/** A message of an append without the noise. */
+/** Builds an append request from its essential fields. */
 export function append(
   message: { from: NodeId; to: NodeId; term: number },
   previous: readonly [index: number, term: number],

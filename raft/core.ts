@@ -1,8 +1,9 @@
 /**
- * The state of one node, and the small things that every part of the algorithm does with it. The
- * parts are functions over this state: `transitions.ts` changes roles, `elections.ts` campaigns and
- * votes, `replication.ts` feeds followers, `reads.ts` serves reads, `reconfigure.ts` changes members,
- * the `step*.ts` files take messages, and `output.ts` makes readies. Others use `Raft` alone.
+ * The state of one Raft node, and the basic operations on it. The algorithm is a set of functions
+ * over this state: `transitions.ts` changes roles, `elections.ts` campaigns and votes,
+ * `replication.ts` replicates to followers, `reads.ts` serves reads, `reconfigure.ts` changes
+ * membership, `step*.ts` handle messages, and `output.ts` builds readies. Other modules use only
+ * `Raft`.
  *
  * @module
  */
@@ -17,7 +18,7 @@ import type { PendingRead } from "./reads.ts";
 import type { Leadership, ReadState, Ready, Role } from "./state/ready.ts";
 import type { Configuration, Entry, HardState, NodeId } from "./state/types.ts";
 
-/** Everything that one node knows. */
+/** The complete state of one Raft node. */
 export class Core {
   readonly id: NodeId;
   readonly settings: Settings;
@@ -30,60 +31,69 @@ export class Core {
 
   configuration: Configuration;
   voting = false;
-  /** How far each member is, this node included. */
+  /** Replication progress of each member, including this node. */
   progress: Map<NodeId, Progress> = new Map();
 
-  /** Ticks since a leader was heard or a campaign began; on a leader, since the quorum check. */
+  /**
+   * Ticks since the last message from a leader or the start of a campaign. On a leader, since the
+   * last quorum check.
+   */
   electionElapsed = 0;
   heartbeatElapsed = 0;
-  /** Ticks of silence until this node campaigns; drawn anew with every change of role. */
+  /** The randomized election timeout in ticks, redrawn on every role change. */
   electionTimeout = 0;
 
-  /** Ticks do not count until something happens (`rest.ts`). */
+  /** Set while quiesced: ticks are ignored until the node wakes (`rest.ts`). */
   isResting = false;
-  /** On a leader: since which round of heartbeats the followers have been told to rest, and nothing else; or 0. */
+  /**
+   * On a leader, the first heartbeat round since which followers have only been told to quiesce, or
+   * 0.
+   */
   restRound = 0;
 
-  /** Answers to this node's campaign. */
+  /** The votes received in this node's campaign. */
   readonly votes: Map<NodeId, boolean> = new Map();
 
-  /** The node that leadership is being handed to, or 0. */
+  /** The target of a leadership transfer, or 0. */
   transferee: NodeId = 0;
   /** A new membership change has to wait until this index is applied. */
   pendingChangeIndex = 0;
   /** An entry that this node has acknowledged and no longer has, or 0. */
   lostIndex = 0;
-  /** An entry that is committed here, and in whose place the leader has committed another one; or 0. */
+  /**
+   * The index of an entry that is committed here but differs from the leader's committed entry, or
+   * 0.
+   */
   divergedIndex = 0;
   /** The newest membership change applied here. */
   appliedChangeIndex = 0;
   termFirstIndex = 0;
   /** Bytes of proposals not yet handed out as committed. */
   uncommittedBytes = 0;
-  /** Counts broadcasts of heartbeats in this term. */
+  /** The number of heartbeat broadcasts in this term. */
   heartbeatRound = 0;
   /** Reads that wait until the leader has committed an entry of its own term. */
   postponedReads: Uint8Array[] = [];
-  /** Reads that wait for their round to be confirmed; rounds never fall along the list. */
+  /** Reads waiting for their heartbeat round to be confirmed, in round order. */
   pendingReads: PendingRead[] = [];
 
   #messages: Message[] = [];
   #messagesAfterPersist: Message[] = [];
-  /** The last answer that was handed out to be sent when its ready is durable, until it is. */
+  /** The last response handed out in `messagesAfterPersist`, until its ready is durable. */
   #unsentAnswer: Message | undefined;
   #readStates: ReadState[] = [];
   /** Some follower's `due` is set. */
   sendsDue = false;
-  /** Followers are to be told of a new commit index, even if there is nothing else to send. */
+  /** Set when followers must be sent the new commit index, even in an empty append. */
   commitNewsDue = false;
-  /** A broadcast of heartbeats is to go out with the next ready. */
+  /** Set when the next ready must broadcast heartbeats. */
   heartbeatDue = false;
 
   /** Readies handed out and not yet reported durable, oldest first. */
   readonly writing: Ready[] = [];
   /** Membership changes handed out and not yet applied, oldest first. */
   readonly changes: Entry[] = [];
-  /** What the last ready told. */
+  /** The values reported by the last ready. */
   toldHardState: HardState;
   toldLeadership: Leadership;
   toldConfiguration: Configuration;
@@ -104,13 +114,13 @@ export class Core {
     this.toldConfiguration = configuration;
   }
 
-  /** Draws the next election time-out: between one and two times `electionTicks`. */
+  /** Draws the next election timeout, between one and two times `electionTicks`. */
   drawElectionTimeout(): void {
     const { electionTicks, random } = this.settings;
     this.electionTimeout = electionTicks + Math.floor(random() * electionTicks);
   }
 
-  /** Makes the progress of every member afresh. */
+  /** Resets the progress of every member. */
   rebuildProgress(configuration: Configuration): void {
     this.configuration = configuration;
     this.voting = isVoter(configuration, this.id);
@@ -118,26 +128,26 @@ export class Core {
     for (const id of members(configuration)) this.progress.set(id, this.newProgress(false));
   }
 
-  /** The progress of a member of whom nothing is known. */
+  /** The initial progress of a member whose log is unknown. */
   newProgress(recentlyActive: boolean): Progress {
     const { inflightMessagesMax, inflightBytesMax } = this.settings;
     const window = new InflightWindow(inflightMessagesMax, inflightBytesMax);
     return new Progress(Math.max(this.log.lastIndex, 1), 0, recentlyActive, window);
   }
 
-  /** For quorums: the index that a member is known to hold on its disk. */
+  /** For quorums: the last index known to be durable on a member. */
   readonly matchOf = (id: NodeId): number => this.progress.get(id)?.matchIndex ?? 0;
 
-  /** For quorums: the heartbeat round that a member has answered. */
+  /** For quorums: the last heartbeat round that a member acknowledged. */
   readonly roundOf = (id: NodeId): number =>
     id === this.id ? this.heartbeatRound : this.progress.get(id)?.ackedRound ?? 0;
 
-  /** This node may campaign: it votes, and its log is whole. */
+  /** Whether this node may campaign: it is a voter and has no pending snapshot. */
   get promotable(): boolean {
     return this.voting && !this.log.hasPendingSnapshot;
   }
 
-  /** A leader was heard within the shortest election time-out. */
+  /** Whether a leader was heard from within the minimum election timeout. */
   get hearsLeader(): boolean {
     return this.leader !== 0 && this.electionElapsed < this.settings.electionTicks;
   }
@@ -147,18 +157,18 @@ export class Core {
     return this.log.commitIndex >= this.termFirstIndex;
   }
 
-  /** Whether there is something to say. */
+  /** Whether messages or read states are pending. */
   get hasOutput(): boolean {
     return this.#messages.length > 0 || this.#messagesAfterPersist.length > 0 ||
       this.#readStates.length > 0;
   }
 
-  /** Puts a message among those to send at once. */
+  /** Queues a message to send immediately. */
   send(message: Message): void {
     this.#messages.push(message);
   }
 
-  /** Puts an answer among those to send once everything so far is durable. */
+  /** Queues a response to send once all earlier writes are durable. */
   sendAfterPersist(message: Message): void {
     this.#messagesAfterPersist.push(message);
   }
@@ -167,8 +177,8 @@ export class Core {
     this.#readStates.push(state);
   }
 
-  // A list that was taken belongs to a ready and never changes again. So an empty one stays here, to be
-  // filled, and the ready gets a constant.
+  // A taken list belongs to its ready and is never modified. So an empty list stays here for reuse,
+  // and the ready gets a shared constant.
 
   takeMessages(): readonly Message[] {
     const taken = this.#messages;
@@ -185,7 +195,7 @@ export class Core {
     return taken;
   }
 
-  /** Notes that these answers, which a ready took, are sent now. */
+  /** Records that a ready's responses are now being sent. */
   answersSent(answers: readonly Message[]): void {
     if (answers.at(-1) === this.#unsentAnswer) this.#unsentAnswer = undefined;
   }
@@ -197,7 +207,10 @@ export class Core {
     return taken;
   }
 
-  /** Refuses an append, once everything so far is durable, unless the same refusal is yet to be sent. */
+  /**
+   * Rejects an append once all earlier writes are durable, unless an identical rejection is
+   * pending.
+   */
   refuse(answer: AppendResponse): void {
     const last = this.#messagesAfterPersist.at(-1) ?? this.#unsentAnswer;
     const isSame = last?.kind === "appendResponse" && last.rejected && last.to === answer.to &&
@@ -207,8 +220,8 @@ export class Core {
   }
 
   /**
-   * Acknowledges the log up to an index, once everything so far is durable. One answer takes the place of those
-   * before it.
+   * Acknowledges the log up to an index once all earlier writes are durable. Consecutive
+   * acknowledgments are coalesced.
    */
   acknowledge(to: NodeId, index: number): void {
     const waiting = this.#messagesAfterPersist;

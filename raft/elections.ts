@@ -1,10 +1,10 @@
 /**
  * Campaigns and votes (Raft paper, sections 5.2 and 5.4.1; thesis, sections 4.2.3 and 9.6).
  *
- * A candidate asks for votes while its own vote is still on the way to its disk, but it does not lead
- * before that vote is durable. Otherwise it could crash, forget the vote, campaign in the same term again,
- * and write other entries at the same indexes. It does not ask for votes before its log is durable: a crash
- * could take the end of the log that the votes were given for.
+ * A candidate requests votes while its own vote is still being written, but does not become leader
+ * until that vote is durable. Otherwise it could crash, forget the vote, campaign again in the same
+ * term, and write different entries at the same indexes. It does not request votes until its log is
+ * durable, because a crash could lose the log tail that the votes were granted for.
  *
  * @module
  */
@@ -26,12 +26,12 @@ import {
 } from "./transitions.ts";
 
 /**
- * Campaigns, if this node may. With `leaderTransfer` the leader asked for it: there is no pre-vote, and
- * voters that still hear the leader vote all the same.
+ * Starts a campaign if this node is eligible. With `leaderTransfer` the leader requested it, so
+ * pre-vote is skipped and voters vote even if they have a live leader.
  */
 export function campaign(core: Core, leaderTransfer: boolean): void {
   if (core.role === "leader" || !core.promotable) return;
-  // With a membership change to apply, this node does not know whom to ask.
+  // With an unapplied membership change, this node does not know the current voters.
   if (core.log.hasUnappliedChange) return;
   if (core.settings.preVote && !leaderTransfer) {
     becomePreCandidate(core);
@@ -61,7 +61,7 @@ function askVoters(core: Core, leaderTransfer: boolean): void {
   }
 }
 
-/** Counts an answer to this node's campaign, its own included. */
+/** Counts a vote in this node's campaign, including its own. */
 export function countVote(core: Core, from: number, granted: boolean): void {
   if (!core.votes.has(from)) core.votes.set(from, granted);
   const result = quorumVote(core.configuration, core.votes);
@@ -77,7 +77,7 @@ export function countVote(core: Core, from: number, granted: boolean): void {
   }
 }
 
-/** Answers a request for a vote, in this node's term (or, for a pre-vote, in any). */
+/** Responds to a vote request in this node's term, or to a pre-vote request in any term. */
 export function answerVote(core: Core, request: VoteRequest | PreVoteRequest): void {
   const free = core.vote === request.from ||
     (core.vote === 0 && core.leader === 0) ||
@@ -106,13 +106,13 @@ function commitNews(core: Core): { commit: number; commitTerm: number } {
   return { commit, commitTerm: core.log.term(commit) ?? 0 };
 }
 
-/** Takes what a voter knows to be committed, if this node holds the same entry. */
+/** Adopts a voter's commit index if this node has the same entry. */
 export function learnCommit(core: Core, message: VoteResponse | PreVoteResponse): void {
   const { commit = 0, commitTerm = 0 } = message;
   if (commitTerm === 0 || commit <= core.log.commitIndex) return;
   if (!core.log.matches(commit, commitTerm)) return;
   core.log.commitTo(commit);
-  // Whom to ask for votes is known again once the change is applied.
+  // The voters are unknown until the change is applied.
   if (core.log.hasUnappliedChange && core.role !== "follower") becomeFollower(core, core.term, 0);
 }
 
@@ -121,7 +121,7 @@ export function respondPreVote(core: Core, request: PreVoteRequest, granted: boo
     kind: "preVoteResponse",
     from: core.id,
     to: request.from,
-    // A grant is for the asked term; a refusal tells the asker of this node's own.
+    // A grant carries the requested term, and a rejection this node's own.
     term: granted ? request.term : core.term,
     granted,
     ...commitNews(core),

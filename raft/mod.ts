@@ -1,17 +1,17 @@
 /**
- * Consensus and nothing else: the Raft algorithm as a pure state machine. It has no disk, no network and
- * no clock. The caller has them, and owes the core this:
+ * The Raft consensus algorithm as a pure state machine, without disk, network or clock. The caller
+ * provides those.
  *
- * Tell a {@linkcode Raft} what happens: `step()` for a message of another node, `tick()` for the clock,
- * `propose()` for commands. Then take each {@linkcode Ready}, and do what it asks for, in this order:
+ * Feed events to a {@linkcode Raft}: `step()` for messages from peers, `tick()` for the clock, and
+ * `propose()` for commands. Then take each {@linkcode Ready} and process it in this order:
  *
- * 1. **Persist** `snapshot`, `hardState` and `entries`: hand them to the disk, and do not wait.
+ * 1. **Persist** `snapshot`, `hardState` and `entries`. Start the writes without waiting for them.
  * 2. **Send** `messages`.
  * 3. **Apply** `committedEntries` to the state machine, and call `applied()`.
- * 4. **Tell** the core with `persisted()` once this ready, and all before it, would survive a power cut.
- *    Only then send `messagesAfterPersist`: they are votes and acknowledgements, and others count on them.
+ * 4. **Report** with `persisted()` once this ready and all earlier ones are durable. Only then send
+ *    `messagesAfterPersist`: they are votes and acknowledgments that other nodes rely on.
  *
- * A group of one, whose disk is memory:
+ * A single-node group with in-memory storage:
  *
  * ```ts
  * import { assertEquals } from "@std/assert";
@@ -45,14 +45,14 @@
  * assertEquals(applied, ["", "hello"]);
  * ```
  *
- * The nodes say to each other (`messages.ts`):
+ * Nodes exchange these messages (`messages.ts`):
  *
  * - `appendRequest`, `appendResponse`: the leader extends a follower's log; the follower has it on disk.
  * - `heartbeat`, `heartbeatResponse`: the leader is alive; the follower still follows it.
- * - `preVoteRequest`, `preVoteResponse`: would you vote for me?
- * - `voteRequest`, `voteResponse`: vote for me; the vote is on disk.
- * - `installSnapshot`: the state in place of log entries that the leader no longer has.
- * - `timeoutNow`: the leader hands over: campaign at once.
+ * - `preVoteRequest`, `preVoteResponse`: a trial election that does not change the term.
+ * - `voteRequest`, `voteResponse`: a candidate requests a vote; the vote is durable.
+ * - `installSnapshot`: a snapshot replaces entries that the leader has compacted.
+ * - `timeoutNow`: the leader tells the target of a leadership transfer to campaign at once.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * What there is to do: makes each {@linkcode Ready}, and takes the reports that it is durable and applied.
+ * Builds each {@linkcode Ready}, and handles the reports that it is durable and applied.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export function hasReady(core: Core): boolean {
     core.configuration !== core.toldConfiguration;
 }
 
-/** Takes what there is to do. Each thing is handed out once. */
+/** Takes the pending work. Each item is handed out once. */
 export function takeReady(core: Core): Ready {
   if (core.role === "leader") flushSends(core);
   const { entries, snapshot } = core.log.takeBatch();
@@ -54,9 +54,11 @@ function noteHandedOut(core: Core, entries: readonly Entry[]): void {
   if (core.role === "leader") core.uncommittedBytes -= bytes;
 }
 
-/** The commit index as far as it may be written: a crash must not put other entries in its place. */
+/**
+ * The highest commit index that is safe to persist: no crash can leave different entries up to it.
+ */
 export function commitHint({ log }: Core): number {
-  // Until a snapshot is durable, a crash leaves the log that it replaces, whose end may be of no worth.
+  // Until a snapshot is durable, a crash restores the old log, whose tail may be stale.
   if (log.hasPendingSnapshot) return 0;
   return Math.min(log.commitIndex, log.durableIndex);
 }
@@ -64,13 +66,13 @@ export function commitHint({ log }: Core): number {
 function hardStateChanged(core: Core): boolean {
   const { term, vote, toldHardState: told, appliedChangeIndex } = core;
   if (term !== told.term || vote !== told.vote) return true;
-  // Of the commit index alone only a change of members is worth a write.
+  // The commit index alone is worth a write only after a membership change.
   return appliedChangeIndex > told.commit && commitHint(core) >= appliedChangeIndex;
 }
 
 function takeHardState(core: Core): HardState | undefined {
   if (!hardStateChanged(core)) return undefined;
-  // While a snapshot is being written, the hint stays what it was.
+  // While a snapshot is being written, keep the previous hint.
   const commit = Math.max(commitHint(core), core.toldHardState.commit);
   core.toldHardState = { term: core.term, vote: core.vote, commit };
   return core.toldHardState;
@@ -89,13 +91,16 @@ function takeConfiguration(core: Core): Configuration | undefined {
   return core.configuration;
 }
 
-/** A ready, and those before it, are durable: what this node wrote counts from now on. */
+/**
+ * Handles the report that a ready and all earlier ones are durable. Their writes now count toward
+ * quorums.
+ */
 export function persisted(core: Core, ready: Ready): void {
   const isNext = !isAwaited(ready) || core.writing.shift() === ready;
   invariant(isNext, "readies become durable in their order");
   core.answersSent(ready.messagesAfterPersist);
   if (core.log.batchDurable(ready)) {
-    // The snapshot stands for everything that was handed out before it.
+    // The snapshot supersedes everything handed out before it.
     core.changes.length = 0;
     core.rebuildProgress(ready.snapshot!.metadata.configuration);
   }

@@ -1,5 +1,5 @@
 /**
- * Whether a leader takes a proposal into its log now, and if not, why.
+ * Admission control for a leader's proposals.
  *
  * @module
  */
@@ -8,24 +8,25 @@ import type { Core } from "./core.ts";
 import { type ConfigChange, isJoint, reasonAgainst } from "./state/membership.ts";
 import type { RefusalReason } from "./state/ready.ts";
 
-/** Says why a leader does not take commands now. If it does, it counts their bytes. */
+/** Returns why the leader rejects these commands, or admits them and counts their bytes. */
 export function admit(core: Core, data: readonly Uint8Array[]): RefusalReason | undefined {
   if (core.transferee !== 0) return "transferring";
   let bytes = 0;
   for (let i = 0; i < data.length; i++) bytes += data[i]!.byteLength;
   const total = core.uncommittedBytes + bytes;
-  // While nothing else is uncommitted, commands of any length are taken: waiting would not help them.
+  // With nothing else uncommitted, accept any size, because waiting would not help.
   if (core.uncommittedBytes > 0 && total > core.settings.uncommittedBytesMax) return "overloaded";
   core.uncommittedBytes = total;
   return undefined;
 }
 
-/** Says why a leader does not take a membership change now. */
+/** Returns why the leader rejects a membership change, if it does. */
 export function admitChange(core: Core, change: ConfigChange): RefusalReason | undefined {
   if (core.transferee !== 0) return "transferring";
   if (!core.termCommitted) return "termNotCommitted";
   if (core.log.appliedIndex < core.pendingChangeIndex) return "changePending";
-  // The leader is about to leave by itself; a second entry to leave would find nothing to do.
+  // The leader is about to leave the joint configuration automatically, so a second entry would be
+  // redundant.
   if (isJoint(core.configuration) && core.configuration.autoLeave) return "changePending";
   return reasonAgainst(core.configuration, change);
 }

@@ -36,7 +36,7 @@ import { startTransfer } from "./transfer.ts";
 import { becomeFollower } from "./transitions.ts";
 import { type Configuration, EntryKind, type NodeId } from "./state/types.ts";
 
-/** The consensus core of one node: fed with events, asked for what there is to do. */
+/** The consensus core of one node. The caller feeds it events and polls it for work. */
 export class Raft {
   readonly #core: Core;
 
@@ -72,7 +72,7 @@ export class Raft {
     return this.#core.log.appliedIndex;
   }
 
-  /** The end of the log, not all of it durable. */
+  /** The last log index, which may not be durable yet. */
   get lastIndex(): number {
     return this.#core.log.lastIndex;
   }
@@ -87,11 +87,11 @@ export class Raft {
   }
 
   /**
-   * A tick of the clock has passed.
+   * Advances the logical clock.
    *
-   * @param mayRest Whether a leader may let the group rest: all nodes understand that, and nothing has been proposed for
-   *   a while.
-   * @param ticks How many have passed: more than one after {@linkcode quietTicks}.
+   * @param mayRest Whether a leader may quiesce the group: all nodes support it, and there have
+   *   been no recent proposals.
+   * @param ticks The number of elapsed ticks, which is more than one after {@linkcode quietTicks}.
    */
   tick(mayRest = false, ticks = 1): void {
     const core = this.#core;
@@ -107,8 +107,9 @@ export class Raft {
   }
 
   /**
-   * Whether the disk has yet to take this node's term and vote. Until then silence proves nothing about the
-   * other nodes, and a new campaign would give up votes that are on their way, its own among them.
+   * Whether this node's term and vote are still being written. Until they are durable, a timeout
+   * says nothing about the other nodes, and a new campaign would discard votes in flight, including
+   * its own.
    */
   get #isVoteUnderWay(): boolean {
     const { term, vote, toldHardState: told, writing } = this.#core;
@@ -124,7 +125,7 @@ export class Raft {
         becomeFollower(core, core.term, 0);
         return;
       }
-      // The target had its time.
+      // The leadership transfer has timed out.
       core.transferee = 0;
     }
     if (core.heartbeatElapsed >= heartbeatTicks(core)) broadcastHeartbeat(core, mayRest);
@@ -133,15 +134,15 @@ export class Raft {
   }
 
   /**
-   * How many of the next ticks only have to be counted. They can be left out, and passed with the one after them or with
-   * those that have gone by when something else happens.
+   * The number of upcoming ticks that only advance counters. The caller may skip them, and pass
+   * them with the following tick or when another event occurs.
    */
   get quietTicks(): number {
     const core = this.#core;
     if (core.isResting) return Infinity;
     const { electionTicks, commitNews } = core.settings;
     if (core.role !== "leader") return Math.max(0, core.electionTimeout - core.electionElapsed - 1);
-    // The answers to heartbeats may let it rest.
+    // The heartbeat responses may allow the leader to quiesce.
     if (core.restRound > 0 && core.heartbeatElapsed === 0) return 0;
     if (commitNews === "tick" && hasCommitNews(core)) return 0;
     const leftTicks = Math.min(
@@ -151,19 +152,25 @@ export class Raft {
     return Math.max(0, leftTicks - 1);
   }
 
-  /** Whether nothing is to happen here until there is a message, a request, or a lost connection: ticks do nothing. */
+  /**
+   * Whether the node is quiesced. Ticks do nothing until a message, a request or a lost connection
+   * wakes it.
+   */
   get isResting(): boolean {
     return this.#core.isResting;
   }
 
-  /** Somebody needs the leader: if the group rests, this finds out whether there still is one. */
+  /**
+   * Call when the leader is needed. Wakes a quiesced group, which detects whether the leader is
+   * still alive.
+   */
   wake(): void {
     wakeAll(this.#core);
   }
 
   /**
-   * Asks for commands to be put into the log, all or none, in this order, one entry each. The bytes are
-   * kept, not copied: they must not change any more.
+   * Proposes commands, all or none, in order and one entry each. The bytes are not copied and must
+   * not be modified afterward.
    *
    * @throws {RangeError} when there are none.
    */
@@ -179,7 +186,7 @@ export class Raft {
   }
 
   /**
-   * Asks for a change of members. It takes effect when its entry is applied.
+   * Proposes a membership change, which takes effect when its entry is applied.
    *
    * @throws {RangeError} when an id is not a positive safe integer.
    */
@@ -198,9 +205,9 @@ export class Raft {
   }
 
   /**
-   * Asks the leader for an index to read at: once it is applied, a read sees everything that was confirmed
-   * before this call. The answer is a `ReadState` with this context in a later ready; there is none if
-   * leadership is lost before.
+   * Requests a read index from the leader. Once that index is applied, a read sees everything
+   * confirmed before this call. The result is a `ReadState` with this context in a later ready,
+   * unless leadership is lost first.
    */
   readIndex(context: Uint8Array): RequestResult {
     const core = this.#core;
@@ -213,8 +220,8 @@ export class Raft {
   }
 
   /**
-   * Hands leadership over. Until it has changed hands, or an election time-out has passed, proposals are
-   * refused.
+   * Transfers leadership. Proposals are rejected until the transfer completes or an election
+   * timeout passes.
    */
   transferLeadership(to: NodeId): RequestResult {
     const core = this.#core;
@@ -222,18 +229,24 @@ export class Raft {
     return reason === undefined ? { kind: "accepted" } : this.#refuse(reason);
   }
 
-  /** Campaigns now, as if the election time-out had passed: when the leader's connection is lost. */
+  /**
+   * Campaigns without waiting for the election timeout. Used when the connection to the leader is
+   * lost.
+   */
   campaign(): void {
     campaign(this.#core, false);
   }
 
-  /** The leader seems to have failed: this node votes for others without waiting for its time-out. */
+  /**
+   * Call when the leader appears to have failed, so that this node grants votes without waiting for
+   * its timeout.
+   */
   forgetLeader(): void {
     wake(this.#core);
     if (this.#core.role === "follower") this.#core.leader = 0;
   }
 
-  /** The connection to a follower was lost, and with it perhaps messages on their way. */
+  /** Reports that the connection to a follower was lost, possibly with messages in flight. */
   reportUnreachable(id: NodeId): void {
     this.wake();
     const progress = this.#core.progress.get(id);
@@ -241,8 +254,8 @@ export class Raft {
   }
 
   /**
-   * A long message of another node is coming in. Its heartbeats and answers are stuck behind that, so the node
-   * counts as heard.
+   * Reports that a large message from a peer is arriving. Its heartbeats and responses are queued
+   * behind it, so the peer counts as active.
    */
   reportReceiving(id: NodeId): void {
     const core = this.#core;
@@ -251,15 +264,15 @@ export class Raft {
   }
 
   /**
-   * A follower is taking in a long message, and cannot yet answer the heartbeats behind that: it counts as
-   * heard.
+   * Reports that a follower is receiving a large message. It cannot respond to the heartbeats
+   * behind it yet, so it counts as active.
    */
   reportTaking(id: NodeId): void {
     const progress = this.#core.progress.get(id);
     if (this.#core.role === "leader" && progress !== undefined) progress.recentlyActive = true;
   }
 
-  /** A snapshot has arrived at a follower, or its transport has failed. */
+  /** Reports whether a snapshot was delivered to a follower. */
   reportSnapshot(id: NodeId, delivered: boolean): void {
     const core = this.#core;
     const progress = core.progress.get(id);
@@ -267,13 +280,13 @@ export class Raft {
     if (delivered) progress.tookSomething();
     else progress.snapshotIndex = 0;
     progress.becomeProbe();
-    // The follower's acknowledgement, or its next answer to a heartbeat, sets things going again.
+    // The follower's acknowledgment or its next heartbeat response resumes replication.
     progress.paused = true;
   }
 
   /**
-   * Whether this node leads, and a follower answers but takes nothing of the log: perhaps it has no room. It
-   * gets a snapshot in a while, if there is one that is newer than its log.
+   * Whether this leader has a follower that responds but accepts no entries, perhaps because its
+   * disk is full. It will be sent a snapshot, if there is one newer than its log.
    */
   get hasStuckFollower(): boolean {
     if (this.#core.role !== "leader") return false;
@@ -283,7 +296,7 @@ export class Raft {
     return false;
   }
 
-  /** Whether this node leads, and a follower cannot begin before there is a first snapshot. */
+  /** Whether this leader has a follower that cannot start until a first snapshot exists. */
   get lacksSnapshot(): boolean {
     const core = this.#core;
     if (core.role !== "leader" || core.settings.storage.snapshot() !== undefined) return false;
@@ -293,50 +306,51 @@ export class Raft {
   }
 
   /**
-   * An entry that this node has acknowledged and no longer has, or 0. Its disk was rolled back, and may have
-   * forgotten votes as well: the node must not go on under its id.
+   * An index that this node acknowledged but no longer has, or 0. Its disk was rolled back and may
+   * also have lost votes, so the node must not continue under this id.
    */
   get lostIndex(): number {
     return this.#core.lostIndex;
   }
 
-  /** The commit index as far as it may be stored. */
+  /** The highest commit index that is safe to persist. */
   get commitHint(): number {
     return commitHint(this.#core);
   }
 
   /**
-   * An entry that is committed here, and in whose place the leader has committed another one; or 0. The disk of
-   * another node was rolled back, and this node may have the only copy: it must not follow that leader.
+   * The index of an entry that is committed here but differs from the leader's committed entry, or
+   * 0. Another node's disk was rolled back, and this node may have the only copy, so it must not
+   * follow that leader.
    */
   get divergedIndex(): number {
     return this.#core.divergedIndex;
   }
 
-  /** Whether there is something to do. */
+  /** Whether work is pending. */
   hasReady(): boolean {
     return hasReady(this.#core);
   }
 
-  /** Takes what there is to do; `mod.ts` says in which order to do it. */
+  /** Takes the pending work. `mod.ts` gives the order in which to process it. */
   ready(): Ready {
     return takeReady(this.#core);
   }
 
   /**
-   * A ready, and those before it, are durable. Call this in the order of readies; one that is not awaited
-   * ({@linkcode isAwaited}) may come at any time.
+   * Reports that a ready and all earlier ones are durable. Call it in ready order, except that a
+   * ready that is not awaited ({@linkcode isAwaited}) may be reported at any time.
    */
   persisted(ready: Ready): void {
     persisted(this.#core, ready);
   }
 
-  /** Committed entries are applied up to here; membership changes among them take effect. */
+  /** Reports that entries are applied up to an index. Membership changes among them take effect. */
   applied(index: number): void {
     applied(this.#core, index);
   }
 
-  /** Looks at everything at once; for people, metrics and tests. */
+  /** The node's current status, for operators, metrics and tests. */
   status(): RaftStatus {
     return statusOf(this.#core);
   }

@@ -1,9 +1,9 @@
-/** What the core itself costs: three nodes in memory, no disk, no network. */
+/** CPU cost of the Raft core: three nodes in memory, without disk or network. */
 
 import { bootstrapConfiguration, type Message, Raft, type Ready } from "./mod.ts";
 import type { Entry, HardState, LogStorage } from "./state/types.ts";
 
-/** A log that remembers positions only: the core must not need more on its hot path. */
+/** A log that stores only positions. The core's hot path must not need more. */
 class HollowStorage implements LogStorage {
   #last = 0;
   #term = 0;

@@ -1,8 +1,8 @@
 /**
- * Linearizable reads (thesis, section 6.4). A read gets the commit index at the time it was asked for,
- * once it is sure that the leader was still the leader then: a quorum has answered a broadcast of
- * heartbeats sent afterwards. A new leader does not know the commit index of its predecessors until it
- * has committed an entry of its own term: reads wait for that.
+ * Linearizable reads (ReadIndex; thesis, section 6.4). A read gets the commit index at the time of
+ * the request, once a quorum has confirmed the leadership by responding to a later heartbeat round.
+ * A new leader does not know the true commit index until it commits an entry of its own term, so
+ * reads wait for that.
  *
  * @module
  */
@@ -11,12 +11,12 @@ import type { Core } from "./core.ts";
 import { quorumIndex } from "./state/quorum.ts";
 import type { ReadState } from "./state/ready.ts";
 
-/** A read, and the first round of heartbeats that was sent after it was asked for. */
+/** A read, and the first heartbeat round sent after it was requested. */
 export interface PendingRead extends ReadState {
   readonly round: number;
 }
 
-/** So many reads may wait. */
+/** The maximum number of pending reads. */
 export const READS_MAX = 65_536;
 
 export function requestRead(core: Core, context: Uint8Array): void {
@@ -33,14 +33,14 @@ export function requestRead(core: Core, context: Uint8Array): void {
   core.heartbeatDue = true;
 }
 
-/** Takes up the reads that waited for the leader's first own commit. */
+/** Resumes the reads that waited for the leader's first commit in its term. */
 export function registerPostponedReads(core: Core): void {
   const postponed = core.postponedReads;
   core.postponedReads = [];
   for (const context of postponed) requestRead(core, context);
 }
 
-/** Serves the reads whose round a quorum has answered. */
+/** Serves the reads whose round a quorum has acknowledged. */
 export function confirmReads(core: Core): void {
   const { pendingReads: pending } = core;
   if (pending.length === 0) return;

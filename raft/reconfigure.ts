@@ -1,14 +1,14 @@
 /**
- * Changes of members, as they are applied.
+ * Applies membership changes.
  *
- * A configuration takes effect when its entry is applied, on each node for itself. That is safe for
- * three reasons. A change is committed under the configuration before it. A leader appends the next
- * change only after it has applied the one before. And a node with a change that is committed but not yet
- * applied does not campaign. A crash may make a node forget its commit index; but a change in its log
- * proves that the change before it was committed.
+ * A configuration takes effect on each node when that node applies its entry. This is safe for
+ * three reasons: a change is committed under the previous configuration, a leader appends a change
+ * only after applying the previous one, and a node with a committed but unapplied change does not
+ * campaign. A crash may lose a node's commit index, but a change in its log proves that the
+ * previous change was committed.
  *
- * No node must go on asking members that were removed long ago. So the commit index is made durable with
- * each change, and voters tell candidates how far the log is committed.
+ * A node must not keep requesting votes from long-removed members. So the commit index is persisted
+ * with each change, and voters send their commit index to candidates.
  *
  * @module
  */
@@ -33,7 +33,7 @@ export function applyChange(core: Core, entry: Entry): void {
   switchConfiguration(core, changedConfiguration(core.configuration, change));
 }
 
-/** Leaves a joint configuration, when that is the leader's to do and its time has come. */
+/** On a leader, proposes to leave an `autoLeave` joint configuration once it is applied. */
 export function leaveJointIfDue(core: Core): void {
   const { configuration } = core;
   if (core.role !== "leader" || !isJoint(configuration) || !configuration.autoLeave) return;
@@ -49,17 +49,16 @@ function switchConfiguration(core: Core, configuration: Configuration): void {
   core.voting = isVoter(configuration, core.id);
   core.progress = new Map();
   for (const id of members(configuration)) {
-    // A newcomer counts as heard from, so that the next quorum check does not hold its silence
-    // against the leader.
+    // A new member counts as active, so that it does not fail the leader's next quorum check.
     core.progress.set(id, before.get(id) ?? core.newProgress(true));
   }
   if (core.role !== "leader") {
-    // It steps down as soon as it has applied this: no need to wait until its silence is noticed.
+    // A leader that is no longer a voter steps down on applying this, so do not wait for a timeout.
     if (core.leader !== 0 && !isVoter(configuration, core.leader)) core.leader = 0;
     return;
   }
   if (!core.voting) {
-    // The last thing it tells the others is that the change is committed. They elect a new leader.
+    // Before stepping down, tell the others that the change is committed. They elect a new leader.
     markAllDue(core, false);
     becomeFollower(core, core.term, 0);
     return;

@@ -1,9 +1,10 @@
 /**
- * The leader's side of the log: its own entries, what goes to whom, and what is committed.
+ * Log replication on the leader: appending entries, sending them to followers, and advancing the
+ * commit index.
  *
- * Nothing is sent the moment there is something to send. Followers are marked as `due`, and when the
- * next ready is made, each gets everything that has come up since the last one: entries and commit
- * index travel together, and a burst of proposals becomes one append.
+ * Sends are batched. A follower is marked as `due`, and the next ready sends it everything since
+ * the previous one. So entries and the commit index travel together, and a burst of proposals
+ * becomes one append.
  *
  * @module
  */
@@ -30,8 +31,8 @@ export function appendOwn(core: Core, kind: EntryKind, data: readonly Uint8Array
 }
 
 /**
- * Has an append sent to a follower with the next ready, if the follower is not blocked then. With
- * `evenIfEmpty` it is sent even without entries and without a new commit index.
+ * Schedules an append for the next ready, unless the follower is blocked then. With `evenIfEmpty`,
+ * it is sent even without entries or a new commit index.
  */
 export function markDue(core: Core, progress: Progress, evenIfEmpty: boolean): void {
   progress.due = true;
@@ -45,7 +46,7 @@ export function markAllDue(core: Core, evenIfEmpty: boolean): void {
   }
 }
 
-/** Makes the messages for all followers that are due. */
+/** Builds the messages for all followers that are due. */
 export function flushSends(core: Core): void {
   if (core.heartbeatDue) broadcastHeartbeat(core);
   if (!core.sendsDue) return;
@@ -60,7 +61,7 @@ export function flushSends(core: Core): void {
   core.commitNewsDue = false;
 }
 
-/** Tells followers of a commit index that is new to them, even if there is nothing else to send. */
+/** Sends the commit index to followers that lack it, even if there are no entries to send. */
 export function tellCommit(core: Core): void {
   core.commitNewsDue = true;
   for (const [id, progress] of core.progress) {
@@ -70,7 +71,7 @@ export function tellCommit(core: Core): void {
   }
 }
 
-/** Whether a follower that takes messages does not know the commit index. */
+/** Whether an unblocked follower lacks the commit index. */
 export function hasCommitNews({ id, log, progress }: Core): boolean {
   for (const [to, one] of progress) {
     if (to !== id && !one.blocked && one.lacksCommit(log.commitIndex)) return true;
@@ -78,7 +79,7 @@ export function hasCommitNews({ id, log, progress }: Core): boolean {
   return false;
 }
 
-/** Sends one append or a snapshot; says whether there was something to send. */
+/** Sends one append or snapshot. Returns whether it sent anything. */
 function trySend(core: Core, to: NodeId, progress: Progress, evenIfEmpty: boolean): boolean {
   if (progress.blocked) return false;
   const { log } = core;
@@ -95,11 +96,11 @@ function trySend(core: Core, to: NodeId, progress: Progress, evenIfEmpty: boolea
   if (!hasLog || needsSnapshot(core, to, progress)) {
     return sendSnapshot(core, to, progress);
   }
-  // It may have no room for the log: a newer snapshot may be far shorter.
+  // The follower may lack disk space for the log, and a newer snapshot may be much smaller.
   if (progress.stuck && sendSnapshot(core, to, progress)) return true;
   let bytesMax = core.settings.appendBytesMax;
   if (progress.state === "probe") {
-    // The first guess where the logs meet is often wrong, and the entries are then sent for nothing.
+    // The first probe often misses the match point, which wastes the entries it carries.
     bytesMax = Math.min(bytesMax, PROBE_BYTES_MAX);
   }
   wake(core);
@@ -122,24 +123,24 @@ function trySend(core: Core, to: NodeId, progress: Progress, evenIfEmpty: boolea
 
 const PROBE_BYTES_MAX = 64 * 1024;
 
-/** Whether a follower has nothing yet, and could not make anything of the log alone. */
+/** Whether an empty follower needs a snapshot because it cannot start from the log alone. */
 export function needsSnapshot(core: Core, id: NodeId, { nextIndex }: Progress): boolean {
   return nextIndex === 1 && core.settings.learnersBeginWith === "snapshot" &&
     !isVoter(core.configuration, id);
 }
 
 function sendSnapshot(core: Core, to: NodeId, progress: Progress): boolean {
-  // A follower that is away would only block the snapshot's transport.
+  // An inactive follower would only block the snapshot transport.
   if (!progress.recentlyActive || !progress.mayTakeSnapshot) return false;
   const snapshot = core.settings.storage.snapshot();
-  // The caller has dropped log before its snapshot was in place: the follower has to wait.
+  // The caller compacted the log before its snapshot was in place, so the follower must wait.
   if (snapshot === undefined || snapshot.metadata.index <= progress.matchIndex) return false;
   progress.becomeSnapshot(snapshot.metadata.index);
   core.send({ kind: "installSnapshot", from: core.id, to, term: core.term, snapshot });
   return true;
 }
 
-/** How many ticks there are from one heartbeat to the next. */
+/** The current heartbeat interval in ticks. */
 export function heartbeatTicks(core: Core): number {
   const { heartbeatTicks, idleHeartbeatTicks } = core.settings;
   return idleHeartbeatTicks > heartbeatTicks && isCaughtUp(core)
@@ -148,9 +149,9 @@ export function heartbeatTicks(core: Core): number {
 }
 
 /**
- * Tells every member that the leader is alive, and opens a new round of confirmation.
+ * Sends a heartbeat to every member and starts a new confirmation round.
  *
- * @param mayRest Whether to tell them to rest, if there is nothing else to tell them.
+ * @param mayRest Whether to tell them to quiesce if the group is caught up.
  */
 export function broadcastHeartbeat(core: Core, mayRest = false): void {
   core.heartbeatDue = false;
@@ -162,21 +163,24 @@ export function broadcastHeartbeat(core: Core, mayRest = false): void {
   else if (core.restRound === 0) core.restRound = round;
   for (const [to, progress] of core.progress) {
     if (to === core.id) continue;
-    // A follower cannot commit what it is not known to hold.
+    // A follower may commit only entries that it is known to have.
     const known = Math.min(progress.matchIndex, commit);
     const heartbeat = { kind: "heartbeat", from: core.id, to, term: core.term, round } as const;
     core.send({ ...heartbeat, commit: known, ...(rest && { rest }) });
     if (known > progress.sentCommit) progress.sentCommit = known;
   }
-  // A leader that is now the only voter gets no answer to this round.
+  // A leader that has become the only voter gets no responses to this round.
   confirmReads(core);
 }
 
-/** Commits what a quorum holds, if it is of the leader's own term (Raft paper, section 5.4.2). */
+/**
+ * Commits the index that a quorum has reached, if its entry is from the leader's term (Raft paper,
+ * section 5.4.2).
+ */
 export function advanceCommit(core: Core): boolean {
   const { log } = core;
   const index = quorumIndex(core.configuration, core.matchOf);
-  // Everything from the leader's first entry on is of its term.
+  // All entries from `termFirstIndex` onward are from the leader's term.
   if (index <= log.commitIndex || index < core.termFirstIndex) return false;
   const established = core.termCommitted;
   log.commitTo(index);
@@ -185,13 +189,13 @@ export function advanceCommit(core: Core): boolean {
   return true;
 }
 
-/** Counts what is durable on the leader's own disk. */
+/** Counts the leader's own durable entries toward the quorum. */
 export function acknowledgeOwn(core: Core): void {
   const own = core.progress.get(core.id);
   if (own !== undefined && own.acknowledge(core.log.durableIndex)) advanceCommit(core);
 }
 
-/** Whether a quorum was heard from since the last check. Starts the next check. */
+/** Whether a quorum has been active since the last check. Starts the next check period. */
 export function quorumActive(core: Core): boolean {
   const heard = new Map<NodeId, boolean>();
   for (const [id, progress] of core.progress) {
@@ -205,7 +209,10 @@ export function quorumActive(core: Core): boolean {
   return quorumVote(core.configuration, heard) === "won";
 }
 
-/** After a change of members: commits what the new quorum already holds, and feeds newcomers. */
+/**
+ * After a membership change, commits what the new quorum already has and starts replicating to new
+ * members.
+ */
 export function adaptToMembers(core: Core): void {
   if (!advanceCommit(core)) markAllDue(core, false);
   confirmReads(core);

@@ -1,17 +1,18 @@
 /**
- * Rest: while there is nothing to say, a group says nothing.
+ * Quiescence: an idle group sends no messages.
  *
- * Once every member has the whole log, heartbeats tell the followers to rest: they expect no more of them, and no
- * time-out of theirs runs. When all have answered such a heartbeat, the leader rests as well. Any other message, a
- * request, or a lost connection wakes the node that it comes to, as if that had just heard the leader. Unless the leader
- * woke it, it wakes all others: if the leader is there, its heartbeats follow, and if not, all miss them.
+ * Once every member has the whole log, heartbeats tell the followers to quiesce: they stop their
+ * election timers and expect no more heartbeats. When all have acknowledged such a heartbeat, the
+ * leader quiesces too. Any other message, a request or a lost connection wakes a node, as if it had
+ * just heard from the leader. Unless the leader woke it, that node wakes all others. A live leader
+ * then resumes its heartbeats. Otherwise all followers time out.
  *
  * @module
  */
 
 import type { Core } from "./core.ts";
 
-/** Whether every member has all there is, and nobody waits for anything. */
+/** Whether every member has the whole log and nothing is pending. */
 export function isCaughtUp(
   { log, progress, transferee, pendingReads, postponedReads }: Core,
 ): boolean {
@@ -21,13 +22,13 @@ export function isCaughtUp(
   return progress.values().every(({ matchIndex }) => matchIndex === lastIndex);
 }
 
-/** The leader rests if all followers have answered that they do. */
+/** Quiesces the leader once all followers have acknowledged that they are quiesced. */
 export function restIfAllDo(core: Core): void {
   if (core.restRound === 0 || !isCaughtUp(core)) return;
   core.isResting = core.progress.keys().every((id) => core.roundOf(id) >= core.restRound);
 }
 
-/** Something happens: time counts again. */
+/** Wakes this node and restarts its timers. */
 export function wake(core: Core): void {
   core.restRound = 0;
   if (!core.isResting) return;
@@ -35,11 +36,11 @@ export function wake(core: Core): void {
   core.electionElapsed = 0;
 }
 
-/** Something happens that the others may not know of: wakes them, too. */
+/** Wakes this node and, if it is a quiesced follower, the other members too. */
 export function wakeAll(core: Core): void {
   const isFollower = core.isResting && core.role === "follower";
   wake(core);
   if (!isFollower) return;
-  // An acknowledgement of nothing changes nothing, and wakes whoever gets it.
+  // Acknowledging index 0 has no effect except to wake the receiver.
   for (const to of core.progress.keys()) if (to !== core.id) core.acknowledge(to, 0);
 }

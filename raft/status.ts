@@ -1,5 +1,5 @@
 /**
- * A look at a node from outside: for people, metrics and tests.
+ * A Raft node's status, for operators, metrics and tests.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import type { ProgressState } from "./state/progress.ts";
 import type { Role } from "./state/ready.ts";
 import type { Configuration, NodeId } from "./state/types.ts";
 
-/** How far a leader got with one follower. */
+/** A leader's replication progress for one follower. */
 export interface ProgressStatus {
   readonly id: NodeId;
   readonly state: ProgressState;
@@ -19,7 +19,7 @@ export interface ProgressStatus {
   readonly learner: boolean;
   /** Heard from since the last quorum check. */
   readonly recentlyActive: boolean;
-  /** Heard from since the quorum check before that one: a follower that is there always is. */
+  /** Heard from in this or the previous quorum check period. Always true for a live follower. */
   readonly answers: boolean;
   readonly inflightMessages: number;
   readonly inflightBytes: number;
@@ -38,7 +38,7 @@ export interface RaftStatus {
   readonly durableIndex: number;
   readonly uncommittedBytes: number;
   readonly configuration: Configuration;
-  /** The node that leadership is being handed to, or 0. */
+  /** The target of a leadership transfer, or 0. */
   readonly transferee: NodeId;
   /** The other members, on a leader; empty on others. */
   readonly progress: readonly ProgressStatus[];

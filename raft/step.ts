@@ -1,5 +1,5 @@
 /**
- * Takes a message: first the term, then the role decides (Raft paper, section 5.1).
+ * Message dispatch: first by term, then by role (Raft paper, section 5.1).
  *
  * @module
  */
@@ -13,7 +13,7 @@ import { stepFollower } from "./step_follower.ts";
 import { stepLeader } from "./step_leader.ts";
 import { becomeFollower } from "./transitions.ts";
 
-/** Takes a message from another node. */
+/** Handles a message from another node. */
 export function step(core: Core, message: Message): void {
   invariant(message.to === core.id, () => `a message for ${message.to} is not for ${core.id}`);
   if (message.kind !== "heartbeat" && message.kind !== "heartbeatResponse") {
@@ -36,7 +36,7 @@ export function step(core: Core, message: Message): void {
   }
 }
 
-/** Moves to a higher term where the message calls for it; says whether the message still counts. */
+/** Moves to a higher term if the message requires it. Returns whether to process the message. */
 function takeHigherTerm(core: Core, message: Message): boolean {
   switch (message.kind) {
     case "voteRequest":
@@ -47,7 +47,7 @@ function takeHigherTerm(core: Core, message: Message): boolean {
     case "preVoteRequest":
       return !(core.settings.checkQuorum && core.hearsLeader);
     case "preVoteResponse":
-      // Granted, it is of the term that this node would campaign in.
+      // A granted pre-vote carries the term that this node would campaign in.
       if (!message.granted) becomeFollower(core, message.term, 0);
       return true;
     case "appendRequest":
@@ -61,25 +61,25 @@ function takeHigherTerm(core: Core, message: Message): boolean {
   }
 }
 
-/** Most messages of an earlier term are ignored; some senders have to learn that it is over. */
+/** Ignores most messages from an earlier term, but tells some senders that their term is stale. */
 function answerLowerTerm(core: Core, message: Message): void {
   if (message.kind === "preVoteRequest") {
     respondPreVote(core, message, false);
   } else if (message.kind === "heartbeat" || message.kind === "appendRequest") {
-    // Where no vote requests carry terms around, a leader of an earlier term could wait for ever for
-    // a node of a later one: this answer ends its leadership.
+    // If no vote request spreads the newer term, a stale leader could wait forever for this node.
+    // This response makes it step down.
     const { preVote, checkQuorum } = core.settings;
     if (preVote || checkQuorum || !core.promotable) core.acknowledge(message.from, 0);
   }
 }
 
-/** What a candidate or pre-candidate does with a message of its own term. */
+/** Handles a message of the current term on a candidate or pre-candidate. */
 function stepCandidate(core: Core, message: Message): void {
   switch (message.kind) {
     case "appendRequest":
     case "heartbeat":
     case "installSnapshot":
-      // Somebody else leads this term.
+      // Another node is the leader of this term.
       becomeFollower(core, core.term, message.from);
       return stepFollower(core, message);
     case "voteResponse":

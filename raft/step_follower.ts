@@ -1,5 +1,5 @@
 /**
- * What a follower does with a message of its own term.
+ * Message handling on a follower.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { Core } from "./core.ts";
 import { campaign, learnCommit } from "./elections.ts";
 import type { AppendRequest, Heartbeat, InstallSnapshot, Message } from "./state/messages.ts";
 
-/** Takes a message of this node's term that is no request for a vote. */
+/** Handles any message of the current term except a vote request. */
 export function stepFollower(core: Core, message: Message): void {
   switch (message.kind) {
     case "appendRequest":
@@ -33,7 +33,7 @@ function heard(core: Core, leader: number): void {
   core.leader = leader;
 }
 
-/** Takes the leader's entries (Raft paper, figure 2, AppendEntries). */
+/** Handles the leader's entries (Raft paper, figure 2, AppendEntries). */
 function handleAppend(core: Core, message: AppendRequest): void {
   const { log } = core;
   const { from, previousIndex, previousTerm, entries } = message;
@@ -41,13 +41,13 @@ function handleAppend(core: Core, message: AppendRequest): void {
     const shared = entries[Math.min(log.commitIndex - previousIndex, entries.length) - 1];
     const { index, term } = shared ?? { index: previousIndex, term: previousTerm };
     if (log.contradictsCommitted(index, term)) {
-      // Until the leader has committed its entry, it may just be a deposed one.
+      // Unless the conflicting entry is committed, the sender may just be a deposed leader.
       if (message.commit >= firstDifference(core, message)) core.divergedIndex = index;
       return;
     }
   }
   if (previousIndex < log.commitIndex) {
-    // An old message: the logs agree up to the commit index.
+    // A stale message. The logs match up to the commit index.
     core.acknowledge(from, log.commitIndex);
     return;
   }
@@ -57,8 +57,8 @@ function handleAppend(core: Core, message: AppendRequest): void {
     core.acknowledge(from, lastIndex);
     return;
   }
-  // With index and term of where this log may still agree, the leader skips all of its own entries
-  // of later terms: a handful of rounds, however long the logs are.
+  // The hint lets the leader skip all its entries of later terms, so finding the match point takes
+  // a few rounds regardless of log length.
   const hint = log.lastAgreeing(Math.min(previousIndex, log.lastIndex), previousTerm);
   core.refuse({
     kind: "appendResponse",
@@ -72,7 +72,7 @@ function handleAppend(core: Core, message: AppendRequest): void {
   });
 }
 
-/** The first position of an append that contradicts the committed log. There must be one. */
+/** The first index of an append that conflicts with the committed log. One must exist. */
 function firstDifference({ log }: Core, message: AppendRequest): number {
   const { previousIndex, previousTerm, entries } = message;
   if (log.contradictsCommitted(previousIndex, previousTerm)) return previousIndex;
@@ -81,7 +81,8 @@ function firstDifference({ log }: Core, message: AppendRequest): number {
 
 function handleHeartbeat(core: Core, message: Heartbeat): void {
   if (message.commit > core.log.lastIndex) {
-    // This node has acknowledged that entry in this term, and its disk has lost it: it cannot be trusted.
+    // This node acknowledged that entry in this term, but its disk lost it, so the node cannot be
+    // trusted.
     core.lostIndex = message.commit;
     return;
   }
@@ -111,12 +112,12 @@ function restore(core: Core, snapshot: InstallSnapshot["snapshot"]): void {
   const { index, term } = snapshot.metadata;
   const { log } = core;
   if (index <= log.commitIndex) return;
-  // The snapshot may well be older than this node's membership, and not name it among the members.
+  // The snapshot may predate this node's membership and not list it as a member.
   if (log.matches(index, term)) {
-    // Everything the snapshot stands for is here.
+    // The log already has every entry that the snapshot covers.
     log.commitTo(index);
     return;
   }
-  // The configuration goes with the applied index: it changes once the snapshot is durable.
+  // The configuration follows the applied index, so it changes once the snapshot is durable.
   log.restore(snapshot);
 }

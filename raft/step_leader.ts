@@ -1,5 +1,5 @@
 /**
- * What a leader does with a message of its own term.
+ * Message handling on a leader.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { confirmReads } from "./reads.ts";
 import { advanceCommit, markDue } from "./replication.ts";
 import { sendTimeoutNow } from "./transfer.ts";
 
-/** Takes a message of this node's term that is no request for a vote. */
+/** Handles any message of the current term except a vote request. */
 export function stepLeader(core: Core, message: Message): void {
   switch (message.kind) {
     case "appendResponse": {
@@ -28,7 +28,8 @@ export function stepLeader(core: Core, message: Message): void {
     case "appendRequest":
     case "heartbeat":
     case "installSnapshot":
-      // Two leaders in one term: a voter has forgotten its vote. Terms no longer tell the two logs apart.
+      // Two leaders in one term means that a voter lost its vote. Terms no longer distinguish the
+      // two logs.
       core.divergedIndex = Math.max(1, core.log.commitIndex);
   }
 }
@@ -48,9 +49,10 @@ function handleAppendResponse(core: Core, progress: Progress, message: AppendRes
   if (progress.state === "probe") {
     progress.becomeReplicate();
   } else if (progress.state === "snapshot") {
-    // Back in touch with the log: by the snapshot, or by appends that overtook it.
+    // The follower has caught up with the log, through the snapshot or through appends that
+    // overtook it.
     if (progress.matchIndex + 1 >= core.log.firstIndex) {
-      // By way of a probe: that forgets which commit index behind the snapshot the follower was told.
+      // Go through `probe`, which resets the commit index recorded as sent with the snapshot.
       progress.becomeProbe();
       progress.becomeReplicate();
     }
@@ -59,7 +61,8 @@ function handleAppendResponse(core: Core, progress: Progress, message: AppendRes
     progress.paused = progress.inflight.full;
   }
   advanceCommit(core);
-  // This follower has room for more in any case. What is committed by now, it hears at the next tick.
+  // The follower can accept more entries now. Otherwise it learns the new commit index at the next
+  // tick.
   const isBehind = progress.nextIndex <= core.log.lastIndex;
   if (isBehind || core.settings.commitNews === "atOnce") markDue(core, progress, false);
   if (message.from === core.transferee && progress.matchIndex === core.log.lastIndex) {
@@ -79,7 +82,7 @@ function handleRejection(core: Core, progress: Progress, message: AppendResponse
 
 function handleHeartbeatResponse(core: Core, progress: Progress, message: HeartbeatResponse): void {
   progress.recentlyActive = true;
-  // A probe, or everything in a full window, may have been lost. Another append finds out, even an empty one.
+  // A probe or a whole window may have been lost. Another append, even an empty one, detects that.
   progress.paused = false;
   if (progress.matchIndex < core.log.lastIndex || progress.state === "probe") {
     markDue(core, progress, true);

@@ -1,7 +1,7 @@
 /**
- * Handing leadership over (thesis, section 3.10): the leader stops taking proposals, brings the
- * target up to date, and tells it to campaign at once. If nothing has come of it after an election
- * time-out, the leader goes on.
+ * Leadership transfer (thesis, section 3.10). The leader stops accepting proposals, brings the
+ * target up to date, and tells it to campaign at once. If the transfer has not completed after an
+ * election timeout, the leader resumes.
  *
  * @module
  */
@@ -13,8 +13,8 @@ import { markDue } from "./replication.ts";
 import type { NodeId } from "./state/types.ts";
 
 /**
- * Begins to hand leadership over, in place of an attempt for another target. Returns why not, or `undefined`
- * if it has begun.
+ * Starts a transfer, replacing any transfer to another target. Returns the reason for a rejection,
+ * or `undefined`.
  */
 export function startTransfer(core: Core, to: NodeId): "notVoter" | "alreadyLeader" | undefined {
   if (to === core.id) return "alreadyLeader";

@@ -1,5 +1,5 @@
 /**
- * Changes of role.
+ * Role transitions.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { invariant } from "./state/invariant.ts";
 import { appendOwn, flushSends } from "./replication.ts";
 import { EntryKind, type NodeId } from "./state/types.ts";
 
-/** Forgets all that belonged to the last role, and to the last term if this is a new one. */
+/** Clears the state of the previous role, and of the previous term if the term changes. */
 function reset(core: Core, term: number): void {
   invariant(term >= core.term, () => `terms never go back: ${core.term} to ${term}`);
   if (term !== core.term) {
@@ -35,9 +35,10 @@ function reset(core: Core, term: number): void {
   core.pendingReads = [];
 }
 
-/** Follows, in this term or a later one. */
+/** Becomes a follower in this term or a later one. */
 export function becomeFollower(core: Core, term: number, leader: NodeId): void {
-  // Followers can still use what is due, such as the commit index: it goes out before the role ends.
+  // Flush pending sends before stepping down, because followers can still use them (the commit
+  // index, for example).
   if (core.role === "leader" && term === core.term) {
     core.commitNewsDue = true;
     flushSends(core);
@@ -47,7 +48,7 @@ export function becomeFollower(core: Core, term: number, leader: NodeId): void {
   core.leader = leader;
 }
 
-/** Asks the others whether they would vote for this node. Keeps term and vote. */
+/** Starts a pre-vote. Term and vote are unchanged. */
 export function becomePreCandidate(core: Core): void {
   invariant(core.role !== "leader", "a leader does not campaign");
   core.role = "preCandidate";
@@ -64,8 +65,8 @@ export function becomeCandidate(core: Core): void {
 }
 
 /**
- * Leads: takes stock of every member and puts an empty entry of its own term into the log, without
- * which nothing of earlier terms can be committed (Raft paper, section 5.4.2).
+ * Becomes leader: resets each member's progress and appends an empty entry of the new term, without
+ * which entries of earlier terms cannot be committed (Raft paper, section 5.4.2).
  */
 export function becomeLeader(core: Core): void {
   invariant(core.role === "candidate", "only a candidate becomes leader");

@@ -6,73 +6,73 @@
 
 import type { LogStorage, NodeId } from "./types.ts";
 
-/** What a {@linkcode Raft} is made of. */
+/** Settings of a {@linkcode Raft}. */
 export interface RaftConfig {
   readonly id: NodeId;
   /** The log and the state that this node starts from. */
   readonly storage: LogStorage;
-  /** A number in [0, 1), for election time-outs. */
+  /** Returns a number in [0, 1), to randomize election timeouts. */
   readonly random: () => number;
   /**
-   * The last index that the state machine already holds: entries are handed out from the next one on. The
-   * configuration that storage gives must be the one of this index.
+   * The last index already applied to the state machine. Entries are handed out from the next one.
+   * The configuration in storage must be the one at this index.
    *
    * @default The snapshot's index, or 0.
    */
   readonly appliedIndex?: number;
   /**
-   * A follower that hears nothing for this many ticks, or up to twice as many, campaigns.
+   * A follower campaigns after one to two times this many ticks without hearing from a leader.
    *
    * @default 10
    */
   readonly electionTicks?: number;
   /**
-   * A leader sends heartbeats every so many ticks.
+   * The heartbeat interval in ticks.
    *
    * @default 1
    */
   readonly heartbeatTicks?: number;
   /**
-   * The same while every member has the whole log.
+   * The heartbeat interval while every member has the whole log.
    *
    * @default As many as `heartbeatTicks`.
    */
   readonly idleHeartbeatTicks?: number;
   /**
-   * Ask "would you vote for me" before raising the term, so that a node that comes back from a partition
-   * does not depose a leader. Only tests turn this off, to compare with cores that do not ask.
+   * Holds a pre-vote before raising the term, so that a node returning from a partition does not
+   * depose the leader. Only tests disable it, to compare with cores without pre-vote.
    *
    * @default true
    */
   readonly preVote?: boolean;
   /**
-   * A leader that has not heard a quorum steps down after one to two election time-outs, and voters that
-   * hear a leader refuse to vote. Only tests turn this off, like `preVote`.
+   * A leader without an active quorum steps down after one to two election timeouts, and voters
+   * with a live leader ignore vote requests. Only tests disable it, like `preVote`.
    *
    * @default true
    */
   readonly checkQuorum?: boolean;
   /**
-   * Bytes of entry data in one append message; a bigger single entry travels alone.
+   * Bytes of entry data per append message. A single larger entry is sent alone.
    *
    * @default 1 MiB
    */
   readonly appendBytesMax?: number;
   /**
-   * Append messages on their way to one follower.
+   * Append messages in flight to one follower.
    *
    * @default 256
    */
   readonly inflightMessagesMax?: number;
   /**
-   * Bytes of entry data on their way to one follower.
+   * Bytes of entry data in flight to one follower.
    *
    * @default 64 MiB
    */
   readonly inflightBytesMax?: number;
   /**
-   * Bytes of proposals that are not yet committed; more are refused. While nothing is uncommitted, a
-   * proposal of any size is taken.
+   * Bytes of uncommitted proposals, beyond which proposals are rejected. While nothing is
+   * uncommitted, a proposal of any size is accepted.
    *
    * @default 256 MiB
    */
@@ -84,15 +84,15 @@ export interface RaftConfig {
    */
   readonly committedBytesMax?: number;
   /**
-   * When followers are told of a new commit index if there is nothing else to tell them: `atOnce`, or with
-   * the next `tick`, which saves two messages a follower for each entry that comes alone.
+   * When to send followers a new commit index if there is nothing else to send: `atOnce`, or at the
+   * next `tick`, which saves two messages per follower for each isolated entry.
    *
    * @default "atOnce"
    */
   readonly commitNews?: "atOnce" | "tick";
   /**
-   * What a learner gets that has nothing yet. The log alone will do only where it knows the configuration that the group
-   * began with. Otherwise it needs a snapshot.
+   * How an empty learner is initialized. The log suffices only if the learner knows the group's
+   * initial configuration. Otherwise it needs a snapshot.
    *
    * @default "log"
    */

@@ -1,14 +1,15 @@
 /**
- * The window of appends on their way to one follower, bounded in messages and in bytes.
+ * The window of in-flight appends to one follower, limited in messages and bytes.
  *
- * A ring of (last index, bytes) in the order of sending. One answer frees all up to its index.
+ * It is a ring buffer of (last index, bytes) in send order. An acknowledgment frees all appends up
+ * to its index.
  *
  * @module
  */
 
 import { invariant } from "./invariant.ts";
 
-/** The appends that a follower has not yet answered. */
+/** The appends that a follower has not yet acknowledged. */
 export class InflightWindow {
   readonly #messagesMax: number;
   readonly #bytesMax: number;
@@ -47,7 +48,7 @@ export class InflightWindow {
     this.#bytes += bytes;
   }
 
-  /** Takes out the messages whose last entry is at or before an index: they have arrived. */
+  /** Frees the appends whose last entry is at or before an acknowledged index. */
   freeTo(index: number): void {
     const capacity = this.#ring.length / 2;
     while (this.#count > 0 && this.#ring[2 * this.#start]! <= index) {

@@ -1,11 +1,11 @@
 /**
- * Checks that stay on in production: a core that finds itself in an impossible state stops before it
- * writes or sends another byte.
+ * Assertions that stay enabled in production. A core in an impossible state stops before it writes
+ * or sends anything more.
  *
  * @module
  */
 
-/** A bug in this program: something that cannot be was found to be. */
+/** An assertion failed, which indicates a bug. */
 export class InvariantError extends Error {
   constructor(message: string) {
     super(message);
@@ -14,8 +14,8 @@ export class InvariantError extends Error {
 }
 
 /**
- * Stops the caller when a condition that the code relies on does not hold. The message says what should be
- * so; it is a function where building the text costs something.
+ * Asserts a condition. The message describes the expected state. Pass a function if it is costly to
+ * build.
  *
  * @throws {InvariantError} when the condition is false.
  */

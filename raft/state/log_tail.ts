@@ -1,13 +1,13 @@
 /**
- * The end of the log that is kept in memory: every entry that is not yet durable on this node or not
- * yet handed out for applying. What lies before it is read from storage.
+ * The in-memory tail of the log: every entry that is not yet durable locally or not yet handed out
+ * for applying. Earlier entries are read from storage.
  *
- * Three positions run through it, each a last index: what was handed out for writing (`writingIndex`),
- * what was reported durable (`durableIndex`), and the end (`lastIndex`).
+ * It tracks three positions: the last index handed out for writing (`writingIndex`), the last
+ * reported durable (`durableIndex`), and the end (`lastIndex`).
  *
- * Writes are handed out in batches and reported in the same order. When a conflicting entry replaces
- * entries that are still being written, the batches on their way are cut back: their reports must not
- * count for an index that will hold another entry.
+ * Writes are handed out in batches and reported in the same order. When a conflict replaces entries
+ * that are still being written, the in-flight batches are shortened, so that their reports do not
+ * cover an index that will hold a different entry.
  *
  * @module
  */
@@ -21,7 +21,7 @@ export class LogTail {
   #firstIndex: number;
   #writingIndex: number;
   #durableIndex: number;
-  /** For each batch on its way to disk, the last index that its report covers. */
+  /** For each in-flight batch, the last index that its report covers. */
   readonly #batches: number[] = [];
 
   /** `lastIndex` is the end of the log in storage, which is durable. */
@@ -55,7 +55,7 @@ export class LogTail {
     return entry;
   }
 
-  /** Puts consecutive entries, at least one, behind the tail or in place of its end. */
+  /** Appends one or more consecutive entries, replacing any from their first index onward. */
   append(entries: readonly Entry[]): void {
     const first = entries[0]!.index;
     if (first <= this.lastIndex || first < this.#firstIndex) this.#truncate(first);
@@ -82,19 +82,19 @@ export class LogTail {
     }
   }
 
-  /** Starts over behind a snapshot. */
+  /** Resets the tail to start after a snapshot. */
   restart(index: number): void {
     this.#entries = [];
     this.#firstIndex = index + 1;
     this.#writingIndex = index;
     this.#durableIndex = Math.min(this.#durableIndex, index);
-    // Batches on their way wrote the log that the snapshot replaces.
+    // In-flight batches belong to the log that the snapshot replaces.
     this.#batches.fill(0);
   }
 
   /**
-   * Hands out the entries that are yet to be written. They make a batch, and so does a snapshot alone;
-   * `snapshotIndex` is 0 where there is none.
+   * Hands out the unwritten entries as one batch. A snapshot alone is also a batch. `snapshotIndex`
+   * is 0 if there is none.
    */
   takeBatch(snapshotIndex: number): Entry[] {
     const from = this.#writingIndex + 1 - this.#firstIndex;
@@ -108,14 +108,14 @@ export class LogTail {
     return batch;
   }
 
-  /** Takes the report that the oldest batch on its way is durable. */
+  /** Marks the oldest in-flight batch as durable. */
   batchDurable(): void {
     const covered = this.#batches.shift();
     invariant(covered !== undefined, "a durable batch was handed out before");
     if (covered > this.#durableIndex) this.#durableIndex = covered;
   }
 
-  /** Drops entries that nobody asks the tail for any more. */
+  /** Drops entries that are both durable and handed out. */
   release(handedOutIndex: number): void {
     const count = Math.min(this.#durableIndex, handedOutIndex) + 1 - this.#firstIndex;
     if (count <= 0) return;
@@ -133,7 +133,10 @@ export class LogTail {
   }
 }
 
-/** Entries from place `from` to before `end`, at least one, then as many as fit into `bytesMax` of data. */
+/**
+ * Entries at array positions `from <= i < end`: at least one, then as many as fit into `bytesMax`
+ * of data.
+ */
 export function sliceWithin(
   entries: readonly Entry[],
   from: number,

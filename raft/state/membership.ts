@@ -1,10 +1,10 @@
 /**
- * Who takes part, and how that changes: pure functions from a configuration and a change to the next
- * configuration (thesis, chapter 4), and the bytes of a change in the log.
+ * Membership changes (thesis, chapter 4): pure functions that apply a change to a configuration,
+ * and the log encoding of a change.
  *
- * One step at a time changes the voters by at most one, so that old and new majorities overlap. More
- * steps go through a joint configuration, in which both the old and the new majority must agree. A second
- * entry leaves it again.
+ * A single step adds or removes at most one voter, so the old and new majorities overlap. Multiple
+ * steps use a joint configuration, in which both majorities must agree. A second entry leaves the
+ * joint configuration.
  *
  * @module
  */
@@ -22,9 +22,9 @@ export interface ConfigChange {
   /** What to change; empty to leave a joint configuration. */
   readonly steps: readonly ConfigChangeStep[];
   /**
-   * `auto`: directly for one step, else like `implicit`. `implicit`: joint, and the leader leaves the joint
-   * configuration by itself. `explicit`: joint, until a change without steps leaves it. The product asks for
-   * `auto` only, but any of them may stand in a log.
+   * `auto`: direct for one step, otherwise like `implicit`. `implicit`: joint, and the leader
+   * leaves the joint configuration automatically. `explicit`: joint, until a change without steps
+   * leaves it. FlowMQ proposes only `auto`, but a log may contain any of them.
    */
   readonly transition: "auto" | "implicit" | "explicit";
 }
@@ -33,8 +33,8 @@ export interface ConfigChange {
 export const LEAVE_JOINT: ConfigChange = { steps: [], transition: "auto" };
 
 /**
- * A configuration without members, for a node that joins and waits for a snapshot. The log alone would not do,
- * not even from its first entry on: it has the changes, but not the configuration that the cluster began with.
+ * An empty configuration, for a joining node that waits for a snapshot. Even the complete log would
+ * not suffice, because it has the changes but not the initial configuration.
  */
 export const EMPTY_CONFIGURATION: Configuration = {
   voters: [],
@@ -76,7 +76,7 @@ export function isVoter(configuration: Configuration, id: NodeId): boolean {
   return configuration.voters.includes(id) || configuration.votersOutgoing.includes(id);
 }
 
-/** Everybody who takes part, with or without a vote, ascending. */
+/** All voters and learners, in ascending order. */
 export function members(configuration: Configuration): NodeId[] {
   return sorted(
     new Set([
@@ -87,7 +87,7 @@ export function members(configuration: Configuration): NodeId[] {
   );
 }
 
-/** Says why a change does not fit a configuration, or `undefined` if it fits. */
+/** Returns why a change is invalid for a configuration, or `undefined` if it is valid. */
 export function reasonAgainst(
   configuration: Configuration,
   change: ConfigChange,
@@ -98,7 +98,7 @@ export function reasonAgainst(
   return withSteps(configuration, change.steps).voters.length === 0 ? "noVoters" : undefined;
 }
 
-/** The configuration after a change that fits ({@linkcode reasonAgainst}). */
+/** The configuration after a valid change ({@linkcode reasonAgainst}). */
 export function changedConfiguration(
   configuration: Configuration,
   change: ConfigChange,
@@ -126,7 +126,7 @@ export function changedConfiguration(
   return {
     voters: next.voters,
     votersOutgoing: configuration.voters,
-    // A voter of the outgoing half goes on voting there and becomes a learner afterwards.
+    // An outgoing voter keeps voting in the old half and becomes a learner afterward.
     learners: next.learners.filter((id) => !outgoing.has(id)),
     learnersNext: next.learners.filter((id) => outgoing.has(id)),
     autoLeave: change.transition !== "explicit",

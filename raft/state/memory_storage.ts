@@ -1,5 +1,5 @@
 /**
- * A log in memory: for tests, and to see what the core asks of a storage.
+ * An in-memory log, for tests and as a reference implementation of the storage interface.
  *
  * @module
  */
@@ -21,7 +21,7 @@ import {
 export class MemoryStorage implements LogStorage {
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
   #snapshot: Snapshot | undefined;
-  /** What the log starts behind. */
+  /** The position just before the first entry. */
   #base: SnapshotMetadata;
   #entries: Entry[] = [];
 
@@ -92,7 +92,7 @@ export class MemoryStorage implements LogStorage {
     this.#entries = [];
   }
 
-  /** Keeps a snapshot that this node made, and drops the log that it stands for. */
+  /** Stores a local snapshot and drops the entries that it covers. */
   compact(snapshot: Snapshot): void {
     const { index } = snapshot.metadata;
     invariant(

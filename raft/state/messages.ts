@@ -1,11 +1,11 @@
 /**
- * What nodes say to each other: a union on `kind`.
+ * The Raft messages, as a discriminated union on `kind`.
  *
- * Every message is a flat record of safe integers and booleans, some with `entries` or a `snapshot`.
- * Messages never change once made; `entries` refers to the log's own entries.
+ * Every message is a flat record of safe integers and booleans, some with `entries` or a
+ * `snapshot`. Messages are immutable, and `entries` shares the log's own entries.
  *
- * A message of a higher term than the receiver's moves the receiver to that term, with two
- * exceptions: a pre-vote request asks "what if", and a granted pre-vote answers it.
+ * A message with a higher term moves the receiver to that term. The exceptions are a pre-vote
+ * request and a granted pre-vote, whose terms are hypothetical.
  *
  * @module
  */
@@ -30,13 +30,15 @@ export interface AppendRequest extends Envelope {
   readonly entries: readonly Entry[];
 }
 
-/** A follower's answer: sent only once what it acknowledges is durable. */
+/** A follower's response, sent only once the entries it acknowledges are durable. */
 export interface AppendResponse extends Envelope {
   readonly kind: "appendResponse";
   readonly rejected: boolean;
-  /** The last index known to match the leader's log; if rejected, the refused `previousIndex`. */
+  /** The last index known to match the leader's log, or the rejected `previousIndex`. */
   readonly index: number;
-  /** If rejected: where the logs may still agree, an index at or below the refused one; else 0. */
+  /**
+   * If rejected, an index at or below the rejected one where the logs may still match. Otherwise 0.
+   */
   readonly hintIndex: number;
   /** If rejected: the term of the follower's entry at `hintIndex`; else 0. */
   readonly hintTerm: number;
@@ -45,15 +47,21 @@ export interface AppendResponse extends Envelope {
 /** The leader is alive. Never waits behind entries. */
 export interface Heartbeat extends Envelope {
   readonly kind: "heartbeat";
-  /** The commit index as far as this follower is known to hold the log. */
+  /** The commit index, capped at the follower's match index. */
   readonly commit: number;
-  /** Counts the leader's broadcasts of heartbeats within its term: an answer dates its knowledge. */
+  /**
+   * Numbers the heartbeat broadcasts within a term, so that the leader can tell how recent a
+   * response is.
+   */
   readonly round: number;
-  /** Nothing more comes until something happens: the follower may rest. Version 0.1.0 does not understand this. */
+  /**
+   * The follower may quiesce: no more heartbeats follow until the group wakes. Version 0.1.0 does
+   * not support this.
+   */
   readonly rest?: boolean;
 }
 
-/** A follower still knows the sender as its leader. */
+/** Confirms that the follower still recognizes the leader. */
 export interface HeartbeatResponse extends Envelope {
   readonly kind: "heartbeatResponse";
   readonly round: number;
@@ -64,44 +72,47 @@ export interface VoteRequest extends Envelope {
   readonly kind: "voteRequest";
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** The leader itself asked for this election: a voter that still hears it votes all the same. */
+  /** The leader requested this election, so voters vote even though they have a live leader. */
   readonly leaderTransfer: boolean;
 }
 
 /**
- * What the voter knows to be committed. A candidate that holds the same entry learns from it that its
- * log is committed up to there. Without that, one that missed a change of members would go on asking the
- * old members for votes.
+ * The voter's commit index. A candidate with the same entry learns that its log is committed up to
+ * there. Without this, a candidate that missed a membership change would keep requesting votes from
+ * the old members.
  */
 export interface CommitNews {
   readonly commit?: number;
-  /** The term of the entry there, or 0 where that is no longer known. */
+  /** The term of the entry at `commit`, or 0 if it is no longer known. */
   readonly commitTerm?: number;
 }
 
-/** The answer to a vote request: sent only once the vote is durable. */
+/** Sent only once the vote is durable. */
 export interface VoteResponse extends Envelope, CommitNews {
   readonly kind: "voteResponse";
   readonly granted: boolean;
 }
 
-/** Would you vote for me in this term? Changes nothing at the receiver (thesis, section 9.6). */
+/**
+ * Asks whether the receiver would vote for the sender in this term, without changing its state
+ * (thesis, section 9.6).
+ */
 export interface PreVoteRequest extends Envelope {
   readonly kind: "preVoteRequest";
   readonly lastIndex: number;
   readonly lastTerm: number;
 }
 
-/** The answer to a pre-vote request: in the asked term if granted, else in the voter's own. */
+/** Carries the requested term if granted, otherwise the voter's own. */
 export interface PreVoteResponse extends Envelope, CommitNews {
   readonly kind: "preVoteResponse";
   readonly granted: boolean;
 }
 
 /**
- * The leader no longer has the entries that the follower lacks. The caller may send the snapshot in pieces.
- * It gives this message to the receiver's core once all of them have arrived, and reports to the sender's
- * core with `Raft.reportSnapshot()` how that ended.
+ * Sent when the leader no longer has the entries that the follower lacks. The caller may transfer
+ * the snapshot in chunks. It passes this message to the receiver's core once all have arrived, and
+ * reports the outcome to the sender's core with `Raft.reportSnapshot()`.
  */
 export interface InstallSnapshot extends Envelope {
   readonly kind: "installSnapshot";
@@ -113,7 +124,7 @@ export interface TimeoutNow extends Envelope {
   readonly kind: "timeoutNow";
 }
 
-/** Anything one core says to another. */
+/** Any message between Raft nodes. */
 export type Message =
   | AppendRequest
   | AppendResponse

@@ -1,10 +1,10 @@
 /**
- * How far a leader got with one follower, and how it may go on.
+ * A leader's replication progress and flow control for one follower.
  *
- * - `probe`: it is not known where the logs agree, or the follower was away. There is one append at a
- *   time, and each answer moves `nextIndex` to a better guess.
- * - `replicate`: the logs agree up to `matchIndex`. Appends are pipelined: `nextIndex` runs ahead of the
- *   answers, up to the size of the window.
+ * - `probe`: the match point is unknown, or the follower was unreachable. One append is in flight
+ *   at a time, and each response improves the guess for `nextIndex`.
+ * - `replicate`: the logs match up to `matchIndex`. Appends are pipelined: `nextIndex` runs ahead
+ *   of the acknowledgments, up to the window size.
  * - `snapshot`: the follower lacks entries that the leader no longer has. Nothing is sent until the
  *   snapshot has arrived or failed.
  *
@@ -15,40 +15,44 @@
 
 import type { InflightWindow } from "./inflight.ts";
 
-/** A follower in state `probe` that answers so many heartbeats, and no append, is stuck. */
+/**
+ * A probing follower is stuck after responding to this many heartbeats without accepting an append.
+ */
 const STUCK_ROUNDS = 50;
 
-/** What a leader does about a follower. */
+/** A follower's replication state. */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
 /** A leader's view of one member, itself included. */
 export class Progress {
-  /** The log up to here is known to be the leader's and durable on the follower. */
+  /** The last index known to match the leader's log and to be durable on the follower. */
   matchIndex: number;
   /** The next append starts here. */
   nextIndex: number;
   state: ProgressState = "probe";
-  /** In state `snapshot`: the index of the snapshot on its way. */
+  /** In state `snapshot`, the index of the snapshot in flight. */
   snapshotIndex = 0;
-  /** Heartbeats that were answered in state `probe` since the follower last took something. */
+  /**
+   * Heartbeat responses in state `probe` since the follower last accepted entries or a snapshot.
+   */
   roundsInVain = 0;
-  /** How many `roundsInVain` there must be until the next snapshot. */
+  /** The value of `roundsInVain` at which the next snapshot may be sent. */
   #roundsToSnapshot = 0;
   /** Heard from since the last quorum check. */
   recentlyActive: boolean;
-  /** The same at the last quorum check, for the time before it. */
+  /** The value of `recentlyActive` at the last quorum check. */
   wasActive = false;
-  /** Nothing is sent until something is heard: a probe is out, or the window is full. */
+  /** Sending waits for a response, because a probe is in flight or the window is full. */
   paused = false;
   /** The highest commit index sent that the follower can be expected to have used. */
   sentCommit = 0;
-  /** The newest heartbeat round answered in this term. */
+  /** The newest heartbeat round acknowledged in this term. */
   ackedRound = 0;
-  /** Something is to be sent when the next ready is made. */
+  /** Set when the next ready should send to this follower. */
   due = false;
   /** An append is to be sent even if it is empty. */
   dueEvenIfEmpty = false;
-  /** The appends not yet answered. */
+  /** The unacknowledged appends. */
   readonly inflight: InflightWindow;
 
   constructor(
@@ -68,22 +72,22 @@ export class Progress {
     return this.paused || this.state === "snapshot";
   }
 
-  /** Whether the follower answers but takes nothing of the log: it may have no room for it. */
+  /** Whether the follower responds but accepts no entries, perhaps because its disk is full. */
   get stuck(): boolean {
     return this.roundsInVain >= STUCK_ROUNDS;
   }
 
   /**
-   * Whether a snapshot may be sent now. A stuck follower perhaps had no room for the last one either: the
-   * next one follows only after a while, in which a newer and shorter one may have been made.
+   * Whether a snapshot may be sent now. A stuck follower may have lacked space for the last one
+   * too, so the next is delayed. A newer, smaller one may exist by then.
    */
   get mayTakeSnapshot(): boolean {
     return !this.stuck || this.roundsInVain >= this.#roundsToSnapshot;
   }
 
-  /** Looks for the place where the logs agree, beginning at the best guess. */
+  /** Starts searching for the match point from the best guess. */
   becomeProbe(): void {
-    // Once a snapshot has arrived, the log goes on behind it.
+    // After a snapshot has arrived, the log continues from its index.
     const afterSnapshot = this.state === "snapshot" ? this.snapshotIndex + 1 : 0;
     this.#enter("probe");
     this.nextIndex = Math.max(this.matchIndex + 1, afterSnapshot);
@@ -97,7 +101,7 @@ export class Progress {
     this.nextIndex = this.matchIndex + 1;
   }
 
-  /** The follower has taken a snapshot, or part of the log. */
+  /** Records that the follower accepted a snapshot or entries. */
   tookSomething(): void {
     this.roundsInVain = 0;
     this.#roundsToSnapshot = 0;
@@ -119,7 +123,7 @@ export class Progress {
     this.inflight.clear();
   }
 
-  /** Takes an acknowledgement. Says whether it is news. */
+  /** Handles an acknowledgment. Returns whether it advanced `matchIndex`. */
   acknowledge(index: number): boolean {
     if (index <= this.matchIndex) return false;
     this.matchIndex = index;
@@ -129,8 +133,8 @@ export class Progress {
   }
 
   /**
-   * Takes a refusal: the follower does not have the leader's entry at `refused`, and the logs may agree up to
-   * `agreeing`. Says whether it is news.
+   * Handles a rejection: the follower lacks the leader's entry at `refused`, and the logs may match
+   * up to `agreeing`. Returns `false` if the rejection is stale.
    */
   reject(refused: number, agreeing: number): boolean {
     if (this.state === "replicate") {
@@ -145,7 +149,7 @@ export class Progress {
     return true;
   }
 
-  /** Notes an append sent. */
+  /** Records a sent append. */
   sent(count: number, bytes: number, commit: number): void {
     if (this.state === "replicate") {
       if (count > 0) {
@@ -159,7 +163,10 @@ export class Progress {
     this.sentCommit = commit;
   }
 
-  /** Whether a commit index is new to the follower, and it has, or was sent, an entry to commit with it. */
+  /**
+   * Whether a commit index is new to the follower and would commit an entry that it has or was
+   * sent.
+   */
   lacksCommit(commit: number): boolean {
     return commit > this.sentCommit && this.sentCommit < this.nextIndex - 1;
   }

@@ -1,19 +1,19 @@
 /**
- * What a quorum agrees on: two pure functions over a set of voters, and the same over a joint
- * configuration, where both halves must agree.
+ * Quorum calculations: pure functions over a set of voters, and over a joint configuration, in
+ * which both halves must agree.
  *
- * No voters at all agree to everything: that makes an ordinary configuration the special case of a
- * joint one whose outgoing half is empty.
+ * An empty voter set agrees to everything. So an ordinary configuration is a joint one with an
+ * empty outgoing half.
  *
  * @module
  */
 
 import type { Configuration, NodeId } from "./types.ts";
 
-/** How a vote stands. */
+/** The result of a vote so far. */
 export type VoteResult = "won" | "lost" | "pending";
 
-/** Numbers are sorted in here, so that counting a quorum allocates nothing. */
+/** Scratch space for sorting, so that computing a quorum does not allocate. */
 let scratch = new Float64Array(8);
 
 /**
@@ -54,7 +54,7 @@ export function quorumIndex(
   return Math.min(incoming, majorityIndex(configuration.votersOutgoing, reached));
 }
 
-/** How a vote stands: `won` when a majority says yes, `lost` when that cannot happen any more. */
+/** Tallies votes: `won` with a majority, `lost` once a majority is impossible. */
 export function majorityVote(
   voters: readonly NodeId[],
   votes: ReadonlyMap<NodeId, boolean>,
@@ -72,9 +72,7 @@ export function majorityVote(
   return granted + missing >= majority ? "pending" : "lost";
 }
 
-/**
- * How a vote stands in a configuration: won only if won in both halves, lost as soon as lost in one.
- */
+/** Tallies votes in a configuration: won if won in both halves, lost if lost in either. */
 export function quorumVote(
   configuration: Configuration,
   votes: ReadonlyMap<NodeId, boolean>,

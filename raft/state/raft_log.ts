@@ -1,5 +1,5 @@
 /**
- * One log out of two halves: the entries in storage, and the tail that is still in memory.
+ * The Raft log: a single view over the entries in storage and the in-memory tail.
  *
  * Positions, from left to right:
  *
@@ -8,8 +8,8 @@
  * (snapshot)     (machine)      (given to apply)
  * ```
  *
- * A snapshot that has arrived but is not yet durable takes the place of storage: the log begins behind
- * it, and nothing is handed out for applying.
+ * A snapshot that is received but not yet durable overrides storage: the log starts after it, and
+ * nothing is handed out for applying.
  *
  * @module
  */
@@ -29,7 +29,7 @@ export class RaftLog {
   #commitIndex: number;
   #handedOutIndex: number;
   #appliedIndex: number;
-  /** Arrived, not yet durable. */
+  /** A received snapshot that is not yet durable. */
   #snapshot: Snapshot | undefined;
   #snapshotWriting = false;
   /** Indexes of the membership changes above the applied index, ascending. */
@@ -63,7 +63,7 @@ export class RaftLog {
     );
   }
 
-  /** Index of the first entry that can be read; the snapshot stands for those before. */
+  /** The first readable index. The snapshot covers earlier ones. */
   get firstIndex(): number {
     return this.#snapshot === undefined
       ? this.#storage.firstIndex()
@@ -121,28 +121,34 @@ export class RaftLog {
     return this.#storage.term(index);
   }
 
-  /** Whether the log has this entry. If so, everything before it is the same too. */
+  /** Whether the log has this entry. If so, all earlier entries match too. */
   matches(index: number, term: number): boolean {
     return this.term(index) === term;
   }
 
-  /** Whether a log with this entry is certain to differ from the committed part of this one. Terms never fall along a log. */
+  /**
+   * Whether a log with this entry must conflict with the committed part of this one. Relies on
+   * terms never decreasing along a log.
+   */
   contradictsCommitted(index: number, term: number): boolean {
     if (index > this.#commitIndex) return term < this.term(this.#commitIndex)!;
     const own = this.term(index);
     return own === undefined ? term > this.term(this.firstIndex - 1)! : own !== term;
   }
 
-  /** Whether a log that ends so is at least as complete as this one (Raft paper, section 5.4.1). */
+  /**
+   * Whether a log with this last entry is at least as up to date as this one (Raft paper, section
+   * 5.4.1).
+   */
   isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.#lastTerm ||
       (lastTerm === this.#lastTerm && lastIndex >= this.#lastIndex);
   }
 
   /**
-   * The last place where a log that has `term` at `index` may still agree with this one: the last entry at
-   * or before `index` whose term is not above `term`. Terms never fall along a log, so this is a binary
-   * search. The term that is returned is 0 where it is no longer known.
+   * Finds the last position where a log with `term` at `index` may match this one: the last entry
+   * at or before `index` whose term is at most `term`. Terms never decrease along a log, so this is
+   * a binary search. The returned term is 0 if it is no longer known.
    */
   lastAgreeing(index: number, term: number): { index: number; term: number } {
     const base = this.firstIndex - 1;
@@ -160,16 +166,16 @@ export class RaftLog {
     return found <= term ? { index: low, term: found } : { index: low - 1, term: 0 };
   }
 
-  /** Adds entries, at least one, right behind the last index, as a leader does. */
+  /** Appends one or more entries after the last index, as a leader does. */
   append(entries: readonly Entry[]): void {
     this.#tail.append(entries);
     this.#grown(entries, 0);
   }
 
   /**
-   * Takes the entries that a leader sent, if the logs agree at `previousIndex`, right before them (Raft paper,
-   * figure 2, AppendEntries, steps 2 to 4). Returns the last index at which the logs now surely agree, or
-   * `undefined` if they do not agree at `previousIndex`.
+   * Appends a leader's entries if the logs match at `previousIndex` (Raft paper, figure 2,
+   * AppendEntries, steps 2 to 4). Returns the last index now known to match, or `undefined` on a
+   * mismatch.
    */
   tryAppend(
     previousIndex: number,
@@ -208,7 +214,7 @@ export class RaftLog {
     this.#lastTerm = last.term;
   }
 
-  /** Moves the commit index forward, never back. Says whether it moved. */
+  /** Advances the commit index, which never decreases. Returns whether it changed. */
   commitTo(index: number): boolean {
     if (index <= this.#commitIndex) return false;
     invariant(
@@ -250,7 +256,7 @@ export class RaftLog {
     return entries;
   }
 
-  /** Takes the report that entries up to an index were applied. */
+  /** Records that entries are applied up to an index. */
   appliedTo(index: number): void {
     invariant(
       index <= this.#handedOutIndex,
@@ -283,7 +289,9 @@ export class RaftLog {
     return { entries: this.#tail.takeBatch(snapshot?.metadata.index ?? 0), snapshot };
   }
 
-  /** Takes the report that the oldest batch is durable. Says whether the log now begins at its snapshot. */
+  /**
+   * Marks the oldest batch as durable. Returns whether the log now starts at that batch's snapshot.
+   */
   batchDurable({ entries, snapshot }: Pick<Ready, "entries" | "snapshot">): boolean {
     if (entries.length > 0 || snapshot !== undefined) this.#tail.batchDurable();
     const restored = snapshot !== undefined && snapshot === this.#snapshot;

@@ -1,5 +1,5 @@
 /**
- * What the core answers with: work for the caller, and what became of its requests.
+ * The core's output: work for the caller, and the results of its requests.
  *
  * @module
  */
@@ -7,10 +7,9 @@
 import type { Message } from "./messages.ts";
 import type { Configuration, Entry, HardState, NodeId, Snapshot } from "./types.ts";
 
-/** The part a node plays. */
 export type Role = "follower" | "preCandidate" | "candidate" | "leader";
 
-/** Who leads, as far as this node knows. */
+/** This node's view of the leadership. */
 export interface Leadership {
   readonly role: Role;
   /** The leader of `term`, or 0 while unknown. */
@@ -25,22 +24,23 @@ export interface ReadState {
 }
 
 /**
- * What there is to do. `mod.ts` says in which order.
+ * A batch of work for the caller. `mod.ts` gives the processing order.
  *
- * The next ready may be taken before this one is durable. One with nothing to write still has to wait for
- * those before it where it {@linkcode isAwaited}: its answers may acknowledge what an earlier ready wrote.
+ * The next ready may be taken before this one is durable. A ready with nothing to write must still
+ * wait for earlier ones if it {@linkcode isAwaited}, because its responses may acknowledge their
+ * writes.
  */
 export interface Ready {
-  /** To be written, if set. It is set for a new commit index alone only after a change of members. */
+  /** To be written, if set. A new commit index alone sets it only after a membership change. */
   readonly hardState: HardState | undefined;
   /** To be written. They replace whatever the log holds from their first index on. */
   readonly entries: readonly Entry[];
   /**
-   * Replaces log and state machine. The state machine has to be restored from it before `persisted()` is
-   * called, which takes its index as applied.
+   * Replaces the log and the state machine. Restore the state machine before calling `persisted()`,
+   * which treats the snapshot's index as applied.
    */
   readonly snapshot: Snapshot | undefined;
-  /** Whether any of the three above is there. */
+  /** Whether any of the three fields above has something to write. */
   readonly mustPersist: boolean;
   /** To be sent at once. */
   readonly messages: readonly Message[];
@@ -51,7 +51,7 @@ export interface Ready {
    * state machine must wait until the log is durable here up to its index.
    */
   readonly committedEntries: readonly Entry[];
-  /** Reads that got their index. */
+  /** Reads whose index is confirmed. */
   readonly readStates: readonly ReadState[];
   /** Set when role, leader or term differ from the last ready. */
   readonly leadership: Leadership | undefined;
@@ -60,20 +60,20 @@ export interface Ready {
 }
 
 /**
- * Whether `persisted()` has to wait until a ready, and those before it, are durable. Any other ready may be
- * reported at once, so that heartbeats do not pile up behind a disk that hangs.
+ * Whether `persisted()` must wait until this ready and all earlier ones are durable. Other readies
+ * may be reported at once, so that heartbeats do not pile up behind a stalled disk.
  */
 export function isAwaited({ mustPersist, messagesAfterPersist }: Ready): boolean {
   return mustPersist || messagesAfterPersist.length > 0;
 }
 
-/** Why a request was not taken. */
+/** Why a request was rejected. */
 export type RefusalReason =
-  /** This node does not lead: try `leader`, if it is not 0. */
+  /** This node is not the leader. Try `leader`, unless it is 0. */
   | "notLeader"
   /** The uncommitted end of the log has reached `uncommittedBytesMax`, or too many reads wait. */
   | "overloaded"
-  /** Leadership is being handed over. */
+  /** A leadership transfer is in progress. */
   | "transferring"
   /** The leader has not yet committed an entry of its own term (membership changes only). */
   | "termNotCommitted"
@@ -85,12 +85,12 @@ export type RefusalReason =
   | "notJoint"
   /** The change would leave no voter. */
   | "noVoters"
-  /** Leadership goes to voters only. */
+  /** Leadership can be transferred only to a voter. */
   | "notVoter"
-  /** This node, which leads, was asked to hand leadership to itself. */
+  /** The leader was asked to transfer leadership to itself. */
   | "alreadyLeader";
 
-/** A request that was not taken. A refused proposal is not in the log. */
+/** A rejected request. A rejected proposal is not in the log. */
 export interface Refusal {
   readonly kind: "refused";
   readonly reason: RefusalReason;
@@ -98,11 +98,10 @@ export interface Refusal {
   readonly leader: NodeId;
 }
 
-/** What became of a proposal. */
 export type ProposalResult =
   /** In the leader's log from `firstIndex` on; committed when that index of `term` is. */
   | { readonly kind: "accepted"; readonly firstIndex: number; readonly term: number }
   | Refusal;
 
-/** What became of a request to read, or to hand leadership over. */
+/** The result of a read index or leadership transfer request. */
 export type RequestResult = { readonly kind: "accepted" } | Refusal;

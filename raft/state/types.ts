@@ -1,6 +1,6 @@
 /**
- * The nouns of consensus: entries, hard state, configurations, snapshots, and what the core reads of
- * the log that its caller keeps on disk.
+ * The basic Raft types: entries, hard state, configurations, snapshots, and the interface to the
+ * caller's log storage.
  *
  * Indexes and terms are safe integers here and u64 on disk and wire. Index 0 and term 0 mean "none";
  * the first entry has index 1.
@@ -20,7 +20,7 @@ export const EntryKind = {
 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
-/** One position of the replicated log. Never mutated once made; `data` is shared, not copied. */
+/** An immutable entry of the replicated log. `data` is shared, not copied. */
 export interface Entry {
   readonly index: number;
   readonly term: number;
@@ -28,21 +28,21 @@ export interface Entry {
   readonly data: Uint8Array;
 }
 
-/** What a node must have on disk before it answers (Raft paper, figure 2). */
+/** The state that must be durable before a node responds (Raft paper, figure 2). */
 export interface HardState {
   readonly term: number;
   /** The node voted for in `term`, or 0. */
   readonly vote: NodeId;
   /**
-   * Committed at least up to here; the truth may be far ahead. These entries were durable on this node
-   * before, so it does not matter whether this or the entries of the same ready are written first.
+   * A lower bound on the commit index, possibly far behind. These entries were already durable on
+   * this node, so the hard state and the entries of a ready may be written in either order.
    */
   readonly commit: number;
 }
 
 /**
- * Who takes part. Outside a change, `votersOutgoing` is empty. In a joint configuration (thesis,
- * section 4.3) both `voters` and `votersOutgoing` must agree.
+ * The group's members. `votersOutgoing` is empty except in a joint configuration (thesis, section
+ * 4.3), where both `voters` and `votersOutgoing` must agree.
  */
 export interface Configuration {
   readonly voters: readonly NodeId[];
@@ -50,11 +50,11 @@ export interface Configuration {
   readonly learners: readonly NodeId[];
   /** Voters of the outgoing half that become learners when the joint configuration is left. */
   readonly learnersNext: readonly NodeId[];
-  /** The leader leaves the joint configuration by itself once it is committed. */
+  /** Whether the leader leaves the joint configuration automatically once it is committed. */
   readonly autoLeave: boolean;
 }
 
-/** Stands for the log up to and including `index`. */
+/** Describes a snapshot that covers the log up to and including `index`. */
 export interface SnapshotMetadata {
   readonly index: number;
   readonly term: number;
@@ -68,15 +68,15 @@ export interface Snapshot {
 }
 
 /**
- * What the core reads of the log. Entries of a ready must be readable as soon as the next call of the core,
- * durable or not. Every call is synchronous.
+ * The core's read interface to the log. A ready's entries must be readable by the next call into
+ * the core, durable or not. All methods are synchronous.
  *
  * The log holds `firstIndex..lastIndex`; it is empty when `lastIndex === firstIndex - 1`.
  */
 export interface LogStorage {
   /**
-   * Read once, when the core is made. The configuration is the one at the applied index: that of the
-   * snapshot, or without one the members that the cluster was founded with.
+   * Read once, when the core is created. The configuration is the one at the applied index: the
+   * snapshot's or, without a snapshot, the initial members.
    */
   initialState(): { readonly hardState: HardState; readonly configuration: Configuration };
   firstIndex(): number;
@@ -93,6 +93,9 @@ export interface LogStorage {
   entries(low: number, high: number, bytesMax: number): Entry[];
   /** The newest snapshot, or `undefined` where none was ever made. */
   snapshot(): Snapshot | undefined;
-  /** Where membership changes are, from `low` on, ascending. Read once, when the core is made. */
+  /**
+   * The ascending indexes of membership changes from `low` onward. Read once, when the core is
+   * created.
+   */
   changeIndexes(low: number): readonly number[];
 }
