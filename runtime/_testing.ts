@@ -1,12 +1,12 @@
 /**
- * For tests: a clock that a test moves, and promises looked at from outside.
+ * Test helpers: a manual clock, and synchronous access to a promise's outcome.
  *
  * @module
  */
 
 import type { Clock } from "./runtime.ts";
 
-/** Lets everything run that waits only for promises. */
+/** Runs pending microtasks. */
 export async function runMicrotasks(): Promise<void> {
   for (let i = 0; i < 400; i++) await Promise.resolve();
 }
@@ -14,18 +14,18 @@ export async function runMicrotasks(): Promise<void> {
 /** The value or the error of a promise; neither while it is pending. */
 export interface Outcome<T> {
   value?: T;
-  /** With the fields that errors of the client have. */
+  /** Includes the fields of client errors. */
   error?: Error & { readonly code?: number; readonly maybeApplied?: boolean };
 }
 
-/** Notes the outcome of a promise, so that a test can look at it at any time. */
+/** Records a promise's outcome, so that a test can inspect it at any time. */
 export function outcomeOf<T>(promise: Promise<T>): Outcome<T> {
   const outcome: Outcome<T> = {};
   promise.then((value) => outcome.value = value, (error) => outcome.error = error);
   return outcome;
 }
 
-/** Time that stands still until a test moves it. */
+/** A clock that advances only when a test tells it to. */
 export class ManualClock implements Clock {
   #nowMs = 0;
   #nextId = 1;
@@ -49,12 +49,11 @@ export class ManualClock implements Clock {
     this.#timers.delete(id);
   }
 
-  /** How many timers there are. */
   get timerCount(): number {
     return this.#timers.size;
   }
 
-  /** Lets `ms` milliseconds pass. After each timer, everything runs that it has caused. */
+  /** Advances the clock by `ms` milliseconds, running microtasks after each timer. */
   async advance(ms: number): Promise<void> {
     const endMs = this.#nowMs + ms;
     await runMicrotasks();

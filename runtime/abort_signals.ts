@@ -1,16 +1,16 @@
 /**
- * Waits for abort signals, with one listener for each, however many wait.
+ * Abort callbacks that share one event listener per signal.
  *
- * A program may rightly use one signal for all that it does, but Node 20 calls more than ten listeners a leak. And
- * `AbortSignal.any()` is no way around: before Node 22.12 each call leaves something behind in a signal that lives on,
- * and Jest's jsdom does not have it.
+ * A program may legitimately use one signal for everything, but Node 20 reports more than ten
+ * listeners as a leak. `AbortSignal.any()` is no alternative: before Node 22.12 each call leaks
+ * memory in a long-lived signal, and Jest's jsdom lacks it.
  *
  * @module
  */
 
 const waiting = new WeakMap<AbortSignal, Set<() => void>>();
 
-/** Calls back when a signal, if there is one, is aborted. It must not be aborted yet. */
+/** Registers a callback on an optional signal, which must not be aborted yet. */
 export function addAbortCallback(signal: AbortSignal | undefined, callback: () => void): void {
   if (signal === undefined) return;
   const callbacks = waiting.get(signal);
@@ -22,7 +22,7 @@ export function addAbortCallback(signal: AbortSignal | undefined, callback: () =
   signal.addEventListener("abort", callAll, { once: true });
 }
 
-/** Takes back a callback, which may have been called. */
+/** Unregisters a callback. It may already have been called. */
 export function removeAbortCallback(signal: AbortSignal | undefined, callback: () => void): void {
   if (signal === undefined) return;
   const callbacks = waiting.get(signal);
@@ -34,7 +34,7 @@ export function removeAbortCallback(signal: AbortSignal | undefined, callback: (
 function callAll(event: Event): void {
   const signal = event.target as AbortSignal;
   const callbacks = waiting.get(signal) ?? [];
-  // One of them may take back others, which are not called then.
+  // A callback may remove others, which are then skipped.
   for (const callback of callbacks) callback();
   waiting.delete(signal);
 }
@@ -42,7 +42,7 @@ function callAll(event: Event): void {
 /**
  * Aborts a controller as soon as one of these signals is aborted, with its reason.
  *
- * @returns Ends that. Call it when nobody waits any more.
+ * @returns A function that stops following. Call it when the operation is over.
  */
 export function follow(
   controller: AbortController,

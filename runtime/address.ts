@@ -1,18 +1,18 @@
 /**
- * Network addresses as people write them: `127.0.0.1:7400`, `example.org:7400`, `[::1]:7400`.
+ * Parses and formats network addresses: `127.0.0.1:7400`, `example.org:7400`, `[::1]:7400`.
  *
  * @module
  */
 
 import type { Address } from "./runtime.ts";
 
-/** The port of a broker that was told nothing else. */
+/** The broker's default port. */
 export const DEFAULT_PORT = 7400;
 
 const shape = /^(?:\[(?<v6>[0-9a-fA-F:.%]+)\]|(?<name>[^\s:[\]/@]+)):(?<port>\d{1,5})$/;
 
 /**
- * Reads `HOST:PORT`, where an IPv6 host stands in brackets.
+ * Parses `HOST:PORT`. An IPv6 host must be in brackets.
  *
  * @throws {SyntaxError} If it is not of that form, or the port is above 65535.
  */
@@ -33,22 +33,22 @@ export function parseAddress(text: string): Address {
   return { hostname: (groups.v6 ?? groups.name)!, port };
 }
 
-/** Whether an address stands for all addresses of a machine. */
+/** Whether an address means all interfaces of a machine. */
 export function isWildcard({ hostname }: Address): boolean {
   return /^[0:.]+$/.test(hostname);
 }
 
-/** Whether only programs on the same machine reach an address. */
+/** Whether an address is reachable only from the same machine. */
 export function isLoopback({ hostname }: Address): boolean {
   return /^(127\.|::1$|localhost$)/.test(hostname);
 }
 
-/** Whether whoever is at another address may reach this one. */
+/** Whether a process at `other` may be able to reach `address`. */
 export function isReachableFrom(address: Address, other: Address): boolean {
   return address.port > 0 && !isWildcard(address) && (!isLoopback(address) || isLoopback(other));
 }
 
-/** Writes an address as {@linkcode parseAddress} reads it. */
+/** The inverse of {@linkcode parseAddress}. */
 export function formatAddress({ hostname, port }: Address): string {
   return `${hostname.includes(":") ? `[${hostname}]` : hostname}:${port}`;
 }

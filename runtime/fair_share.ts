@@ -1,13 +1,16 @@
 /**
- * Accounts for a limited resource, such as connections or memory, by owner, and chooses which holder gives way when
- * the resource runs out. One owner may use all that is free, and cannot lock out another one.
+ * Tracks a limited resource, such as connections or memory, per owner, and chooses which holder to
+ * evict when it runs out. One owner may use all free capacity, but cannot starve another.
  *
  * @module
  */
 
 /** A connection or request that holds a part of the resource. */
 export interface Holder {
-  /** Since when it has waited for its client, on the monotonic clock; `undefined` while the node works on it. */
+  /**
+   * When it started waiting for its client, on the monotonic clock. `undefined` while the node is
+   * processing it.
+   */
   readonly waitingSinceMs: number | undefined;
 }
 
@@ -16,7 +19,7 @@ const STALLED_AFTER_MS = 1_000;
 
 interface Owner<H> {
   total: number;
-  /** With their amounts, the oldest first. */
+  /** Each holder's amount, oldest first. */
   readonly holders: Map<H, number>;
 }
 
@@ -65,8 +68,9 @@ export class FairShare<H extends Holder> {
   }
 
   /**
-   * Chooses the holder to evict so that an owner can have `wanted` in total: one of an owner that holds more than that,
-   * otherwise a stalled one of its own. `undefined` means that the owner has to be refused.
+   * Chooses a holder to evict so that an owner can have `wanted` in total. Prefers a holder of an
+   * owner that has more than that, then a stalled holder of the same owner. `undefined` means that
+   * the request must be rejected.
    *
    * @param canEvict Excludes holders whose eviction would free nothing.
    */
@@ -82,7 +86,7 @@ export class FairShare<H extends Holder> {
       this.stalledOf(name, nowMs, canEvict);
   }
 
-  /** The stalled holder of an owner that holds most. */
+  /** An owner's largest stalled holder. */
   stalledOf(name: string, nowMs: number, canEvict: (holder: H) => boolean): H | undefined {
     const owner = this.#owners.get(name);
     const isEligible = (holder: H) => isStalled(holder, nowMs) && canEvict(holder);

@@ -1,13 +1,13 @@
 /**
- * The files that the storage layer works with: those of a real disk, or of the simulator's.
+ * The file system interface of the storage layer, implemented by a real disk and by the simulator.
  *
- * A file system promises what POSIX does, and no more. Bytes that were written can be read at once, by any process,
- * and survive the end of this one. They survive a power cut only after `syncData()` of their file. That a file was
- * created, renamed or removed survives one only after `syncDirectory()` of its directory.
+ * It gives POSIX guarantees and no more. Written bytes are immediately readable by any process and
+ * survive a process crash. They survive a power cut only after `syncData()` on their file.
+ * Creating, renaming or deleting a file survives one only after `syncDirectory()` on its directory.
  *
- * Short calls are synchronous: they only touch the page cache, which takes less time than a hop to another thread.
- * Calls that wait for the disk return a promise. A failed call throws an error with the system's code (`ENOENT`,
- * `ENOSPC`): see {@linkcode errorCode}.
+ * Short calls are synchronous, because they touch only the page cache, which is faster than a hop
+ * to another thread. Calls that wait for the disk return a promise. A failed call throws an error
+ * with the system's code (`ENOENT`, `ENOSPC`): see {@linkcode errorCode}.
  *
  * Paths are joined with `/`.
  *
@@ -20,9 +20,9 @@ export interface OpenOptions {
   readonly read?: boolean;
   /** Open for writing. */
   readonly write?: boolean;
-  /** Make the file if there is none. */
+  /** Create the file if it does not exist. */
   readonly create?: boolean;
-  /** Make the file, and fail if there is one. */
+  /** Create the file, and fail if it exists. */
   readonly createNew?: boolean;
 }
 
@@ -32,17 +32,23 @@ export interface FileHandle {
   writeSync(bytes: Uint8Array, position: number): number;
   /** Reads some bytes from a position of the file, and returns how many; 0 at its end. */
   readSync(buffer: Uint8Array, position: number): number;
-  /** Cuts the file, or lengthens it with zeros, to `size` bytes. */
+  /** Truncates the file, or extends it with zeros, to `size` bytes. */
   truncateSync(size: number): void;
-  /** The same, without blocking this thread: to give back much space takes a while. */
+  /** Like `truncateSync()`, but non-blocking, because freeing much space is slow. */
   truncate(size: number): Promise<void>;
-  /** Resolves when all that was written, and the size of the file, would survive a power cut. */
+  /** Resolves when the file's data and size are durable. */
   syncData(): Promise<void>;
   /** The size of the file in bytes. */
   size(): number;
-  /** Locks the file for this process until it is closed, or the process ends. Returns whether it could. */
+  /**
+   * Takes an exclusive lock, held until the file is closed or the process exits. Returns whether it
+   * succeeded.
+   */
   tryLock(): boolean;
-  /** Keeps others from locking the file with `tryLock()` until it is closed. Returns `false` if one has locked it. */
+  /**
+   * Takes a shared lock, which blocks `tryLock()` until the file is closed. Returns `false` if the
+   * file is locked exclusively.
+   */
   share(): boolean;
   close(): void;
 }
@@ -53,15 +59,15 @@ export interface DirectoryEntry {
   readonly isDirectory: boolean;
 }
 
-/** The files of a machine. */
+/** A machine's file system. */
 export interface FileSystem {
   /** Opens a file. */
   open(path: string, options: OpenOptions): FileHandle;
   /** The files and directories in a directory, sorted by name. */
   list(path: string): DirectoryEntry[];
-  /** Makes a directory and those above it, unless they are there. */
+  /** Creates a directory and any missing parents. */
   makeDirectory(path: string): void;
-  /** Gives a file another name, replacing a file that has it. */
+  /** Renames a file, replacing any existing file at `to`. */
   rename(from: string, to: string): void;
   /** Removes a file, or a directory that is empty. */
   remove(path: string): void;
@@ -70,15 +76,15 @@ export interface FileSystem {
   /** Reads a whole file. */
   readFile(path: string): Uint8Array;
   /**
-   * Locks a directory for this process. Returns a function that ends the lock, or `undefined` if another process has
-   * it. If the system cannot lock directories, this always succeeds.
+   * Locks a directory for this process. Returns an unlock function, or `undefined` if another
+   * process holds the lock. Always succeeds on systems that cannot lock directories.
    */
   tryLockDirectory(path: string): (() => void) | undefined;
-  /** Resolves when the names in a directory would survive a power cut. */
+  /** Resolves when a directory's entries are durable. */
   syncDirectory(path: string): Promise<void>;
-  /** How many bytes are free on the disk that a path is on; `Infinity` if the system does not say. */
+  /** The free bytes on a path's disk, or `Infinity` if unknown. */
   freeBytes(path: string): number;
-  /** How many more files can be made there; `Infinity` if the system does not say. */
+  /** The free inodes on a path's disk, or `Infinity` if unknown. */
   freeFiles(path: string): number;
 }
 
@@ -119,7 +125,7 @@ export function parentPath(path: string): string {
   return slash < 0 ? "." : slash === 0 ? "/" : trimmed.slice(0, slash);
 }
 
-/** Deno has no names for some numbers of the system. Those of Linux, macOS and Windows, in this order: */
+/** Deno has no name for `EDQUOT`. These are its numbers on Linux, macOS and Windows. */
 const quotaErrors = new Set(["122", "69", "1295"]);
 
 /**

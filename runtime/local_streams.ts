@@ -1,12 +1,12 @@
 /**
- * A connection within the process: what is written at one end is read at the other.
+ * An in-process connection: bytes written at one end are read at the other.
  *
  * @module
  */
 
 import type { ByteStream } from "./runtime.ts";
 
-/** One direction. Nothing is kept: a write waits for a read, and a read for a write. */
+/** One unbuffered direction. A write waits for a read, and a read for a write. */
 class Direction {
   #bytes: Uint8Array | undefined;
   #written: ((count: number) => void) | undefined;
@@ -42,7 +42,7 @@ class Direction {
     return new Promise((resolve) => this.#read = resolve);
   }
 
-  /** What is being written can still be read. */
+  /** A pending write can still be read. */
   close(): void {
     this.#isClosed = true;
     this.#read?.(null);
@@ -57,9 +57,9 @@ function copy(bytes: Uint8Array, buffer: Uint8Array): number {
 }
 
 /**
- * Makes both ends of a connection.
+ * Creates both ends of a connection.
  *
- * @param name What each end says of the other, for messages to people.
+ * @param name The `remoteAddress` of both ends, used in messages.
  */
 export function localStreams(name: string): [ByteStream, ByteStream] {
   const there = new Direction();

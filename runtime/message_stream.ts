@@ -1,45 +1,45 @@
 /**
- * A connection over a WebSocket: bytes both ways, in order.
+ * An ordered, bidirectional byte stream over a WebSocket.
  *
- * A program cannot stop reading a WebSocket, neither in a browser nor in Deno. So each side tells the other how much of
- * the bytes it has taken, and has no more than `WINDOW_BYTES` of them under way. These numbers are messages of text, all
- * else are messages of bytes.
+ * A WebSocket has no read backpressure, in browsers or in Deno. So each side reports how many bytes
+ * it has consumed, and keeps at most `WINDOW_BYTES` in flight. These window updates are text
+ * messages, and data travels in binary messages.
  *
  * @module
  */
 
 import type { AcceptedStream } from "./runtime.ts";
 
-/** How many bytes one side may send before the other has taken any. */
+/** The flow control window: the most unacknowledged bytes that one side may send. */
 export const WINDOW_BYTES = 1024 * 1024;
 
-/** How many bytes are taken before the other side hears of it. */
+/** Bytes consumed before a window update is sent. */
 const TOLD_BYTES = WINDOW_BYTES / 4;
 
-/** The most that is sent in one message. */
+/** The maximum size of one message. */
 const MESSAGE_BYTES_MAX = WINDOW_BYTES / 4;
 
-/** What carries the messages. */
+/** The underlying message transport. */
 export interface MessageSocket {
-  /** Sends a message. The bytes may be changed afterwards. */
+  /** Sends a message. The caller may reuse the buffer afterward. */
   send(message: string | Uint8Array): void;
-  /** Sends what is still to be sent, and ends both directions. May be called again. */
+  /** Flushes pending messages and closes both directions. Idempotent. */
   close(): void;
 }
 
-/** See the module comment. */
+/** A flow-controlled byte stream over a {@linkcode MessageSocket}. */
 export class MessageStream implements AcceptedStream {
   readonly remoteAddress: string;
   readonly #socket: MessageSocket;
   #unread: Uint8Array[] = [];
   #unreadBytes = 0;
-  /** How many bytes were taken since the other side was last told. */
+  /** Bytes consumed since the last window update. */
   #untoldBytes = 0;
-  /** How many bytes the other side has room for. */
+  /** The remaining send window. */
   #roomBytes = WINDOW_BYTES;
   #isEnded = false;
   #failure: unknown;
-  /** Wakes the read and the write that wait. */
+  /** Wake the pending read and write. */
   #readable = () => {};
   #writable = () => {};
 
@@ -52,7 +52,7 @@ export class MessageStream implements AcceptedStream {
     return this.#unreadBytes;
   }
 
-  /** In how many parts the unread bytes are kept. */
+  /** The number of buffered chunks. */
   get unreadParts(): number {
     return this.#unread.length;
   }
@@ -88,7 +88,7 @@ export class MessageStream implements AcceptedStream {
     return count;
   }
 
-  /** A WebSocket ends both ways at once. So the other side ends it, once it has read the last bytes. */
+  /** A WebSocket has no half-close, so the peer closes it after reading the last bytes. */
   closeWrite(): Promise<void> {
     return Promise.resolve();
   }
@@ -99,7 +99,7 @@ export class MessageStream implements AcceptedStream {
     this.ended();
   }
 
-  /** A message has come. */
+  /** Handles an incoming message. */
   received(message: string | Uint8Array): void {
     if (this.#isEnded) return;
     if (typeof message === "string") {
@@ -119,7 +119,7 @@ export class MessageStream implements AcceptedStream {
     }
   }
 
-  /** The connection has ended. What came before can still be read. */
+  /** Handles the end of the connection. Buffered data can still be read. */
   ended(failure?: unknown): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -130,11 +130,11 @@ export class MessageStream implements AcceptedStream {
   }
 }
 
-/** Makes a stream of a WebSocket that is open. */
+/** Wraps an open WebSocket in a stream. */
 export function webSocketStream(socket: WebSocket, remoteAddress: string): MessageStream {
   socket.binaryType = "arraybuffer";
   const stream = new MessageStream({
-    // Some runtimes send the bytes later, from where they are.
+    // Copy, because some runtimes read the buffer later.
     send: (message) => socket.send(typeof message === "string" ? message : message.slice()),
     close: () => socket.close(),
   }, remoteAddress);

@@ -1,23 +1,22 @@
 /**
- * Certificates in PEM, as people have them in files: with a byte order mark, text between the blocks, blanks at the ends
- * of lines, or joined without a line end. Deno and Node pass over a block that has not quite the right form, without a
- * word.
+ * Lenient parsing of PEM certificates. Real files may have a byte order mark, text between blocks,
+ * trailing whitespace, or blocks joined without a newline. Deno and Node silently skip such blocks.
  *
  * @module
  */
 
-/** A part of a PEM text. */
+/** One `BEGIN`/`END` block. */
 interface PemBlock {
-  /** What it is, such as `CERTIFICATE`. */
+  /** The block type, such as `CERTIFICATE`. */
   readonly label: string;
-  /** What is between its first and its last line, without blanks: Base64, and perhaps settings in front of that. */
+  /** The contents without whitespace: Base64, possibly preceded by headers. */
   readonly body: string;
 }
 
 /**
- * Finds the parts of a text.
+ * Splits PEM text into blocks.
  *
- * @throws {SyntaxError} If one has no beginning, or no end.
+ * @throws {SyntaxError} If a block lacks its `BEGIN` or `END` line.
  */
 export function pemBlocks(text: string): PemBlock[] {
   const pattern = /-----BEGIN ([^\n-]+)-----((?:(?!-----BEGIN )[^])*?)-----END \1-----/g;
@@ -29,7 +28,7 @@ export function pemBlocks(text: string): PemBlock[] {
   throw new SyntaxError("it is cut off: a part of it has no beginning or no end");
 }
 
-/** Writes a part as everything reads it. */
+/** Formats a block in canonical form. */
 export function formatPem({ label, body }: PemBlock): string {
   return `-----BEGIN ${label}-----\n${
     body.replaceAll(/.{64}(?!$)/g, "$&\n")
@@ -37,16 +36,16 @@ export function formatPem({ label, body }: PemBlock): string {
 }
 
 /**
- * Finds all certificates in a text, each as a text of its own.
+ * Returns each certificate in the text as a separate PEM string.
  *
- * @throws {SyntaxError} If one is not whole.
+ * @throws {SyntaxError} If one is incomplete.
  */
 export function certificatesIn(text: string): string[] {
   return pemBlocks(text).filter(({ label }) => /^(X509 |TRUSTED )?CERTIFICATE$/.test(label))
     .map(({ body }) => formatPem({ label: "CERTIFICATE", body: firstElement(body) }));
 }
 
-/** The same certificates for programs that would not find them all. A text that cannot be read stays as it is. */
+/** Normalizes certificates for stricter parsers. Returns unparsable text unchanged. */
 export function tidyCertificates(text: string): string {
   try {
     return certificatesIn(text).join("") || text;
@@ -55,7 +54,7 @@ export function tidyCertificates(text: string): string {
   }
 }
 
-/** The first element of DER: a tag, the length in one byte or several, and so many bytes. OpenSSL may put more behind. */
+/** Extracts the first DER element (tag, length, contents). OpenSSL may append more data. */
 function firstElement(base64: string): string {
   const isWhole = base64.length % 4 === 0 && /^[A-Za-z\d+/]+={0,2}$/.test(base64);
   const bytes = isWhole ? atob(base64) : "";

@@ -1,13 +1,14 @@
 /**
- * Tells what a value is, wherever it was made.
+ * Type checks that work across JavaScript realms.
  *
- * Each realm has classes of its own, and `instanceof` knows only those of the realm that it runs in. Programs meet other
- * realms without asking for them: in Jest and Vitest with jsdom, in Electron, in `node:vm`.
+ * Each realm has its own built-in classes, and `instanceof` recognizes only the current realm's.
+ * Programs encounter other realms implicitly in Jest and Vitest with jsdom, in Electron, and in
+ * `node:vm`.
  *
  * @module
  */
 
-/** Whether these are bytes; a `Buffer` of Node counts. */
+/** Whether a value is a `Uint8Array`, which includes Node's `Buffer`. */
 export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || isNamed(value, "Uint8Array");
 }

@@ -1,12 +1,12 @@
 /**
- * A connection that a listener does not hand out.
+ * The error for a connection that a listener rejects.
  *
  * @module
  */
 
 import type { AcceptedStream } from "./runtime.ts";
 
-/** Whoever has made a connection may not come in. The message is for that side, too: the stream is open for it. */
+/** The client is not admitted. The stream stays open so that the message can be sent to it. */
 export class RefusedStreamError extends Error {
   override readonly name = "RefusedStreamError";
   readonly stream: AcceptedStream;

@@ -1,10 +1,10 @@
 /**
- * Something that is renewed while it is in use, such as a certificate.
+ * A value that can be replaced while in use, such as a certificate.
  *
  * @module
  */
 
-/** A value, and those who want to know when there is a new one. */
+/** Holds a value and notifies watchers when it is renewed. */
 export class Renewable<T> {
   #current: T;
   readonly #watchers = new Set<() => void>();
@@ -23,7 +23,7 @@ export class Renewable<T> {
     for (const renewed of this.#watchers) renewed();
   }
 
-  /** Calls back after each renewal. Returns a function that ends that. */
+  /** Registers a callback for each renewal. Returns a function that unregisters it. */
   watch(renewed: () => void): () => void {
     this.#watchers.add(renewed);
     return () => this.#watchers.delete(renewed);

@@ -1,7 +1,7 @@
 /**
- * The world outside, as the rest of the code sees it: time, chance, connections and files. The
- * executable and the client module pass Deno's; the simulator passes a virtual clock, network and
- * disk, and runs the same code.
+ * The interfaces to the outside world: time, randomness, network and files. The executable and the
+ * client module pass Deno's implementations. The simulator runs the same code with a virtual clock,
+ * network and disk.
  *
  * @module
  */
@@ -9,18 +9,18 @@
 import type { FileSystem } from "./file_system.ts";
 import type { Renewable } from "./renewable.ts";
 
-/** Names a timer. */
+/** Identifies a timer. */
 export type TimerId = number;
 
-/** Time. */
+/** A source of time and timers. */
 export interface Clock {
   /** Milliseconds since the epoch; may jump. */
   now(): number;
-  /** Milliseconds since some moment, with fractions; never goes back. */
+  /** Fractional milliseconds since an arbitrary origin. Never decreases. */
   monotonic(): number;
   /** Calls `callback` once, after `ms` milliseconds. */
   setTimeout(callback: () => void, ms: number): TimerId;
-  /** Forgets a timer; nothing happens if it has fired already. */
+  /** Cancels a timer. Does nothing if it has already fired. */
   clearTimeout(id: TimerId): void;
 }
 
@@ -32,65 +32,65 @@ export interface Address {
   readonly port: number;
 }
 
-/** A connection: bytes both ways, in order. */
+/** An ordered, bidirectional byte stream. */
 export interface ByteStream {
   /** Reads up to `buffer.length` bytes; `null` at the end. */
   read(buffer: Uint8Array): Promise<number | null>;
-  /** Writes some of the bytes, and says how many. After that the caller may change them. */
+  /** Writes some of the bytes and returns how many. The caller may then reuse the buffer. */
   write(bytes: Uint8Array): Promise<number>;
-  /** Ends both directions; a read or write under way ends or rejects. May be called again. */
+  /** Closes both directions. A pending read or write ends or rejects. Idempotent. */
   close(): void;
-  /** The other end, as `host:port`, for messages to people. */
+  /** The peer as `host:port`, for log and error messages. */
   readonly remoteAddress: string;
 }
 
-/** Makes connections. */
+/** Opens connections. */
 export interface Dialer<Connection = ByteStream> {
-  /** Opens a connection; the signal gives up. */
+  /** Opens a connection. The signal cancels the attempt. */
   connect(address: Address, signal?: AbortSignal): Promise<Connection>;
   /**
-   * Whether it reaches only the servers that the caller named, as from a browser, and not the addresses that nodes tell.
-   * These servers relay what is for others.
+   * Whether it can reach only the configured servers, as in a browser, and not the addresses that
+   * nodes advertise. Those servers relay requests for other nodes.
    */
   readonly staysWithServers?: boolean;
-  /** Whether it goes to the HTTP ports of nodes. */
+  /** Whether it connects to the nodes' HTTP ports. */
   readonly isHttp?: boolean;
 }
 
-/** How connections are encrypted. Certificates and keys are texts in PEM. */
+/** TLS settings. Certificates and keys are PEM strings. */
 export interface TlsSettings {
-  /** Authorities whose certificates count, too, beside those that the system knows. @default {no others} */
+  /** CA certificates to trust in addition to the system's. @default {no others} */
   readonly caCerts?: readonly string[] | undefined;
-  /** A certificate of this side, for a server that asks for one. */
+  /** A client certificate, for servers that require mutual TLS. */
   readonly cert?: string | undefined;
-  /** The key of that certificate. */
+  /** The private key of the client certificate. */
   readonly key?: string | undefined;
 }
 
-/** What a client needs. */
+/** The platform services that a client needs. */
 export interface ClientRuntime {
-  /** Time. */
+  /** The clock and timers. */
   readonly clock: Clock;
-  /** Connections. */
+  /** Opens plain connections. */
   readonly dialer: Dialer;
-  /** Makes encrypted connections, to servers whose certificate names the host that is dialled. */
+  /** Creates a TLS dialer. The server's certificate must match the dialed host. */
   tlsDialer?(settings: TlsSettings): Dialer;
-  /** Chance: a number from 0 up to but not including 1. */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number;
-  /** Bytes that nobody can guess. @default {those of the process} */
+  /** Returns cryptographically secure random bytes. @default {those of the process} */
   secureRandom?(length: number): Uint8Array;
   /**
-   * Told when something begins that the process has to live for, and when nothing is under way any more. Where
-   * this is left out, connections and timers are to keep it alive by themselves.
+   * Called with `true` when pending work must keep the process alive, and with `false` when none
+   * remains. If omitted, connections and timers must keep the process alive themselves.
    */
   readonly keepAlive?: (isNeeded: boolean) => void;
 }
 
-/** A connection that another process has made. */
+/** An incoming connection. */
 export interface AcceptedStream extends ByteStream {
-  /** The address by which it came to this machine, where that is known. */
+  /** The local address that the peer connected to, if known. */
   readonly localAddress?: string;
-  /** Sends the end of the stream, and lets the other side go on, where the system can do that. */
+  /** Half-closes the stream, if supported. The peer can still send. */
   closeWrite?(): Promise<void>;
   /** Reports how many bytes the writer has queued for this stream, where that counts against a memory limit. */
   noteBacklog?(bytes: number): void;
@@ -98,18 +98,19 @@ export interface AcceptedStream extends ByteStream {
 
 /** A listening socket. */
 export interface Listener {
-  /** The address bound, with the port chosen by the system where 0 was asked for. */
+  /** The bound address, with the system-assigned port if 0 was requested. */
   readonly address: Address;
   /**
-   * The next connection, or `null` once the listener is closed. Rejects where the system lets this process take
-   * none for the moment, and with a `RefusedStreamError` for a connection that is not to be served; the listener goes on.
+   * The next connection, or `null` once the listener is closed. Rejects if the system temporarily
+   * cannot accept connections, and with a `RefusedStreamError` for a rejected client. The listener
+   * stays usable.
    */
   accept(): Promise<AcceptedStream | null>;
-  /** Takes no more connections. May be called again. */
+  /** Stops accepting connections. Idempotent. */
   close(): void;
 }
 
-/** What the protocol of a port needs of its listener. */
+/** Listener options that depend on the port's protocol. */
 export interface ListenOptions {
   /** The protocols to offer in the TLS handshake, the preferred one first. */
   readonly alpnProtocols?: readonly string[];
@@ -119,41 +120,47 @@ export interface ListenOptions {
   readonly uncountedMax?: number;
 }
 
-/** What a server encrypts with. Certificates and keys are texts in PEM. */
+/** A server's TLS settings. Certificates and keys are PEM strings. */
 export interface ServerTls {
   readonly cert: string;
   readonly key: string;
-  /** When the certificate ends, in milliseconds since the epoch. */
+  /** When the certificate expires, in milliseconds since the epoch. */
   readonly endsAtMs: number;
-  /** Clients have to show a certificate of this CA. @default {they need none} */
+  /** Requires client certificates issued by this CA. @default {they need none} */
   readonly clientCa?: string;
 }
 
 /** This thread's end of the channel to another thread of the process. */
 export interface ThreadPort {
-  /** Sends a copy of a message. The buffers in `given` move to the other thread instead, and are empty here. */
+  /**
+   * Sends a copy of a message. The buffers in `given` are transferred instead, which detaches them
+   * here.
+   */
   post(message: unknown, given?: readonly ArrayBuffer[]): void;
   /**
-   * Takes all messages, whole and in order, from the first one on; called once.
+   * Receives all messages in order, starting with the first. Call it once.
    *
-   * @param failed Told why the other thread has ended by itself.
+   * @param failed Called with the cause if the other thread ends unexpectedly.
    */
   listen(received: (message: unknown) => void, failed: (error: Error) => void): void;
-  /** Ends the other thread, if this one has started it. */
+  /** Terminates the other thread, if this one started it. */
   close(): void;
 }
 
-/** What a node needs. */
+/** The platform services that a node needs. */
 export interface NodeRuntime extends ClientRuntime {
-  /** @param tls Encrypts the connections. Those that are there when it is renewed go on as they are. */
+  /** @param tls Enables TLS. Renewing it does not affect existing connections. */
   listen(address: Address, tls?: Renewable<ServerTls>, options?: ListenOptions): Listener;
   secureRandom(length: number): Uint8Array;
   readonly files: FileSystem;
-  /** Noted in the lock of the data directory: the error of a second process names the first one. */
+  /**
+   * Written to the data directory's lock file, so that a second process can name the first in its
+   * error.
+   */
   readonly processId: number;
   /** Bytes of memory the process holds, for the status page. */
   memoryBytes(): number;
-  /** Gives memory back to the system that is free, and is kept for a busy node. */
+  /** Returns free memory, which the allocator keeps for reuse, to the operating system. */
   giveBackMemory?(): void;
   /** Starts a thread that runs a module, which has to listen at once. @default {all runs in one thread} */
   startThread?(module: string): ThreadPort;

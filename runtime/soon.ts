@@ -1,9 +1,11 @@
 /**
- * Work for later in the same turn of the event loop: once the code that runs now has returned, before any other event.
+ * Defers work within the current event loop turn: after the running code returns, and before any
+ * other event.
  *
- * What one event brings goes to the network first, as the disks of other nodes are further away, then to the disk, and
- * only then is there time for the rest. So frames are written {@linkcode soon}, logs {@linkcode afterSends}, and shards
- * apply what is committed behind their logs.
+ * The output of an event goes to the network first, because other nodes' disks take longest to
+ * reach, then to the local disk, and other work comes last. So frames are written {@linkcode soon},
+ * logs are written {@linkcode afterSends}, and shards apply committed entries after their log
+ * writes.
  *
  * @module
  */
@@ -13,16 +15,16 @@ const past = Promise.resolve();
 /**
  * Runs a callback in the next microtask. `callback` must not throw.
  *
- * `queueMicrotask()` does the same, but takes twice as long: in Deno and Node.js it makes a closure and calls native
- * code.
+ * `queueMicrotask()` is equivalent but takes twice as long: in Deno and Node.js it allocates a
+ * closure and calls native code.
  */
 export function soon(callback: () => void): void {
   void past.then(callback);
 }
 
 /**
- * Resolves when the frames have gone out that are sent before the code that runs now returns. Those who wait for this
- * go on in the order in which they asked.
+ * Resolves after the frames queued by the running code have been written. Waiters resume in call
+ * order.
  */
 export function afterSends(): Promise<void> {
   return past.then(nothing);

@@ -1,17 +1,17 @@
 /**
- * Makes sense of what was thrown: in JavaScript that may be anything.
+ * Helpers for thrown values, which in JavaScript can be of any type.
  *
  * @module
  */
 
 import { isError } from "./realms.ts";
 
-/** The message of an error, or the text of any other value. */
+/** An error's message, or any other value as a string. */
 export function messageOf(thrown: unknown): string {
   return isError(thrown) ? thrown.message : String(thrown);
 }
 
-/** The error itself, or one with the text of any other value. */
+/** Returns an error unchanged, and wraps any other value in one. */
 export function asError(thrown: unknown): Error {
   return isError(thrown) ? thrown : new Error(String(thrown));
 }

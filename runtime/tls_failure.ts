@@ -1,5 +1,6 @@
 /**
- * Says in plain words why there is no encrypted connection. Deno and Node have texts and codes of their own.
+ * Translates the TLS errors of Deno and Node, which differ in text and code, into readable
+ * explanations.
  *
  * @module
  */
@@ -8,20 +9,20 @@ import { isError } from "./realms.ts";
 
 const hungUp = "it hung up when it was to speak TLS";
 
-/** There is no encrypted connection. The message goes on after the name of the other side. */
+/** A TLS connection failed. The message is phrased to follow the peer's name. */
 export class TlsError extends Error {
   override readonly name = "TlsError";
 
-  /** Whether it may work later without a change of settings: the other side may just be stopping. */
+  /** Whether the failure may be transient: the peer may just be shutting down. */
   get mayPass(): boolean {
     return this.message === hungUp;
   }
 }
 
-/** What people are told, and what the errors of Deno and of Node have in them then. */
+/** Patterns in Deno's and Node's errors, each with its explanation for users. */
 const failures: readonly (readonly [RegExp, string])[] = [
   [
-    // Another CA may have the same name: then the signature is wrong.
+    // A different CA with the same name causes a signature error.
     /UnknownIssuer|BadSignature|UNABLE_TO_|SELF_SIGNED|CERT_SIGNATURE_FAILURE/,
     "its certificate is from a CA that is not known here: --tls-ca names the CA (in programs caCerts, between " +
     "nodes --peer-tls-ca)",
@@ -55,7 +56,10 @@ const failures: readonly (readonly [RegExp, string])[] = [
   [/unexpected end of file|before secure TLS/, hungUp],
 ];
 
-/** Makes an error that says what is wrong. Other errors, such as those of the network, come back as they are. */
+/**
+ * Converts a TLS failure into a {@linkcode TlsError}. Returns other errors, such as network errors,
+ * unchanged.
+ */
 export function tlsFailure(error: unknown, hostname: string): unknown {
   if (!isError(error)) return error;
   const text = `${(error as { code?: unknown }).code} ${error.message}`;
@@ -63,7 +67,7 @@ export function tlsFailure(error: unknown, hostname: string): unknown {
   return words === undefined ? error : new TlsError(words, { cause: error });
 }
 
-/** Says which hosts a certificate is for, if the error is that the one dialled is not among them. */
+/** For a host name mismatch, explains which hosts the certificate is valid for. */
 function wrongHost(error: Error & { cert?: { subjectaltname?: string } }, hostname: string) {
   const isOfDeno = /not valid for name/.test(error.message);
   if (!isOfDeno && error.cert === undefined) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Pauses, growing pauses, and promises that a signal can end, all by a clock that is a parameter.
+ * Sleeps, backoff and abortable promises, all driven by an injected clock.
  *
  * @module
  */
@@ -7,11 +7,14 @@
 import { addAbortCallback, removeAbortCallback } from "./abort_signals.ts";
 import type { Clock } from "./runtime.ts";
 
-/** A reason for `abort()` when nobody will look at it. Without one, `abort()` makes an error with a stack trace. */
+/**
+ * An `abort()` reason for when it is never inspected. Without one, `abort()` allocates an error
+ * with a stack trace.
+ */
 export const ENOUGH = "nobody waits any more";
 
 /**
- * Waits.
+ * Waits for `ms` milliseconds.
  *
  * @throws The signal's reason when it is aborted.
  */
@@ -45,7 +48,7 @@ export function untilAborted<T>(promise: Promise<T>, signal?: AbortSignal): Prom
   });
 }
 
-/** Waits for a promise for `ms` at most. After that the value is `late`. */
+/** Waits up to `ms` for a promise, and returns `late` on timeout. */
 export async function inTime<T, L>(
   promise: Promise<T>,
   clock: Clock,
@@ -62,9 +65,9 @@ export async function inTime<T, L>(
 }
 
 /**
- * The value of the first promise that is fulfilled. Once one of them has failed, the others have `patienceMs` left.
+ * Like `Promise.any()`, but after the first rejection the others have only `patienceMs` to fulfill.
  *
- * @throws {AggregateError} If all have failed, or time is up.
+ * @throws {AggregateError} If all reject, or on timeout.
  */
 export async function firstOf<T>(
   promises: readonly Promise<T>[],
@@ -90,35 +93,35 @@ export async function firstOf<T>(
 
 /** Settings of a {@linkcode Backoff}. */
 export interface BackoffOptions {
-  /** The first pause. */
+  /** The initial delay. */
   readonly msMin: number;
-  /** The longest pause. */
+  /** The maximum delay. */
   readonly msMax: number;
-  /** How many times as long each pause is as the one before. */
+  /** The multiplier applied after each attempt. */
   readonly factor: number;
 }
 
-/** Pauses that grow with each attempt, and vary at random, so that many clients do not try at the same moment. */
+/** Exponential backoff with jitter, so that many clients do not retry at the same moment. */
 export class Backoff {
   readonly #options: BackoffOptions;
   readonly #random: () => number;
   #ms: number;
 
-  /** @param random From 0 up to but not including 1. */
+  /** @param random Returns a number in [0, 1). */
   constructor(options: BackoffOptions, random: () => number) {
     this.#options = options;
     this.#random = random;
     this.#ms = options.msMin;
   }
 
-  /** The next pause, from half to the whole of its nominal length. */
+  /** The next delay, between 50% and 100% of its nominal length. */
   next(): number {
     const ms = this.#ms * (0.5 + this.#random() / 2);
     this.#ms = Math.min(this.#ms * this.#options.factor, this.#options.msMax);
     return ms;
   }
 
-  /** Starts over with the first pause, after a success. */
+  /** Returns to the initial delay, after a success. */
   reset(): void {
     this.#ms = this.#options.msMin;
   }

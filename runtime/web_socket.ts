@@ -1,8 +1,9 @@
 /**
- * A WebSocket over a stream of bytes (RFC 6455), for Deno and Node.
+ * A WebSocket implementation (RFC 6455) over a byte stream, for Deno and Node.
  *
- * Their own WebSocket would keep a program alive that is done, and Node 20 has none. On the server, Deno's WebSocket and
- * the libraries assemble whole messages in memory, while this code passes each part on as it arrives.
+ * Their built-in WebSocket would keep a finished program alive, and Node 20 has none. On the
+ * server, Deno's WebSocket and the libraries buffer whole messages in memory, while this code
+ * streams each part as it arrives.
  *
  * @module
  */
@@ -10,36 +11,36 @@
 import { MessageStream } from "./message_stream.ts";
 import type { AcceptedStream, ByteStream } from "./runtime.ts";
 
-/** What a frame is. */
+/** Frame types. */
 const Opcode = { text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
 
-/** The longest head of an answer. */
+/** The maximum size of the response headers. */
 const HEAD_BYTES_MAX = 16 * 1024;
 
-/** Bytes are read in pieces of this size. */
+/** The read buffer size. */
 const PIECE_BYTES = 64 * 1024;
 
-/** A server has many connections, each with such a buffer. */
+/** Smaller on a server, which has one buffer for each of many connections. */
 const SERVER_PIECE_BYTES = 16 * 1024;
 
-/** An estimate of what a queued part holds besides its bytes: tiny ones must count, too. */
+/** The estimated memory overhead of a queued chunk, so that tiny chunks count too. */
 const PART_OVERHEAD_BYTES = 128;
 
 /** Pongs are outside the window of `MessageStream`, so they need their own limit. */
 const UNSENT_FRAMES_MAX = 4_096;
 
-/** Counts memory that a connection holds, or releases it. It throws when there is too little. */
+/** Reserves or releases memory for a connection. Throws if too little is available. */
 type Hold = (bytes: number) => void;
 
-/** The server has none at this address. */
+/** The server does not offer a WebSocket at this URL. */
 export class NoWebSocketError extends Error {}
 
 /**
- * Asks a server for a WebSocket.
+ * Performs the client handshake.
  *
- * @param stream The connection to the server; closed where this fails.
- * @param url Where the WebSocket is.
- * @throws {Error} If the answer is another one.
+ * @param stream The connection to the server. It is closed on failure.
+ * @param url The WebSocket's URL.
+ * @throws {Error} If the server does not upgrade the connection.
  */
 export async function openWebSocket(stream: ByteStream, url: URL): Promise<MessageStream> {
   const source = new Source(stream);
@@ -56,7 +57,7 @@ export async function openWebSocket(stream: ByteStream, url: URL): Promise<Messa
     if (status === undefined) throw new Error("it does not speak HTTP");
     if (!status.startsWith("101")) {
       const reason = `it takes no WebSocket: ${status.trim()}`;
-      // Others are of a server, or of a proxy before it, that may only be starting.
+      // Other statuses may come from a server or proxy that is still starting.
       throw status.startsWith("4") ? new NoWebSocketError(reason) : new Error(reason);
     }
   } catch (error) {
@@ -70,9 +71,10 @@ export async function openWebSocket(stream: ByteStream, url: URL): Promise<Messa
 }
 
 /**
- * The server's side, once the handshake is over.
+ * The server side of a WebSocket, after the handshake.
  *
- * @param hold Counts all that waits in either direction. If it throws, the connection is closed.
+ * @param hold Accounts for the bytes buffered in both directions. If it throws, the connection is
+ *   closed.
  */
 export function acceptWebSocket(
   stream: AcceptedStream,
@@ -111,17 +113,17 @@ export function acceptWebSocket(
   };
 }
 
-/** Sends messages in frames, in order, and reads frames. */
+/** Writes messages as frames, in order, and parses incoming frames. */
 class FrameSocket {
   readonly #stream: ByteStream;
   readonly #hold: Hold | undefined;
   #sent: Promise<unknown> = Promise.resolve();
-  /** How many frames are not sent yet. */
+  /** The number of unsent frames. */
   #waitingCount = 0;
   #isClosed = false;
   #isBroken = false;
 
-  /** @param hold Only a server has it. */
+  /** @param hold Set only on a server. */
   constructor(stream: ByteStream, hold?: Hold) {
     this.#stream = stream;
     this.#hold = hold;
@@ -134,7 +136,7 @@ class FrameSocket {
 
   close(): void {
     if (this.#isClosed) return;
-    // Where others wait already, the other side may take nothing any more.
+    // If frames are already queued, the peer may have stopped reading.
     const isStuck = this.#waitingCount > 0;
     this.#send(Opcode.close, new Uint8Array());
     this.#isClosed = true;
@@ -142,7 +144,7 @@ class FrameSocket {
     else void this.#sent.then(() => this.#stream.close());
   }
 
-  /** Hands out what comes, until the end. */
+  /** Delivers incoming messages until the connection ends. */
   async run(source: Source, to: MessageStream, onPart?: () => void): Promise<void> {
     try {
       for (;;) {
@@ -158,11 +160,11 @@ class FrameSocket {
         if (this.#hold !== undefined && mask === undefined) {
           throw new Error("it sent a frame without a mask");
         }
-        // A proxy may have cut a message of bytes into several.
+        // A proxy may have fragmented a binary message.
         if (opcode === Opcode.binary || opcode === 0) {
           for (let left = length; left > 0;) {
             const part = await source.some(left);
-            // The copy of a masked part also frees the piece that it was read in.
+            // Unmasking copies the part, which also frees its read buffer.
             to.received(mask === undefined ? part : masked(part, mask, length - left));
             left -= part.length;
             onPart?.();
@@ -199,7 +201,7 @@ class FrameSocket {
   }
 }
 
-/** Makes a frame. Those of clients are masked, so that no proxy takes them for something else. */
+/** Encodes a frame. Client frames are masked, so that proxies cannot misinterpret them. */
 function frameOf(opcode: number, content: Uint8Array, isMasked: boolean): Uint8Array {
   const { length } = content;
   const lengthBytes = length < 126 ? 0 : length < 65_536 ? 2 : 8;
@@ -236,7 +238,7 @@ async function writeAll(stream: ByteStream, bytes: Uint8Array): Promise<void> {
   for (let at = 0; at < bytes.length;) at += await stream.write(bytes.subarray(at));
 }
 
-/** Reads as much of a stream as is asked for. */
+/** A buffered reader over a stream. */
 class Source {
   readonly #stream: ByteStream;
   readonly #pieceBytes: number;
@@ -270,7 +272,7 @@ class Source {
     return bytes;
   }
 
-  /** The head of an answer, with the empty line at its end. */
+  /** Reads the response headers, including the final blank line. */
   async head(): Promise<string> {
     let head = "";
     while (!head.endsWith("\r\n\r\n")) {

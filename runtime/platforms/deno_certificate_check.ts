@@ -1,5 +1,5 @@
 /**
- * Finds out before others do whether they would take the certificate of a server.
+ * Checks in advance whether clients would accept a server's certificate.
  *
  * @module
  */
@@ -10,9 +10,9 @@ import { messageOf } from "../thrown.ts";
 import { TlsError, tlsFailure } from "../tls_failure.ts";
 
 /**
- * Finds the certificate that a key belongs to: in some files, that of the CA comes first.
+ * Finds the certificate that matches a key. Some files list the CA's certificate first.
  *
- * @throws {Error} If no server can have any of them with this key; the message says why.
+ * @throws {Error} If none is usable with this key. The message gives the reason.
  */
 export function certificateOf(key: string, certs: readonly string[]): string {
   let failure: unknown;
@@ -28,11 +28,11 @@ export function certificateOf(key: string, certs: readonly string[]): string {
 }
 
 /**
- * Says why programs that dial a host would refuse its certificate; `undefined` if they would not. Such a server is
- * started on this machine, and dialled as others do it.
+ * Returns why clients that dial a host would reject its certificate, or `undefined` if they would
+ * accept it. Starts a local server with the certificate and connects to it as a client would.
  *
- * @param caCerts The CAs that those programs know beside the public ones.
- * @throws {Error} If no server can have this certificate with this key.
+ * @param caCerts The CAs that those clients trust in addition to the public ones.
+ * @throws {Error} If the certificate is not usable with this key.
  */
 export async function refusalOf(
   { cert, key }: Pick<ServerTls, "cert" | "key">,
@@ -44,7 +44,7 @@ export async function refusalOf(
     using conn = await listener.accept();
     await conn.handshake();
   };
-  // A refusal is an error on both sides.
+  // A rejected handshake is an error on both sides.
   const answered = answer().catch(() => {});
   const { port } = listener.addr as Deno.NetAddr;
   const { tlsDialer } = denoDialers({
@@ -62,11 +62,11 @@ export async function refusalOf(
 }
 
 /**
- * Says why a certificate is not for a host, whoever has signed it; `undefined` if it is, or if that cannot be told: in
- * earlier versions Deno knows no names.
+ * Returns why a certificate is not valid for a host, regardless of its issuer. Returns `undefined`
+ * if it is valid, or if this Deno version does not expose the names.
  */
 export async function wrongNames(cert: string, hostname: string): Promise<string | undefined> {
-  // Loaded when it is needed, as it takes a while.
+  // Imported lazily, because loading is slow.
   const [{ X509Certificate }, { checkServerIdentity }] = await Promise.all([
     import("node:crypto"),
     import("node:tls"),

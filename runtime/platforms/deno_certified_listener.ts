@@ -1,5 +1,6 @@
 /**
- * Listens for clients that show a certificate. Deno's own listeners cannot ask for one, those of `node:tls` can.
+ * A mutual TLS listener. It uses `node:tls`, because Deno's own listeners cannot request a client
+ * certificate.
  *
  * @module
  */
@@ -13,15 +14,15 @@ import type { Renewable } from "../renewable.ts";
 import { RefusedStreamError } from "../refused_stream.ts";
 import type { AcceptedStream, Address, Listener, ListenOptions, ServerTls } from "../runtime.ts";
 
-/** In earlier versions of Deno, servers take clients without a certificate, whatever they are told. */
+/** Earlier Deno versions accept clients without a certificate, regardless of the options. */
 const denoMin = "2.9.6";
 
-/** How long a client may take until its connection is encrypted, in milliseconds. */
+/** The TLS handshake timeout in milliseconds. */
 const HANDSHAKE_MS_MAX = 10_000;
 
 const HANDSHAKES_MAX = 1_000;
 
-/** Listens for connections of clients with a certificate of `clientCa`. */
+/** Listens for clients with a certificate issued by `clientCa`. */
 export function listenForCertified(
   asked: Address,
   tls: Renewable<ServerTls>,
@@ -32,7 +33,7 @@ export function listenForCertified(
       `--tls-client-ca needs Deno ${denoMin} or later, and this is Deno ${Deno.version.deno}`;
     throw new Deno.errors.NotSupported(reason);
   }
-  // Shows at once whether the address is free. The server would tell later.
+  // Fail at once if the address is in use. The server would report it only later.
   const probe = Deno.listen({ hostname: asked.hostname, port: asked.port });
   const { hostname, port } = probe.addr;
   probe.close();
@@ -62,7 +63,7 @@ async function* certified(
   options: ListenOptions,
   signal: AbortSignal,
 ): AsyncGenerator<AcceptedStream | RefusedStreamError, undefined> {
-  // Loaded when they are needed: they take a while, and hardly any node needs them.
+  // Imported lazily: they are slow to load, and few nodes need them.
   const [{ EventEmitter }, { createServer }] = await Promise.all([
     import("node:events"),
     import("node:tls"),
@@ -71,7 +72,8 @@ async function* certified(
     const { cert, key, clientCa } = tls.current;
     return { cert, key, ca: clientCa! };
   };
-  // The server would hang up on clients without a certificate that counts. Here they are told why they are refused.
+  // By default the server drops clients without a valid certificate. Accept them here to tell them
+  // why they are rejected.
   const asking = {
     requestCert: true,
     rejectUnauthorized: false,
@@ -93,7 +95,7 @@ async function* certified(
   try {
     server.listen(port, hostname, () => limitUnsentBytes(port, options));
     for await (const [socket] of EventEmitter.on(server, "secureConnection", { signal })) {
-      // Node ends the process for an error that nobody listens to. Reads and writes reject with it as well.
+      // Node exits on an unhandled `error` event. Reads and writes also reject with the error.
       socket.on("error", () => {});
       socket.setNoDelay(true);
       const { remoteAddress, remotePort, localAddress, localPort } = socket;
@@ -118,7 +120,7 @@ async function* certified(
   }
 }
 
-/** Deno has one word for all certificates that do not count. */
+/** Deno reports the same error for every invalid certificate, so derive the reason here. */
 function whyRefused(certificate: { valid_from?: string; valid_to?: string } | undefined): string {
   const { valid_from: from, valid_to: to } = certificate ?? {};
   if (from === undefined || to === undefined) {

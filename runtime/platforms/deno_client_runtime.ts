@@ -1,5 +1,5 @@
 /**
- * Time, chance and TCP connections of the real world.
+ * The real clock, randomness and TCP connections.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { nodeDialers } from "./node_dialers.ts";
 import { permittedDialer } from "./deno_permissions.ts";
 import type { Address, ClientRuntime, Clock, Dialer } from "../runtime.ts";
 
-/** The longest time that Deno's timers know: a longer one would end at once. */
+/** The longest delay that Deno's timers support. A longer one would fire immediately. */
 const timerMsMax = 2 ** 31 - 1;
 
 /** The system's clock. */
@@ -25,8 +25,8 @@ export const denoClock: Clock = {
 };
 
 /**
- * Connects to a name or an address. Some versions of Deno try only the first address of a name: if that does not
- * answer at once, its other addresses are looked up and tried.
+ * Connects to a host name or IP address. Some Deno versions try only a name's first address, so if
+ * that does not respond promptly, the others are resolved and tried.
  */
 export const denoTcp: Dialer<Deno.TcpConn> = {
   connect({ hostname, port }, signal) {
@@ -42,7 +42,7 @@ export const denoTcp: Dialer<Deno.TcpConn> = {
 
 async function* withAddressesOf(hostname: string): AsyncGenerator<string> {
   yield hostname;
-  // With the permission to dial this name only, the process would be asked for more.
+  // With permission for this host only, the lookup would prompt for more.
   const { state } = await Deno.permissions.query({ name: "net" });
   if (state !== "granted") return;
   const found = await Promise.all(
@@ -51,13 +51,13 @@ async function* withAddressesOf(hostname: string): AsyncGenerator<string> {
   yield* inTurns(found.flat());
 }
 
-/** Dials without Nagle's delay: small frames are gathered before they are sent. */
+/** Dials with Nagle's algorithm disabled. Small frames are already batched before sending. */
 async function dialOne(
   { hostname, port }: Parameters<Dialer["connect"]>[0],
   signal: AbortSignal | undefined,
 ): Promise<Deno.TcpConn> {
   signal?.throwIfAborted();
-  // Not every version of Deno can cancel a dial: then the connection is closed when it is there.
+  // Some Deno versions cannot cancel a dial. The connection is then closed once it opens.
   const conn = signal === undefined
     ? await Deno.connect({ hostname, port })
     : await abandonable(Deno.connect({ hostname, port, signal }), signal);
@@ -66,9 +66,9 @@ async function dialOne(
 }
 
 /**
- * Makes both dialers of a runtime.
+ * Creates a runtime's plain and TLS dialers.
  *
- * @param tcp Makes the connections that they use.
+ * @param tcp Opens the underlying connections.
  * @param prepare Called with each connection.
  */
 export function denoDialers(
@@ -86,7 +86,8 @@ export function denoDialers(
     tlsDialer: (settings) => ({
       async connect(address, signal) {
         if (settings.cert !== undefined && !isAddress(address.hostname) && isDenoBefore("2.9")) {
-          // There Deno tries only one address of a name when this side has a certificate. Node's modules try all.
+          // With a client certificate, these Deno versions try only one address of a name. Node's
+          // modules try all.
           const { tlsDialer } = await nodeDialers();
           return await tlsDialer(settings).connect(address, signal);
         }
@@ -106,7 +107,8 @@ export function denoClientRuntime(): ClientRuntime {
 /**
  * The default runtime of clients.
  *
- * @param servers The addresses that the program names. The cluster tells others, and nobody is asked for those.
+ * @param servers The addresses that the program configured. Addresses discovered from the cluster
+ *   never trigger a permission prompt.
  */
 export function denoQuietRuntime(servers: readonly Address[] = []): ClientRuntime {
   const { dialer, tlsDialer } = denoDialers(denoTcp, (conn) => conn.unref());
@@ -117,10 +119,10 @@ export function denoQuietRuntime(servers: readonly Address[] = []): ClientRuntim
 }
 
 /**
- * A runtime that keeps the process alive only while something is under way.
+ * A runtime that keeps the process alive only while operations are pending.
  *
  * @param dialers Their connections do not keep the process alive.
- * @param unref Does the same for a timer.
+ * @param unref Stops a timer from keeping the process alive.
  */
 export function quietRuntime(
   dialers: Pick<ClientRuntime, "dialer" | "tlsDialer">,

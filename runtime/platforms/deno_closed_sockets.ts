@@ -1,9 +1,10 @@
 /**
  * Makes sure that closing a connection frees its file descriptor.
  *
- * After `close()`, Deno keeps a TLS socket open until its handshake and its last bytes are through, and Deno 2.6 keeps
- * any socket open while a write is blocked. A client that stays silent, or does not read, could so hold descriptors that
- * no limit counts. On Linux, such sockets are found by their addresses and shut down.
+ * After `close()`, Deno keeps a TLS socket open until its handshake and final writes complete, and
+ * Deno 2.6 keeps any socket open while a write is blocked. A client that stays silent or does not
+ * read could therefore hold descriptors that no limit counts. On Linux, such sockets are found by
+ * address and shut down.
  *
  * @module
  */
@@ -23,7 +24,7 @@ export class ClosedSockets {
   readonly #port: number;
   readonly #graceMs: number;
   readonly #countMax: number;
-  /** When each is shut down, by its remote address, the oldest first. */
+  /** The shutdown deadline of each connection by remote address, oldest first. */
   readonly #deadlines = new Map<string, number>();
   #hasTimer = false;
 
@@ -33,7 +34,7 @@ export class ClosedSockets {
     this.#countMax = countMax;
   }
 
-  /** `undefined` where closing is enough, or nothing more can be done. */
+  /** Returns `undefined` if `close()` suffices, or if the workaround is unavailable. */
   static of(port: number, isTls: boolean, countMax: number): ClosedSockets | undefined {
     if (!isTls && !isDenoBefore("2.9.6") || !canCallLibc()) return undefined;
     return new ClosedSockets(port, isTls ? TLS_FLUSH_MS : 0, countMax);
@@ -44,7 +45,10 @@ export class ClosedSockets {
     this.#deadlines.delete(formatAddress(remote));
   }
 
-  /** @param lastWrite Of a plain connection: once it has ended, the descriptor is free and needs no search. */
+  /**
+   * @param lastWrite For a plain connection. Once it settles, the descriptor is free and no sweep
+   *   is needed.
+   */
   closed(remote: Address, lastWrite?: Promise<unknown>): void {
     const key = formatAddress(remote);
     this.#deadlines.set(key, performance.now() + this.#graceMs);

@@ -1,5 +1,5 @@
 /**
- * The files of the real machine.
+ * The real file system, through Deno's API.
  *
  * @module
  */
@@ -10,10 +10,9 @@ import type { DirectoryEntry, FileHandle, FileSystem, OpenOptions } from "../fil
 /** These functions are missing in older versions of Deno. */
 type LockableFile = Deno.FsFile & { tryLockSync?(exclusive: boolean): boolean };
 
-/** What a node writes is for its owner only. Files and directories that are there already keep their modes. */
+/** New files and directories are accessible to their owner only. Existing ones keep their modes. */
 const modes = { file: 0o600, directory: 0o700 } as const;
 
-/** The files of the real machine. */
 export function denoFileSystem(): FileSystem {
   return new DenoFileSystem();
 }
@@ -56,7 +55,7 @@ class DenoFileSystem implements FileSystem {
   }
 
   tryLockDirectory(path: string): (() => void) | undefined {
-    // Windows has no handle of a directory.
+    // Windows has no directory handles.
     if (Deno.build.os === "windows") return () => {};
     const directory = this.open(path, { read: true });
     try {
@@ -70,7 +69,7 @@ class DenoFileSystem implements FileSystem {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    // Windows has no handle of a directory to sync: its file system journals names by itself.
+    // Windows has no directory handle to sync. Its file system journals directory entries itself.
     if (Deno.build.os === "windows") return;
     using directory = Deno.openSync(path, { read: true });
     await directory.sync();
@@ -81,30 +80,30 @@ class DenoFileSystem implements FileSystem {
   }
 
   freeFiles(path: string): number {
-    // Some file systems do not count them.
+    // Some file systems do not count inodes.
     return this.#ask(path, ({ files, freeFiles }) => files > 0 ? freeFiles : Infinity);
   }
 
   #ask(path: string, question: (room: FileSystemRoom) => number): number {
     try {
-      // Deno takes 20 ms and 8 MB to load `node:fs`, so Linux does without.
+      // Loading `node:fs` costs Deno 20 ms and 8 MB, so avoid it on Linux.
       if (Deno.build.os === "linux") return question(roomOf(path));
       const { bsize, bavail, files, ffree } = process.getBuiltinModule("node:fs").statfsSync(path);
       return question({ blockBytes: bsize, freeBlocks: bavail, files, freeFiles: ffree });
     } catch (error) {
-      // Deno was started without the permission to ask.
+      // Deno was started without the required permission.
       if ((error as Error).name === "NotCapable") return Infinity;
       throw error;
     }
   }
 }
 
-/** A file. Deno has one position for reads and writes, which is moved only if it is wrong. */
+/** Deno has one file position for reads and writes. It is tracked here to avoid needless seeks. */
 class DenoFileHandle implements FileHandle {
   readonly #path: string;
   readonly #file: LockableFile;
   #position = 0;
-  /** Ends a lock that does not end when the file is closed. */
+  /** Releases a lock that closing the file does not release. */
   #unlock: (() => void) | undefined;
 
   constructor(path: string, file: Deno.FsFile) {
@@ -147,12 +146,12 @@ class DenoFileHandle implements FileHandle {
   }
 
   share(): boolean {
-    // On Windows nobody could write to the file then.
+    // On Windows a shared lock would block all writes to the file.
     if (Deno.build.os === "windows") return true;
     try {
       return this.#tryLock(false);
     } catch {
-      // A file system without locks: no node uses this directory.
+      // The file system does not support locks, so no node is using this directory.
       return true;
     }
   }

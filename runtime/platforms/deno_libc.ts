@@ -1,16 +1,16 @@
 /**
- * Calls the C library of Linux for functions that older versions of Deno lack: an executable may be built with one of
- * them.
+ * FFI calls into the Linux C library, for functions missing from older Deno versions, which an
+ * executable may be built with.
  *
  * @module
  */
 
 import type { Address, ListenOptions } from "../runtime.ts";
 
-/** The flags are the same on all machines with 64 bits. */
+/** These flags are the same on all 64-bit platforms. */
 const openFlags = { readOnly: 0, readWrite: 2, closeOnExec: 0o2000000 } as const;
 const lockFlags = { shared: 1, exclusive: 2, neverWait: 4 } as const;
-/** Datagrams of UNIX sockets, which Deno offers behind an unstable flag only. */
+/** For UNIX datagram sockets, which Deno supports only behind an unstable flag. */
 const sockets = {
   unix: 1,
   datagram: 2,
@@ -23,10 +23,10 @@ const errors = { noEntry: 2, wouldBlock: 11, isDirectory: 21 } as const;
 const tcpLevel = 6;
 /** `TCP_NODELAY` and `TCP_NOTSENT_LOWAT` of tcp(7). */
 const tcpOptions = { noDelay: 1, unsentBytesMax: 25 } as const;
-/** The families of addresses that have a port, in the same place. */
+/** `AF_INET` and `AF_INET6`. Both store the port at the same offset. */
 const internetFamilies = [2, 10];
 
-/** More than `statvfs()` fills in: numbers of 64 bits. */
+/** Larger than the struct of 64-bit numbers that `statvfs()` fills in. */
 const statvfsBytes = 256;
 
 const symbols = {
@@ -45,7 +45,7 @@ const symbols = {
   shutdown: { parameters: ["i32", "i32"], result: "i32" },
   setsockopt: { parameters: ["i32", "i32", "i32", "buffer", "u32"], result: "i32" },
   __errno_location: { parameters: [], result: "pointer" },
-  // musl has none.
+  // Not available in musl.
   malloc_trim: { parameters: ["usize"], result: "i32", optional: true },
 } as const;
 
@@ -65,10 +65,11 @@ function terminated(path: string): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * Tries to lock a file, or a directory, as `FsFile.tryLock()` does. It never waits.
+ * Tries to lock a file or directory without blocking, like `FsFile.tryLock()`.
  *
- * @param inode The file that should be at `path`: by now it may be another one.
- * @returns A function that ends the lock; `undefined` if another process has it, or the file is not there any more.
+ * @param inode The file expected at `path`, which may have been replaced.
+ * @returns An unlock function, or `undefined` if another process holds the lock or the file no
+ *   longer exists.
  */
 export function tryLock(
   path: string,
@@ -95,18 +96,18 @@ export function tryLock(
   return undefined;
 }
 
-/** How much room a file system has. */
+/** The capacity of a file system. */
 export interface FileSystemRoom {
-  /** What blocks are counted in. */
+  /** The block size. */
   readonly blockBytes: number;
-  /** Those that this user may take. */
+  /** The blocks available to this user. */
   readonly freeBlocks: number;
-  /** How many files it can have; 0 where it does not count them. */
+  /** The total number of inodes, or 0 if the file system does not count them. */
   readonly files: number;
   readonly freeFiles: number;
 }
 
-/** How much room the file system of a path has. */
+/** The capacity of the file system that contains a path. */
 export function roomOf(path: string): FileSystemRoom {
   const status = new BigUint64Array(statvfsBytes / 8);
   if (libc().statvfs(terminated(path), new Uint8Array(status.buffer)) !== 0) {
@@ -121,12 +122,14 @@ export function roomOf(path: string): FileSystemRoom {
   };
 }
 
-/** Gives all memory back to the system that is freed: the library keeps it otherwise, to use it again. */
+/**
+ * Returns freed memory to the operating system. The allocator would otherwise keep it for reuse.
+ */
 export function giveBackMemory(): void {
   libc().malloc_trim?.(0n);
 }
 
-/** Sends a datagram to a UNIX socket. An `@` begins the name of one that is in no file system (unix(7)). */
+/** Sends a datagram to a UNIX socket. A leading `@` denotes an abstract socket (unix(7)). */
 export function sendDatagram(socketName: string, text: string): void {
   const address = new TextEncoder().encode(`\x01\0${socketName}`);
   if (socketName.startsWith("@")) address[2] = 0;
@@ -141,8 +144,8 @@ export function sendDatagram(socketName: string, text: string): void {
 }
 
 /**
- * Sets a TCP option for all connections that come to a port of this process, now and later: they inherit it from the
- * listening socket. Deno offers only `noDelay`, and only without encryption.
+ * Sets a TCP option on all current and future connections to a local port. New ones inherit it from
+ * the listening socket. Deno offers only `noDelay`, and only without TLS.
  */
 export function setTcpOption(port: number, option: keyof typeof tcpOptions, value: number): void {
   for (const descriptor of descriptorsOf(port)) {
@@ -150,19 +153,19 @@ export function setTcpOption(port: number, option: keyof typeof tcpOptions, valu
   }
 }
 
-/** Whether the functions of this module work without asking for a permission. */
+/** Whether this module's functions work without a permission prompt. */
 export function canCallLibc(): boolean {
   return Deno.build.os === "linux" &&
     Deno.permissions.querySync({ name: "ffi" }).state === "granted";
 }
 
-/** Applies `ListenOptions.unsentBytesMax`. A port works without it. */
+/** Applies `ListenOptions.unsentBytesMax` on a best-effort basis. */
 export function limitUnsentBytes(port: number, { unsentBytesMax }: ListenOptions): void {
   if (unsentBytesMax === undefined || !canCallLibc()) return;
   setTcpOption(port, "unsentBytesMax", unsentBytesMax);
 }
 
-/** The connections of this process that have a local port. */
+/** This process's connections on a local port. */
 export function socketsOf(port: number): { descriptor: number; remote: Address }[] {
   const address = new Uint8Array(128);
   const view = new DataView(address.buffer);
@@ -184,7 +187,7 @@ export function shutDown(descriptor: number): void {
   libc().shutdown(descriptor, sockets.readAndWrite);
 }
 
-/** The sockets that are bound to a port; none if the descriptors cannot be listed, for lack of one to do so. */
+/** The sockets bound to a port. Empty if no descriptor is free to list them. */
 function descriptorsOf(port: number): number[] {
   const address = new Uint8Array(128);
   const view = new DataView(address.buffer);

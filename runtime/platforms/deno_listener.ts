@@ -1,5 +1,5 @@
 /**
- * Listens for connections, plain or encrypted.
+ * Plain and TLS listeners.
  *
  * @module
  */
@@ -14,10 +14,10 @@ import type { Renewable } from "../renewable.ts";
 import type { AcceptedStream, Address, Listener, ListenOptions, ServerTls } from "../runtime.ts";
 
 /**
- * Errors of `accept()` that are about one connection: it was reset before it was accepted, as health checks do, and
- * the next one may be there already. Linux also passes on errors of the network (accept(2)), and macOS says EINVAL
- * when asked for the address of a client that has left. Any other error, such as EMFILE, is about this process or its
- * system.
+ * `accept()` errors that affect only one connection, such as a health check that resets before it
+ * is accepted. The next connection may already be waiting. Linux also passes on network errors
+ * (accept(2)), and macOS returns EINVAL for the address of a client that has disconnected. Any
+ * other error, such as EMFILE, concerns the process or the system.
  */
 const errorsOfOneConnection: ReadonlySet<unknown> = new Set([
   "ENOTCONN",
@@ -61,7 +61,8 @@ export function denoListen(
     options.uncountedMax ?? UNCOUNTED_MAX,
   );
   let isClosed = false;
-  // Deno cannot change the certificate of a listener: accept() opens another one. Connections outlive their listener.
+  // Deno cannot change a listener's certificate, so accept() opens a new listener. Existing
+  // connections are unaffected.
   const forget = tls?.watch(() => {
     listener?.close();
     listener = undefined;
@@ -101,7 +102,9 @@ function listenTls(
   return listener;
 }
 
-/** @throws The system's error if the client has left already; the connection is closed then. */
+/**
+ * @throws The system's error if the client has already disconnected. The connection is then closed.
+ */
 function acceptedStream(
   conn: Deno.TcpConn | Deno.TlsConn,
   closed: ClosedSockets | undefined,
@@ -123,7 +126,7 @@ function acceptedStream(
         if (isOpen && (!isPlain || lastWrite !== undefined)) closed?.closed(remoteAddr, lastWrite);
         isOpen = false;
       },
-      // A socket that listens on all addresses shows IPv4 addresses in the form of IPv6.
+      // A wildcard socket reports IPv4 addresses in IPv4-mapped IPv6 form.
       localAddress: formatAddress({ hostname: hostname.replace(/^::ffff:(?=[\d.]+$)/, ""), port }),
       closeWrite: () => conn.closeWrite(),
     });

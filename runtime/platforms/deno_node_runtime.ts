@@ -1,5 +1,5 @@
 /**
- * The runtime of a real node, made of what Deno offers.
+ * The runtime of a real node, built on Deno's API.
  *
  * @module
  */
@@ -12,10 +12,9 @@ import { startThread } from "./deno_threads.ts";
 import { nameDialer } from "./name_dialer.ts";
 import type { NodeRuntime } from "../runtime.ts";
 
-/** Makes the runtime of a real node. */
 export function denoNodeRuntime(): NodeRuntime {
   const files = openFilesMax();
-  // `connectionsMax()` keeps this much for each of the three ports.
+  // `connectionsMax()` reserves this many descriptors for each of the three ports.
   const uncountedMax = (files.openFilesMax ?? 32_768) / 32;
   return {
     ...denoClientRuntime(),
@@ -32,8 +31,8 @@ export function denoNodeRuntime(): NodeRuntime {
 }
 
 async function lookUp(hostname: string): Promise<string[]> {
-  // Loaded when it is needed: most clusters are configured with addresses, and not with names. On Deno 2.6, the same
-  // function of node:dns/promises warns of punycode.
+  // Imported lazily, because most clusters are configured with IP addresses. On Deno 2.6, the
+  // node:dns/promises version prints a punycode warning.
   const { lookup } = await import("node:dns");
   return await new Promise((resolve, reject) => {
     lookup(hostname, { all: true }, (error, found) => {
@@ -44,7 +43,7 @@ async function lookUp(hostname: string): Promise<string[]> {
   });
 }
 
-/** How many files the system lets this process open, if it says so. */
+/** The process's open file limit, if the system reports it. */
 function openFilesMax(): { openFilesMax?: number } {
   try {
     const limits = Deno.readTextFileSync("/proc/self/limits");

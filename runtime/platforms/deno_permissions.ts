@@ -1,8 +1,9 @@
 /**
- * Keeps Deno from asking for permissions that a client can do without.
+ * Avoids Deno permission prompts that a client does not need.
  *
- * In a terminal, Deno asks the user whether a program may connect to an address that `--allow-net` does not name, and
- * the whole program stands still until there is an answer. One node is enough for a client: it passes requests on.
+ * In a terminal, Deno prompts before connecting to an address that `--allow-net` does not list, and
+ * the whole program blocks until the user responds. A client needs only one node, which forwards
+ * its requests.
  *
  * @module
  */
@@ -10,17 +11,17 @@
 import { formatAddress } from "../address.ts";
 import type { Address, Dialer } from "../runtime.ts";
 
-/** What there is to know about a permission: `prompt` if Deno would ask. */
+/** Returns the permission state for an address: `prompt` if Deno would ask. */
 type StateOf = (address: Address) => Deno.PermissionState;
 
 const stateNow: StateOf = (address) =>
   Deno.permissions.querySync({ name: "net", host: formatAddress(address) }).state;
 
 /**
- * Makes a dialer that refuses what Deno would ask for.
+ * Creates a dialer that fails instead of triggering a prompt.
  *
- * @param servers The addresses that the program names. Deno may ask for these if it permits none of them yet: otherwise
- *   a program without `--allow-net` could not start.
+ * @param servers The addresses that the program configured. Deno may prompt for these if none is
+ *   permitted yet, or a program without `--allow-net` could not start.
  */
 export function permittedDialer(
   dialer: Dialer,

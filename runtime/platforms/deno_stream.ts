@@ -1,12 +1,12 @@
 /**
- * Connections of Deno as byte streams.
+ * Deno connections as byte streams.
  *
  * @module
  */
 
 import type { ByteStream } from "../runtime.ts";
 
-/** Makes a byte stream of a connection, which it owns from now on. */
+/** Wraps a connection in a byte stream, which takes ownership of it. */
 export function denoByteStream(conn: Deno.TcpConn | Deno.TlsConn): ByteStream {
   const remote = conn.remoteAddr;
   let isClosed = false;
@@ -22,7 +22,7 @@ export function denoByteStream(conn: Deno.TcpConn | Deno.TlsConn): ByteStream {
   };
 }
 
-/** Waits for a connection, or until the signal is aborted: then the connection is closed when it is there. */
+/** Waits for a connection. If the signal aborts first, the connection is closed once it opens. */
 export function abandonable<Conn extends Deno.Conn>(
   dial: Promise<Conn>,
   signal: AbortSignal,

@@ -1,5 +1,5 @@
 /**
- * Threads as Deno has them: workers.
+ * Threads, implemented with Deno workers.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { ThreadPort } from "../runtime.ts";
 import { asError } from "../thrown.ts";
 
-/** What both ends of a worker have. */
+/** The interface common to both ends of a worker. */
 interface MessageEnd {
   postMessage(message: unknown, transfer: ArrayBuffer[]): void;
   onmessage: ((event: MessageEvent) => void) | null;
@@ -21,7 +21,7 @@ export function startThread(module: string): ThreadPort {
     listen(received, failed) {
       worker.onmessage = ({ data }) => data instanceof Error ? failed(data) : received(data);
       worker.onerror = (event) => {
-        // Otherwise Deno ends the process before anybody has told why.
+        // Otherwise Deno exits before the cause is reported.
         event.preventDefault();
         failed(asError(event.error ?? event.message));
       };
@@ -34,11 +34,14 @@ export function startThread(module: string): ThreadPort {
   };
 }
 
-/** The way from a thread to the one that has started it. An error that nobody catches ends the thread, and goes there. */
+/**
+ * The port from a worker to its parent thread. An uncaught error ends the worker and is sent to the
+ * parent.
+ */
 export function portToStarter(): ThreadPort {
   const end = globalThis as unknown as MessageEnd;
   function fail(event: Event, thrown: unknown): void {
-    // Deno would print it as it is, whatever text of users it quotes.
+    // Deno would print it verbatim, including any user-supplied text.
     event.preventDefault();
     end.postMessage(asError(thrown), []);
     close();

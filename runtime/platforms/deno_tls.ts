@@ -1,5 +1,5 @@
 /**
- * Encrypted connections of Deno, seen from both sides.
+ * Deno TLS connections, for both clients and servers.
  *
  * @module
  */
@@ -8,21 +8,22 @@ import { abandonable, denoByteStream } from "./deno_stream.ts";
 import type { Address, ByteStream, Dialer, TlsSettings } from "../runtime.ts";
 import { tlsFailure } from "../tls_failure.ts";
 
-/** Makes a byte stream of an encrypted connection, which it owns from now on. */
+/** Wraps a TLS connection in a byte stream, which takes ownership of it. */
 export function tlsByteStream(conn: Deno.TlsConn, hostname = ""): ByteStream {
   return {
     ...denoByteStream(conn),
-    // The first read may be where the other side's refusal comes in.
+    // The peer's rejection may surface only on the first read.
     read: (buffer) =>
       conn.read(buffer).catch((error) => {
-        // A process that is killed says no good-bye. Frames have their lengths, so nothing can be cut off unseen.
+        // A killed process sends no `close_notify`. Frames are length-prefixed, so truncation
+        // cannot go unnoticed.
         if (error instanceof Deno.errors.UnexpectedEof) return null;
         throw tlsFailure(error, hostname);
       }),
   };
 }
 
-/** Makes a connection that is to be encrypted. */
+/** Opens a TLS connection without waiting for the handshake. */
 export async function startTls(
   tcp: Dialer<Deno.TcpConn>,
   { hostname, port }: Address,
@@ -35,12 +36,12 @@ export async function startTls(
     try {
       return await Deno.startTls(conn, options);
     } catch (error) {
-      // Not every host that can be dialled can be in a certificate: a zone of IPv6 cannot.
+      // Some dialable hosts cannot appear in a certificate, such as an IPv6 address with a zone.
       conn.close();
       throw error;
     }
   }
-  // Only this function can show a certificate. It makes the connection itself.
+  // Only `connectTls()` can present a client certificate, and it opens the connection itself.
   const dial = Deno.connectTls({ ...options, port, cert, key });
   try {
     return await (signal === undefined ? dial : abandonable(dial, signal));
@@ -49,7 +50,7 @@ export async function startTls(
   }
 }
 
-/** Waits until both sides know how to encrypt, and the server has shown its certificate. */
+/** Waits for the TLS handshake, which verifies the server's certificate. */
 export async function whenSafe(
   conn: Deno.TlsConn,
   hostname: string,

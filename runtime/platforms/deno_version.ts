@@ -1,10 +1,10 @@
 /**
- * Which Deno this is: some versions lack what others have.
+ * Deno version checks, for features that some versions lack.
  *
  * @module
  */
 
-/** Whether this is an earlier version of Deno than another one, such as `2.9`. */
+/** Whether the running Deno is older than `version`, such as `2.9`. */
 export function isDenoBefore(version: string): boolean {
   return Deno.version.deno.localeCompare(version, undefined, { numeric: true }) < 0;
 }

@@ -1,9 +1,9 @@
 /**
- * Connects to the address of a name that answers first: "happy eyeballs", as in RFC 8305.
+ * Connects to whichever address of a host responds first (Happy Eyeballs, RFC 8305).
  *
- * The first address is tried alone. If it fails, or does not answer for a quarter of a second, the next one is tried
- * beside it, and so on. So `localhost` works whether a node listens on `::1` or on `127.0.0.1`, and a dead address
- * costs no more than that quarter of a second.
+ * The first address is tried alone. If it fails or does not respond within 250 ms, the next is
+ * tried in parallel, and so on. So `localhost` works whether a node listens on `::1` or
+ * `127.0.0.1`, and a dead address costs at most 250 ms.
  *
  * @module
  */
@@ -19,9 +19,9 @@ const ATTEMPT_DELAY_MS = 250;
 type DialOne<Connection> = (hostname: string, signal: AbortSignal) => Promise<Connection>;
 
 /**
- * Tries addresses, each a little later than the one before.
+ * Dials addresses with staggered starts.
  *
- * @param hostnames The addresses, the best first; each is asked for only when it is needed.
+ * @param hostnames The addresses in order of preference, consumed lazily.
  * @throws The error of the last attempt, if all have failed.
  */
 export async function dialFirst<Connection extends { close(): void }>(
@@ -66,12 +66,12 @@ export async function dialFirst<Connection extends { close(): void }>(
   }
 }
 
-/** Whether a host is given by its address, and not by a name. */
+/** Whether a host is an IP address rather than a name. */
 export function isAddress(hostname: string): boolean {
   return hostname.includes(":") || /^[\d.]+$/.test(hostname);
 }
 
-/** Orders addresses so that IPv6 and IPv4 take turns, beginning with the family of the first one. */
+/** Interleaves IPv6 and IPv4 addresses, starting with the family of the first. */
 export function inTurns(addresses: readonly string[]): string[] {
   const isFirstKind = (address: string) => address.includes(":") === addresses[0]?.includes(":");
   const own = addresses.filter(isFirstKind);

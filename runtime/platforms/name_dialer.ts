@@ -1,9 +1,9 @@
 /**
  * Dials peers by name without piling up lookups.
  *
- * If no name server answers, a lookup takes up to a minute, and holds a thread for as long, even if the dial that it
- * was for has been given up. There are 32 threads, and syncs of files need them, too. So one or two peers that cannot
- * be found, and are dialled every few seconds, would bring a healthy node to a halt.
+ * If no name server responds, a lookup blocks a thread for up to a minute, even after its dial is
+ * canceled. The pool has 32 threads, which file syncs need too. So one or two unresolvable peers,
+ * redialed every few seconds, would stall a healthy node.
  *
  * @module
  */
@@ -12,10 +12,10 @@ import { dialFirst, inTurns, isAddress } from "./dial_first.ts";
 import type { Clock, Dialer } from "../runtime.ts";
 import { untilAborted } from "../waiting.ts";
 
-/** Finds the addresses of a name, the best first. */
+/** Resolves a name to addresses, in order of preference. */
 type LookUp = (hostname: string) => Promise<readonly string[]>;
 
-/** Makes a dialer that has at most one lookup of each name under way. */
+/** Creates a dialer with at most one lookup in flight per name. */
 export function nameDialer<Connection extends { close(): void }>(
   dialer: Dialer<Connection>,
   lookUp: LookUp,

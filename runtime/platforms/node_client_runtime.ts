@@ -1,5 +1,5 @@
 /**
- * The runtime of clients where there is no Deno: in Node, and in what has its modules.
+ * The client runtime for Node and Node-compatible platforms.
  *
  * @module
  */
@@ -10,6 +10,6 @@ import type { ClientRuntime } from "../runtime.ts";
 
 /** The default runtime of clients. */
 export async function nodeQuietRuntime(): Promise<ClientRuntime> {
-  // In Electron's windows and in jsdom a timer is a number, and keeps no process alive.
+  // In Electron windows and jsdom, a timer is a number and does not keep the process alive.
   return quietRuntime(await nodeDialers(), (timer) => (timer as { unref?(): void }).unref?.());
 }

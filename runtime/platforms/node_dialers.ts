@@ -1,5 +1,5 @@
 /**
- * Connections by the modules of Node.
+ * Dialers built on Node's modules.
  *
  * @module
  */
@@ -11,12 +11,12 @@ import type { ClientRuntime, Dialer } from "../runtime.ts";
 import { tlsFailure } from "../tls_failure.ts";
 import { untilAborted } from "../waiting.ts";
 
-/** Makes both dialers of a runtime. Their connections do not keep the process alive. */
+/** Creates the plain and TLS dialers. Their connections do not keep the process alive. */
 export async function nodeDialers(): Promise<
   Required<Pick<ClientRuntime, "dialer" | "tlsDialer">>
 > {
-  // Loaded here, as the client is also published as one file, which Deno loads as a whole. Some bundlers know nothing
-  // but the default export of such modules.
+  // Imported dynamically, because the client is also published as a single file, which Deno loads
+  // whole. Some bundlers support only the default export of these modules.
   const [{ default: net }, { default: tls }] = await Promise.all([
     import("node:net"),
     import("node:tls"),
@@ -24,8 +24,8 @@ export async function nodeDialers(): Promise<
   return {
     dialer: dialerOf("connect", (host, port) => net.connect({ host, port })),
     tlsDialer({ caCerts, ...own }) {
-      // Node takes these in place of the authorities that it knows, and Deno beside them. Node 20 does not tell which
-      // ones the system adds.
+      // In Node these replace the default CAs, while Deno adds them. Node 20 does not expose the
+      // system's additional CAs.
       const known = tls.getCACertificates?.("default") ?? tls.rootCertificates;
       const ca = caCerts && [...known, ...caCerts];
       let secureContext: ReturnType<typeof tls.createSecureContext> | undefined;
@@ -38,7 +38,7 @@ export async function nodeDialers(): Promise<
         async connect(address, signal) {
           const explain = (error: unknown) => Promise.reject(tlsFailure(error, address.hostname));
           const stream = await connect(address, signal).catch(explain);
-          // A server that refuses this side's certificate says so later.
+          // A server's rejection of the client certificate arrives only on a later read.
           return { ...stream, read: (buffer) => stream.read(buffer).catch(explain) };
         },
       };
@@ -47,9 +47,9 @@ export async function nodeDialers(): Promise<
 }
 
 /**
- * Makes a dialer.
+ * Creates a dialer.
  *
- * @param event Tells that a connection is ready.
+ * @param event The event that signals a ready connection.
  */
 function dialerOf(event: string, open: (host: string, port: number) => Socket): Dialer {
   return {
@@ -60,7 +60,8 @@ function dialerOf(event: string, open: (host: string, port: number) => Socket): 
       socket.unref();
       const ready = new Promise<void>((resolve, reject) => {
         socket.once(event, resolve);
-        // For good: Node ends the process for an error that nobody listens to. Reads and writes reject with it as well.
+        // Never removed, because Node exits on an unhandled `error` event. Reads and writes also
+        // reject with the error.
         socket.on("error", reject);
       });
       try {

@@ -1,5 +1,5 @@
 /**
- * Sockets of Node as byte streams.
+ * Node sockets as byte streams.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import type { Socket } from "node:net";
 import type { ByteStream } from "../runtime.ts";
 
-/** Makes a byte stream of a socket, which it owns from now on. */
+/** Wraps a socket in a byte stream, which takes ownership of it. */
 export function nodeByteStream(socket: Socket, remoteAddress: string): ByteStream {
   const chunks = socket.iterator({ destroyOnReturn: false });
   let unread = new Uint8Array();

@@ -1,5 +1,5 @@
 /**
- * The runtime of clients where there are WebSockets and nothing else: in browsers, and at the edge of networks.
+ * The client runtime for platforms that have only WebSockets: browsers and edge runtimes.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Address, ByteStream, ClientRuntime } from "../runtime.ts";
 import { untilAborted } from "../waiting.ts";
 import { quietRuntime } from "./deno_client_runtime.ts";
 
-/** @param urlAt Tells the WebSocket at an address. */
+/** @param urlAt Returns the WebSocket URL for an address. */
 export function webClientRuntime(urlAt: (address: Address) => URL): ClientRuntime {
   const connect = (address: Address, signal?: AbortSignal) => dial(urlAt(address), signal);
   return quietRuntime({ dialer: { isHttp: true, connect } }, () => {});
@@ -21,7 +21,7 @@ async function dial(url: URL, signal?: AbortSignal): Promise<ByteStream> {
   const ready = new Promise<void>((resolve, reject) => {
     socket.addEventListener("open", () => resolve());
     socket.addEventListener("error", () => {
-      // Browsers keep the reason from programs.
+      // Browsers do not expose the cause.
       reject(new Error("no WebSocket there, or not for this page: --http-origin names its origin"));
     });
   });
