@@ -1,5 +1,5 @@
 /**
- * The warning beside Retry for a queue that makes room by dropping messages.
+ * The warning beside Retry for a queue that drops messages when it is full.
  *
  * @module
  */

@@ -6,7 +6,7 @@
 
 import { escapeControls } from "./bodies.ts";
 
-/** What grouping needs of a dead letter. */
+/** The dead letter fields that grouping uses. */
 interface Failure {
   readonly reason?: string | undefined;
   readonly detail?: string | undefined;

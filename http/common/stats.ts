@@ -6,7 +6,7 @@
 
 import type { Rejection } from "./limit_error.ts";
 
-/** What the port has done since it opened. */
+/** Counters since the port opened. */
 export interface HttpStats {
   /** Finished requests by status code. 499 counts those whose client left before the response. */
   readonly responses: Map<number, number>;

@@ -14,7 +14,7 @@ import { problemResponse, requestProblem } from "../common/problem.ts";
 import type { Claim, MemoryAccount, MemoryLimit } from "./memory.ts";
 import type { Scheduler } from "./scheduler.ts";
 
-/** What the connections of a port share. */
+/** State shared by all connections of a port. */
 export interface Transport {
   readonly scheme: "http" | "https";
   readonly clock: Clock;

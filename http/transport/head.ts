@@ -45,8 +45,9 @@ export function requestUrl(
 }
 
 /**
- * Corrects what the strict parser rejects, and hand-written requests and health checks often have: line feeds without
- * carriage returns, no `Host`, the same `Host` or `Content-Length` twice, and unescaped UTF-8 in the URL. None of these makes the length of a body ambiguous.
+ * Repairs common mistakes in hand-written requests and health checks that the strict parser
+ * rejects: line feeds without carriage returns, no `Host`, the same `Host` or `Content-Length`
+ * twice, and unescaped UTF-8 in the URL. None of these makes the length of a body ambiguous.
  */
 export function repairHead(bytes: Buffer): Buffer {
   const [first, ...rest] = bytes.toString("latin1").replace(/^\r?\n/, "").split(/\r?\n/);

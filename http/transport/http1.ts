@@ -25,7 +25,7 @@ import {
 import { repairHead, requestUrl, statusLine } from "./head.ts";
 import type { MemoryAccount } from "./memory.ts";
 
-/** What the parser yields. Only the head of a request has a method, and only a part of its body has data. */
+/** A parser event. Only a request head has `method`, and only a body chunk has `data`. */
 interface ParserEvent {
   readonly method?: string;
   readonly url: string;

@@ -318,7 +318,7 @@ export class PublishArena {
   used = 0;
 
   /**
-   * Makes an arena.
+   * Creates an arena.
    *
    * @param chunkBytesMax The largest allocation, unless a single batch needs more.
    */
@@ -330,7 +330,7 @@ export class PublishArena {
 
   /** Begins a new chunk. */
   renew(bytes: number): void {
-    // Twice the need, so that a batch that goes on growing is copied a few times at most.
+    // Allocate twice the need, so that a growing batch is copied only a few times.
     this.chunk = new Uint8Array(Math.max(this.#chunkBytes, bytes * 2));
     this.used = 0;
     this.#chunkBytes = Math.min(this.#chunkBytes * 2, this.#chunkBytesMax);
@@ -533,7 +533,7 @@ class CommandDetails implements PublishDetails {
 }
 
 /**
- * Makes a publish command of messages, for tools and tests; clients use {@linkcode PublishBatch}.
+ * Encodes a publish command for tools and tests. Clients use {@linkcode PublishBatch}.
  *
  * @param messages At least one.
  */

@@ -67,7 +67,7 @@ export function encodeSettle(command: SettleCommand): Uint8Array {
 }
 
 /**
- * Makes the whole frame of a settle request.
+ * Encodes the whole frame of a settle request.
  *
  * @param command At most 65,536 offsets.
  */

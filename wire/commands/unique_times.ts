@@ -72,7 +72,7 @@ export function readUniqueTimes(bytes: Uint8Array, start: number): Map<number, U
  * Validates the windows at `start`.
  *
  * @param isUnique Whether the message at a position has a deduplication key.
- * @throws {MalformedFrameError} when one is cut off or out of its range.
+ * @throws {MalformedFrameError} if a window is truncated or out of range.
  */
 export function checkUniqueTimes(
   bytes: Uint8Array,

@@ -86,7 +86,7 @@ export function encodeUtf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** Encodes text as UTF-8 at `offset`; the caller leaves room for three bytes a code unit. */
+/** Encodes a string as UTF-8 at `offset`. The caller must reserve three bytes per code unit. */
 export function encodeUtf8Into(text: string, bytes: Uint8Array, offset: number): number {
   return encoder.encodeInto(text, bytes.subarray(offset)).written;
 }
@@ -128,7 +128,7 @@ export function decodeUtf8(bytes: Uint8Array): string {
   }
 }
 
-/** Tells whether `bytes[start..end)` is UTF-8, without making a string of it. */
+/** Whether `bytes[start..end)` is valid UTF-8. Does not allocate a string. */
 export function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
   let at = start;
   while (at < end) {

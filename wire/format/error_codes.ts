@@ -1,5 +1,5 @@
 /**
- * The stable error codes. Programs compare codes, people read messages; a code is never reused.
+ * The stable error codes. Compare codes rather than messages. A code is never reused.
  *
  * {@linkcode isRetryable} and {@linkcode endsConnection} define the effect of a code on its request
  * and connection. `docs/PROTOCOL.md` has the same table.
@@ -163,7 +163,7 @@ export function isRetryable(code: number): boolean {
   return retryable.has(code);
 }
 
-/** Tells whether the broker closes the connection after sending the error. */
+/** Whether the broker closes the connection after sending the error. */
 export function endsConnection(code: number): boolean {
   return code >= ErrorCode.malformedFrame && code <= ErrorCode.helloExpected;
 }

@@ -27,7 +27,7 @@ import { newBytes } from "./new_bytes.ts";
 /** Bytes before the payload. */
 export const frameHeaderBytes = 12;
 
-/** What the length field counts besides the payload. */
+/** The header bytes that the length field includes. */
 const countedHeaderBytes = 8;
 
 const chunkBytesDefault = 256 * 1024;
@@ -41,12 +41,12 @@ export const wideChunkBytes = 512 * 1024;
 /** The first chunk is smaller: most connections never need more. */
 const firstChunkBytes = 16 * 1024;
 
-/** Less space than this is not worth a read: the next one goes into a new chunk. */
+/** With less free space than this, the next read goes into a new chunk. */
 const spaceBytesMin = 4 * 1024;
 
 /** A received frame. */
 export class Frame {
-  /** What the frame is; see `client_messages.ts` and `peer_messages.ts`. */
+  /** The frame type; see `client_messages.ts` and `peer_messages.ts`. */
   readonly type: number;
   /** The shard a request is for, 0 where it does not matter. */
   readonly shard: number;
@@ -242,7 +242,7 @@ export function writeFrameHeader(
   writeU32(target, offset + 8, correlationId);
 }
 
-/** Makes a whole frame, with a copy of the payload. */
+/** Encodes a whole frame, copying the payload. */
 export function encodeFrame(
   type: number,
   shard: number,

@@ -43,7 +43,7 @@ export interface ReadFramesOptions extends FrameParserOptions {
  *
  * @param onFrame Called for each frame, in order. An exception ends the loop.
  * @param options Limits, and a callback after each read.
- * @returns When the stream has ended; a frame that was cut off by the end is dropped.
+ * @returns Resolves at the end of the stream. A truncated final frame is dropped.
  * @throws {MalformedFrameError} when a length is out of its range, and whatever `read` or `onFrame`
  *   throws.
  */

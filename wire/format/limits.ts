@@ -1,6 +1,6 @@
 /**
- * The limits of what goes over the wire. `tests/limits_test.ts` proves that they agree with each other and with those
- * of the other folders.
+ * Protocol limits. `tests/limits_test.ts` checks that they are consistent with each other and with
+ * those of the other modules.
  *
  * Receivers check lengths against these limits before allocating. Senders respect them, so an
  * oversized frame always indicates a broken or hostile peer.
@@ -73,7 +73,7 @@ export const attachLimits: PayloadLimits = {
 /** The frame limit before the hello is accepted. A real hello is well under 2 KiB. */
 export const helloBytesMax = 4 * 1024;
 
-/** What a broker promises to accept; part of its welcome. */
+/** The limits that a broker advertises in its welcome. */
 export interface WireLimits {
   /** See {@linkcode frameBytesMax}. */
   readonly frameBytesMax: number;

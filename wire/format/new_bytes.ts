@@ -18,7 +18,7 @@ let block = new Uint8Array(0);
 let used = 0;
 
 /**
- * Makes an array of zeros.
+ * Allocates a zeroed array.
  *
  * @returns An array that overlaps no other, although its `buffer` may be shared.
  */

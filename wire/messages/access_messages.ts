@@ -1,5 +1,5 @@
 /**
- * Users, their tokens and their permissions. `queue/tables/access.ts` says what these allow.
+ * Users, tokens and permissions. `queue/tables/access.ts` defines what each permission allows.
  *
  * Tokens are identified by their hash. The plaintext appears only in a client's hello and, for SQS
  * access keys, in the requests to and state of shard 0, because a hash cannot verify their

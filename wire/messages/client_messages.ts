@@ -156,7 +156,7 @@ export type RequestToAsk<K extends RequestKind> =
   & Extract<MessageOf<typeof requests> | SettleRequest, { kind: K }>
   & { readonly kind: K };
 
-/** What is in the reply to a request. */
+/** The reply type of a request. */
 export type ReplyTo<K extends RequestKind> = K extends keyof typeof requests
   ? TypeOf<(typeof replies)[(typeof requests)[K][2]][1]>
   : Settled;

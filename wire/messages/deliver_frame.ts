@@ -123,7 +123,7 @@ export class DeliverBuilder {
     return frame.subarray(0, this.#length);
   }
 
-  /** Makes room for a delivery of this size, and for those that are likely to follow. */
+  /** Grows the buffer for this delivery and those that are likely to follow. */
   #grow(deliveryBytes: number): void {
     const likelyBytes = deliveryBytes * Math.max(0, this.#countLikely - 1 - this.#count);
     const reserved = Math.min(Math.max(likelyBytes, this.#frame.length), reservedBytesMax);
@@ -165,7 +165,7 @@ export type DeliveryVisitor = (
 /**
  * The consumer that a deliver frame is for.
  *
- * @throws {MalformedFrameError} when the head of the frame is cut off.
+ * @throws {MalformedFrameError} if the frame header is truncated.
  */
 export function deliverConsumerId(payload: Uint8Array): number {
   checkHead(payload);
@@ -185,7 +185,7 @@ export function setDeliverTerm(payload: Uint8Array, term: number): void {
 /**
  * How many deliveries a deliver frame has.
  *
- * @throws {MalformedFrameError} when the head of the frame is cut off.
+ * @throws {MalformedFrameError} if the frame header is truncated.
  */
 export function deliverCount(payload: Uint8Array): number {
   checkHead(payload);

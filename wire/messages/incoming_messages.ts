@@ -31,7 +31,7 @@ export const departure: Reader<Departure> = record({
 const incomingRecord = {
   /** Increases within the source shard. */
   id: uint,
-  /** The number of the partition that it goes to. */
+  /** The destination partition number. */
   partition: uint,
   /** The message as it will arrive, as in `publish_batch.ts`. */
   record: bytes,

@@ -70,7 +70,10 @@ export const PeerFrameType = {
    * pong.
    */
   obstacle: 20,
-  /** The u64 process id of the node that has accepted a hello; goes back like a pong, only to senders of such an id. */
+  /**
+   * The u64 process id of the node that accepted a hello. Sent back like a pong, and only to peers
+   * that sent their own id.
+   */
   welcome: 21,
 } as const;
 
@@ -121,7 +124,7 @@ const standing = {
   isBlank: boolean,
   /** The node has lost its data and does not know the initial members. */
   isLost: boolean,
-  /** Its disk is nearly full. */
+  /** The node's disk is nearly full. */
   isDiskLow: boolean,
   /**
    * How much the node can write before its disk is nearly full. Absent if the OS does not report
@@ -303,7 +306,7 @@ export function decodePong(
   return { mark: readU64(payload, 0), clock };
 }
 
-/** Encodes the frame that tells a replica of a term that it has forgotten. */
+/** Encodes the notice that a replica has regressed from `term`. */
 export function encodeForgot(shard: number, { replica, term }: ReplicaTerm): Uint8Array {
   const payload = new Uint8Array(16);
   writeU64(payload, 0, replica);

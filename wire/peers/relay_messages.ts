@@ -16,7 +16,7 @@ import { frameHeaderBytes, writeFrameHeader } from "../format/frame.ts";
 import { newBytes } from "../format/new_bytes.ts";
 import { PeerFrameType } from "./peer_messages.ts";
 
-/** Which way a relay frame goes. */
+/** The connection and direction of a relay frame. */
 export interface RelayAddress {
   /** Chosen by the node that has the client's connection. */
   readonly connectionId: number;
@@ -66,7 +66,7 @@ function encodeRelay(type: number, relay: RelayAddress, following: number): Uint
 }
 
 /**
- * Reads which client a relay frame is about, and which way it goes.
+ * Decodes the connection and direction of a relay frame.
  *
  * @throws {MalformedFrameError} if the payload is malformed.
  */

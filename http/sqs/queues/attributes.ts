@@ -38,7 +38,7 @@ interface Attribute {
   readonly isOfFifo?: true;
   /** Whether it is a message count. */
   readonly isCount?: true;
-  /** Its value; `undefined` where the queue has none. */
+  /** Returns the value, or `undefined` if the queue has none. */
   show(queue: SeenQueue, name: string): string | undefined;
   /**
    * Validates a value and normalizes it to the format of `show()`. Absent for read-only attributes.
