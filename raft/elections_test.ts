@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import { append, bytes, makeRaft, only, storageOf, TestGroup, TestNode } from "./_test_group.ts";
 import type { Message, Raft } from "./mod.ts";
 
-Deno.test("A node that was cut off asks for pre-votes and leaves the leader alone when it is back", () => {
+Deno.test("A partitioned node uses pre-vote and does not disrupt the leader when it returns", () => {
   const group = new TestGroup([1, 2, 3], { checkQuorum: false });
   group.elect(1);
   group.isolate(3);
@@ -17,7 +17,7 @@ Deno.test("A node that was cut off asks for pre-votes and leaves the leader alon
   assertEquals(group.node(3).texts, ["", "meanwhile"]);
 });
 
-Deno.test("Voters that hear a leader do not answer campaigns", () => {
+Deno.test("Voters with a live leader ignore campaigns", () => {
   const group = new TestGroup([1, 2, 3], { preVote: false });
   group.elect(1);
   group.raft(3).campaign();
@@ -29,13 +29,13 @@ Deno.test("Voters that hear a leader do not answer campaigns", () => {
   ]);
 });
 
-Deno.test("A candidate of a later term is taken back in, although it refuses the leader's messages", () => {
+Deno.test("A candidate with a later term rejoins although it rejects the leader's messages", () => {
   const group = new TestGroup([1, 2, 3], { preVote: false });
   group.elect(1);
   group.raft(3).campaign();
   group.run();
   group.propose(1, "x");
-  // The answer to its heartbeat ends the leadership of term 1; a new election brings all together.
+  // The heartbeat response deposes the leader of term 1, and a new election reunites the group.
   for (let i = 0; i < 4; i++) group.tick(12);
   const leaders = new Set([...group.nodes.values()].map(({ raft }) => raft.leader));
   assertEquals(leaders.size, 1);
@@ -43,7 +43,7 @@ Deno.test("A candidate of a later term is taken back in, although it refuses the
   for (const { texts } of group.nodes.values()) assert(texts.includes("x"));
 });
 
-Deno.test("A node that cannot campaign tells a leader of an earlier term that its time is over", () => {
+Deno.test("A node that cannot campaign still makes a stale leader step down", () => {
   const raft = makeRaft({ id: 4, preVote: false, checkQuorum: false });
   raft.step(append({ from: 2, to: 4, term: 6 }, [0, 0]));
   raft.ready();
@@ -51,7 +51,7 @@ Deno.test("A node that cannot campaign tells a leader of an earlier term that it
   assertEquals(only(raft.ready().messagesAfterPersist, "appendResponse").term, 6);
 });
 
-Deno.test("A leader without contact to a quorum steps down within two election time-outs", () => {
+Deno.test("A leader without a quorum steps down within two election timeouts", () => {
   const group = new TestGroup([1, 2, 3], { electionTicks: 10 });
   group.elect(1);
   group.isolate(1);
@@ -59,7 +59,7 @@ Deno.test("A leader without contact to a quorum steps down within two election t
   assertEquals([group.raft(1).role, group.raft(1).term, group.raft(1).leader], ["follower", 1, 0]);
 });
 
-Deno.test("A leader in contact with a quorum stays, and does not count learners for one", () => {
+Deno.test("A leader with a quorum stays leader, and learners do not count toward it", () => {
   const group = new TestGroup([1, 2, 3], { electionTicks: 10 });
   group.elect(1);
   group.isolate(3);
@@ -76,7 +76,7 @@ Deno.test("A leader in contact with a quorum stays, and does not count learners 
   assertEquals(group.raft(1).role, "follower");
 });
 
-Deno.test("A vote is not answered before it is durable", () => {
+Deno.test("A vote response is not sent before the vote is durable", () => {
   const raft = makeRaft();
   raft.step({
     kind: "voteRequest",
@@ -144,7 +144,7 @@ Deno.test("forgetLeader() lets a follower vote at once", () => {
   assertEquals([group.raft(2).role, group.raft(3).leader], ["leader", 2]);
 });
 
-Deno.test("A candidate learns from a refusal what is committed, if it has it", () => {
+Deno.test("A candidate learns the commit index from a rejection if it has that entry", () => {
   const storage = storageOf([1, 2, 3], [1, 1, 1]);
   const raft = makeRaft({ storage, preVote: false });
   raft.campaign();
@@ -190,7 +190,7 @@ Deno.test("A node with a membership change to apply does not campaign", () => {
   assertEquals(node.raft.role, "preCandidate");
 });
 
-Deno.test("A node keeps its vote over a restart", () => {
+Deno.test("A node keeps its vote across a restart", () => {
   const group = new TestGroup([1, 2, 3], { preVote: false, checkQuorum: false });
   group.elect(1);
   group.node(2).restart();
@@ -208,7 +208,7 @@ Deno.test("A node keeps its vote over a restart", () => {
   assertEquals(group.raft(2).propose([bytes("x")]).kind, "refused");
 });
 
-Deno.test("A vote for a log whose end is lost in a crash counts for nothing", () => {
+Deno.test("A vote for a log whose tail is lost in a crash does not count", () => {
   const voters = [1, 2, 3];
   const voter = makeRaft({ id: 2, storage: storageOf(voters, [1, 1]) });
   const start = () => makeRaft({ id: 3, preVote: false, storage: storageOf(voters, [1]) });
@@ -221,14 +221,14 @@ Deno.test("A vote for a log whose end is lost in a crash counts for nothing", ()
   const before = start();
   before.step(append({ from: 1, to: 3, term: 1 }, [1, 1], [[2, 1]]));
   campaign(before);
-  // Nothing of that was durable yet, so that the node asks in the same term again.
+  // Nothing was durable yet, so the node campaigns in the same term again.
   const raft = start();
   raft.persisted(campaign(raft));
   for (const answer of voter.ready().messagesAfterPersist) raft.step(answer);
   assertEquals([raft.role, raft.term], ["candidate", 2]);
 });
 
-Deno.test("A leader is elected though disks take longer than an election time-out", () => {
+Deno.test("A leader is elected even if disk writes take longer than an election timeout", () => {
   let drawn = 0;
   const random = () => (drawn = (drawn + 0.618) % 1);
   const group = new TestGroup([1, 2, 3], { electionTicks: 10, random });
@@ -246,11 +246,11 @@ Deno.test("A leader is elected though disks take longer than an election time-ou
     }
     group.run();
   }
-  // Nobody has asked for votes in a later term meanwhile, which would end it again.
+  // No node has started a later campaign, which would depose the leader.
   assertEquals(nodes.map(({ raft }) => [raft.role, raft.term]), [["follower", 1], ["leader", 1]]);
 });
 
-Deno.test("A leader keeps its place while heartbeats are stuck behind a long message", () => {
+Deno.test("A leader stays leader while heartbeats are queued behind a large message", () => {
   const group = new TestGroup([1, 2, 3], { electionTicks: 10 });
   group.elect(1);
   group.isolate(1);
@@ -262,7 +262,7 @@ Deno.test("A leader keeps its place while heartbeats are stuck behind a long mes
   }
   assertEquals([1, 2].map((id) => group.raft(id).leader), [1, 1]);
   assertEquals(group.raft(3).role, "preCandidate", "it hears a node that does not lead");
-  // The other way: what a follower has to say is stuck.
+  // The other direction: the follower's responses are delayed.
   for (let i = 0; i < 30; i++) {
     group.raft(1).reportReceiving(2);
     group.tick(1, 1);

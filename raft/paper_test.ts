@@ -1,5 +1,5 @@
 /**
- * The promises of the Raft paper, section by section ("In Search of an Understandable Consensus
+ * The guarantees of the Raft paper, section by section ("In Search of an Understandable Consensus
  * Algorithm", extended version).
  */
 
@@ -25,7 +25,7 @@ for (const role of ["follower", "candidate", "leader"] as const) {
     assertEquals([raft.role, raft.term, raft.leader], ["follower", 4, 2]);
   });
 
-  Deno.test(`§5.1: a ${role} does not do what a message of an earlier term says`, () => {
+  Deno.test(`§5.1: a ${role} does not act on a message of an earlier term`, () => {
     const raft = inRole(role);
     const before = raft.status();
     raft.step(append({ from: 3, to: 1, term: 0 }, [0, 0], [[1, 0], [2, 0]], 2));
@@ -51,7 +51,7 @@ Deno.test("§5.2: a leader sends heartbeats every heartbeat interval", () => {
   assertEquals(kinds, ["heartbeat 2", "heartbeat 3"]);
 });
 
-Deno.test("§5.2: a follower that hears nothing campaigns: new term, own vote, requests to others", () => {
+Deno.test("§5.2: a follower that times out campaigns: new term, own vote, requests to others", () => {
   const raft = makeRaft({ ...NO_PRE_VOTE, electionTicks: 10 });
   for (let i = 0; i < 10; i++) raft.tick();
   const { role, term, vote } = raft.status();
@@ -64,7 +64,7 @@ Deno.test("§5.2: a follower that hears nothing campaigns: new term, own vote, r
   ]);
 });
 
-Deno.test("§5.2: a candidate that hears nothing campaigns again in the next term", () => {
+Deno.test("§5.2: a candidate that times out campaigns again in the next term", () => {
   const raft = makeRaft({ ...NO_PRE_VOTE, electionTicks: 10 });
   for (let i = 0; i < 20; i++) {
     raft.tick();
@@ -73,7 +73,7 @@ Deno.test("§5.2: a candidate that hears nothing campaigns again in the next ter
   assertEquals([raft.role, raft.term], ["candidate", 2]);
 });
 
-Deno.test("§5.2: an election is won by a majority, lost by one, and else goes on", () => {
+Deno.test("§5.2: an election is won or lost by a majority, and is otherwise pending", () => {
   const cases: { size: number; votes: Record<number, boolean>; role: Role }[] = [
     { size: 1, votes: {}, role: "leader" },
     { size: 3, votes: { 2: true, 3: true }, role: "leader" },
@@ -126,7 +126,7 @@ Deno.test("§5.2: a candidate that hears a leader of its term, or a later one, f
   }
 });
 
-Deno.test("§5.2: election time-outs are spread evenly between one and two times the minimum", () => {
+Deno.test("§5.2: election timeouts are uniformly distributed between one and two times the minimum", () => {
   const counts = new Map<number, number>();
   let seed = 0;
   for (let run = 0; run < 2000; run++) {
@@ -146,7 +146,7 @@ Deno.test("§5.2: election time-outs are spread evenly between one and two times
   for (const [ticks, count] of counts) assert(count > 150 && count < 250, `${ticks}: ${count}`);
 });
 
-Deno.test("§5.3: a leader sends an entry to all followers at once, while it writes it itself", () => {
+Deno.test("§5.3: a leader replicates an entry to all followers in parallel with its own write", () => {
   const group = new TestGroup([1, 2, 3], NO_PRE_VOTE);
   const raft = group.elect(1);
   raft.propose([bytes("x")]);
@@ -180,7 +180,7 @@ Deno.test("§5.3: an entry is committed once a majority holds it", () => {
   }
 });
 
-Deno.test("§5.3: with an entry, everything before it is committed, in order, on every node", () => {
+Deno.test("§5.3: committing an entry commits all earlier entries, in order, on every node", () => {
   for (const terms of [[], [2], [1, 2], [1]]) {
     const group = new TestGroup([], NO_PRE_VOTE);
     for (const id of [1, 2, 3]) {
@@ -193,19 +193,19 @@ Deno.test("§5.3: with an entry, everything before it is committed, in order, on
   }
 });
 
-Deno.test("§5.3: a follower commits what its leader has committed, as far as it has it", () => {
+Deno.test("§5.3: a follower commits up to the leader's commit index, capped at its matching entries", () => {
   const node = new TestNode({ id: 1, voters: [1, 2, 3] });
   node.raft.step(append({ from: 2, to: 1, term: 1 }, [0, 0], [[1, 1], [2, 1]], 1));
   node.work();
   assertEquals(node.raft.commitIndex, 1);
-  // Later than what is sent: what lies behind may not be the leader's.
+  // The commit index is beyond the entries sent, and later entries may not match the leader's.
   node.raft.step(append({ from: 2, to: 1, term: 1 }, [1, 1], [], 9));
   assertEquals(node.raft.commitIndex, 1);
   node.raft.step(append({ from: 2, to: 1, term: 1 }, [2, 1], [], 9));
   assertEquals(node.raft.commitIndex, 2);
 });
 
-Deno.test("§5.3: a follower does not commit its own entries for what the leader has there", () => {
+Deno.test("§5.3: a follower does not commit its own entries in place of the leader's", () => {
   // Entry 2 of term 1 is this node's; the leader of term 3 has committed another one there.
   const node = new TestNode({ id: 1, storage: storageOf([1, 2, 3], [1, 1], 1) });
   node.raft.step(append({ from: 2, to: 1, term: 3 }, [0, 0], [[1, 1]], 2));
@@ -213,7 +213,7 @@ Deno.test("§5.3: a follower does not commit its own entries for what the leader
   assertEquals([node.raft.commitIndex, node.texts], [1, ["1"]]);
 });
 
-Deno.test("§5.3: a follower refuses an append whose previous entry it does not have", () => {
+Deno.test("§5.3: a follower rejects an append whose previous entry it does not have", () => {
   const cases = [
     { previous: [0, 0], accepted: true },
     { previous: [1, 1], accepted: true },
@@ -230,7 +230,7 @@ Deno.test("§5.3: a follower refuses an append whose previous entry it does not 
   }
 });
 
-Deno.test("§5.3: a follower replaces what conflicts, and what is behind it", () => {
+Deno.test("§5.3: a follower replaces a conflicting entry and all that follow it", () => {
   const cases = [
     { previous: [2, 2], sent: [[3, 3]], after: [1, 2, 3] },
     { previous: [1, 1], sent: [[2, 3], [3, 4]], after: [1, 3, 4] },
@@ -260,7 +260,7 @@ for (const [name, terms] of Object.entries(FIGURE_7)) {
     const group = new TestGroup([], NO_PRE_VOTE);
     group.add(1, { storage: storageOf([1, 2, 3], own, 7), ...NO_PRE_VOTE });
     group.add(2, { storage: storageOf([1, 2, 3], terms, 7), ...NO_PRE_VOTE });
-    // Not in the figure: its vote is needed where that of the other is refused.
+    // Not in the figure. Its vote is needed when the other follower denies its own.
     group.add(3, { storage: storageOf([1, 2, 3], [], 7), ...NO_PRE_VOTE });
     group.elect(1);
     group.propose(1, "x");
@@ -269,14 +269,14 @@ for (const [name, terms] of Object.entries(FIGURE_7)) {
   });
 }
 
-Deno.test("§5.4.1: a request for a vote tells the candidate's last index and term", () => {
+Deno.test("§5.4.1: a vote request carries the candidate's last index and term", () => {
   const raft = makeRaft({ storage: storageOf([1, 2], [1, 2, 4]), ...NO_PRE_VOTE });
   raft.campaign();
   const request = only(raft.ready().messages, "voteRequest");
   assertEquals([request.lastIndex, request.lastTerm, request.term], [3, 4, 5]);
 });
 
-Deno.test("§5.4.1: a voter refuses a candidate whose log is less complete than its own", () => {
+Deno.test("§5.4.1: a voter rejects a candidate whose log is less up to date than its own", () => {
   const cases = [
     { own: [1], candidate: [1, 1], granted: true },
     { own: [1], candidate: [2, 1], granted: true },

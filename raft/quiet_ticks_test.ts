@@ -9,14 +9,14 @@ const config = {
   commitNews: "tick",
 } as const;
 
-/** Three nodes whose clocks go on together. */
+/** Three nodes whose clocks advance together. */
 class TickingGroup extends TestGroup {
   readonly #leavesOut: boolean;
-  /** By node: the last tick that it has counted, and how many it may leave out then. */
+  /** Per node, the last tick that it counted and how many it may then skip. */
   readonly #counted = new Map<NodeId, { tick: number; quietTicks: number }>();
   #tick = 0;
   ticksTold = 0;
-  /** What was delivered in which tick. */
+  /** The messages delivered in each tick. */
   readonly story: string[] = [];
 
   constructor(leavesOut: boolean) {
@@ -32,7 +32,7 @@ class TickingGroup extends TestGroup {
     }
   }
 
-  /** Something else happens. */
+  /** Runs an event other than a tick. */
   happen(work: () => void): void {
     for (const id of this.nodes.keys()) this.#count(id, true);
     work();
@@ -61,7 +61,7 @@ class TickingGroup extends TestGroup {
   }
 }
 
-Deno.test("ticks that only have to be counted can be left out", () => {
+Deno.test("ticks that only advance counters can be skipped", () => {
   const groups = [false, true].map((leavesOut) => {
     const group = new TickingGroup(leavesOut);
     group.pass(100);
@@ -91,7 +91,7 @@ Deno.test("a leader sends fewer heartbeats while every member has the whole log"
       .length;
   };
   assertEquals(heartbeats(60), 10);
-  // One that is away, and lacks an entry.
+  // One follower is partitioned and lacks an entry.
   group.isolate(3);
   group.propose(1, "y");
   assertEquals(heartbeats(60), 20);

@@ -14,7 +14,7 @@ function group(config: TestConfig = {}): TestGroup {
   return group;
 }
 
-Deno.test("readIndex() on a leader answers after a round of heartbeats", () => {
+Deno.test("readIndex() on a leader completes after a heartbeat round", () => {
   const cluster = group();
   cluster.raft(1).readIndex(bytes("r"));
   assertEquals(cluster.raft(1).ready().messages.map(({ kind }) => kind), [
@@ -23,7 +23,7 @@ Deno.test("readIndex() on a leader answers after a round of heartbeats", () => {
   ]);
 });
 
-Deno.test("Reads asked for between two readies share a round", () => {
+Deno.test("Reads requested between two readies share a round", () => {
   const cluster = group();
   for (const name of ["a", "b", "c"]) cluster.raft(1).readIndex(bytes(name));
   cluster.run();
@@ -31,7 +31,7 @@ Deno.test("Reads asked for between two readies share a round", () => {
   assertEquals(cluster.delivered.filter(({ kind }) => kind === "heartbeat").length, 2);
 });
 
-Deno.test("readIndex() on a follower is refused, and names the leader if there is one", () => {
+Deno.test("readIndex() on a follower is rejected with the leader's id, if known", () => {
   const cluster = new TestGroup([1, 2, 3]);
   const refused = { kind: "refused", reason: "notLeader" } as const;
   assertEquals(cluster.raft(3).readIndex(bytes("r")), { ...refused, leader: 0 });
@@ -39,14 +39,14 @@ Deno.test("readIndex() on a follower is refused, and names the leader if there i
   assertEquals(cluster.raft(3).readIndex(bytes("r")), { ...refused, leader: 1 });
 });
 
-Deno.test("A single voter answers reads at once", () => {
+Deno.test("A single voter serves reads at once", () => {
   const cluster = new TestGroup([1]);
   cluster.elect(1);
   cluster.raft(1).readIndex(bytes("r"));
   assertEquals(cluster.raft(1).ready().readStates.map(({ index }) => index), [1]);
 });
 
-Deno.test("A read is answered when the leader becomes the only voter before its round", () => {
+Deno.test("A read is served when the leader becomes the only voter before its round", () => {
   const cluster = new TestGroup([1, 2]);
   const raft = cluster.elect(1);
   raft.proposeConfigChange({ steps: [{ kind: "remove", node: 2 }], transition: "auto" });
@@ -62,7 +62,7 @@ Deno.test("A read is answered when the leader becomes the only voter before its 
   assertEquals(raft.ready().readStates.map(({ index }) => index), [2]);
 });
 
-Deno.test("A leader that was replaced does not answer reads", () => {
+Deno.test("A deposed leader does not serve reads", () => {
   const cluster = group({ checkQuorum: false });
   cluster.isolate(1);
   cluster.elect(2);
@@ -72,10 +72,10 @@ Deno.test("A leader that was replaced does not answer reads", () => {
   assertEquals(reads(cluster.node(1)), []);
 });
 
-Deno.test("An answer to a round from before the read does not confirm it", () => {
+Deno.test("A response to an earlier heartbeat round does not confirm a read", () => {
   const cluster = group({ checkQuorum: false });
   const raft = cluster.raft(1);
-  // The answer of node 2 to the first round is held back.
+  // Delay node 2's response to the first round.
   const late: Message[] = [];
   cluster.loses = (message) => message.kind === "heartbeatResponse" && late.push(message) > 0;
   cluster.tick(1, 1);
@@ -89,7 +89,7 @@ Deno.test("An answer to a round from before the read does not confirm it", () =>
   assertEquals(reads(cluster.node(1)), []);
 });
 
-Deno.test("A new leader puts reads off until it has committed an entry of its own term", () => {
+Deno.test("A new leader defers reads until it has committed an entry of its own term", () => {
   const cluster = group();
   cluster.loses = ({ kind, to }) => kind === "appendResponse" && to === 2;
   cluster.raft(1).transferLeadership(2);
@@ -104,7 +104,7 @@ Deno.test("A new leader puts reads off until it has committed an entry of its ow
   assertEquals(reads(cluster.node(2)), [["r", 3]]);
 });
 
-Deno.test("Reads that wait are bounded", () => {
+Deno.test("The number of pending reads is bounded", () => {
   const raft = group().raft(1);
   for (let i = 1; i < READS_MAX; i++) raft.readIndex(bytes("r"));
   const kinds = ["a", "b"].map((name) => raft.readIndex(bytes(name)).kind);

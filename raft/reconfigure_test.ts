@@ -44,7 +44,7 @@ Deno.test("A learner becomes a voter and can then be elected", () => {
   assertEquals([group.raft(4).role, group.raft(1).leader], ["leader", 4]);
 });
 
-Deno.test("Several members are replaced through a joint configuration that the leader leaves itself", () => {
+Deno.test("Several members are replaced through a joint configuration that the leader leaves automatically", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   for (const id of [4, 5]) group.add(id, { voters: [1, 2, 3] });
@@ -97,7 +97,7 @@ Deno.test("An explicit joint configuration needs both majorities until it is lef
   assertEquals(raft.configuration, configurationOf([1, 4, 5]));
 });
 
-Deno.test("A change is refused while another one is under way", () => {
+Deno.test("A change is rejected while another is in progress", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.isolate(1);
@@ -110,7 +110,7 @@ Deno.test("A change is refused while another one is under way", () => {
   assertEquals(raft.proposeConfigChange(change("addVoter", 5)).kind, "accepted");
 });
 
-Deno.test("A change is refused before the leader has committed an entry of its own term", () => {
+Deno.test("A change is rejected until the leader has committed an entry of its own term", () => {
   const group = new TestGroup([1, 2, 3]);
   group.loses = ({ kind }) => kind === "appendResponse";
   const raft = group.elect(1);
@@ -124,7 +124,7 @@ Deno.test("The last voter is not removed", () => {
   assertEquals(group.elect(1).proposeConfigChange(change("remove", 1)), refused);
 });
 
-Deno.test("A removed leader steps down once the change is committed, and the others go on", () => {
+Deno.test("A removed leader steps down once the change is committed, and the others continue", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   raft.proposeConfigChange(change("remove", 1));
@@ -134,12 +134,12 @@ Deno.test("A removed leader steps down once the change is committed, and the oth
   const leader = group.raft(2).leader;
   assertEquals([2, 3].includes(leader), true);
   group.propose(leader, "x");
-  // It was told that it is not a member any more, and stays quiet.
+  // It knows that it was removed, so it does not campaign.
   group.tick(100, 1);
   assertEquals([raft.role, raft.term], ["follower", 1]);
 });
 
-Deno.test("A removed node that does not know it does not disturb the rest", () => {
+Deno.test("A node that is unaware of its removal does not disrupt the group", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.isolate(3);
@@ -169,7 +169,7 @@ Deno.test("A new leader finishes the change that its predecessor began", () => {
   assertEquals(group.raft(leader).configuration, configurationOf([1, 2, 3, 4]));
 });
 
-Deno.test("The commit index is made durable with a change of members", () => {
+Deno.test("The commit index is persisted with a membership change", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.propose(1, "x", "y");
@@ -179,10 +179,10 @@ Deno.test("The commit index is made durable with a change of members", () => {
   assertEquals(group.node(2).storage.hardState.commit, 4);
 });
 
-Deno.test("What a node concludes at its start about changes of members is made durable, too", () => {
+Deno.test("A commit index inferred from membership changes at startup is persisted too", () => {
   const storage = new MemoryStorage(bootstrapConfiguration([1, 2, 3]));
   const data = [4, 5].map((node) => encodeConfigChange(change("addLearner", node)));
-  // The second one shows that the first was committed; the commit index was still to be written.
+  // The second change proves that the first was committed. The commit index was not yet written.
   storage.append(data.map((data, at) => ({
     index: at + 1,
     term: 1,
@@ -195,7 +195,7 @@ Deno.test("What a node concludes at its start about changes of members is made d
   assertEquals([node.raft.configuration.learners, storage.hardState.commit], [[4], 1]);
 });
 
-Deno.test("A node takes a snapshot that does not name it among the members", () => {
+Deno.test("A node accepts a snapshot that does not list it as a member", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.propose(1, "x");

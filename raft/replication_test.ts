@@ -46,7 +46,7 @@ Deno.test("A leader does not count an entry on its own disk before it is durable
   assertEquals(group.raft(1).commitIndex, 2);
 });
 
-Deno.test("A majority without the leader commits, and the leader applies, before its own disk is done", () => {
+Deno.test("A majority of followers commits, and the leader applies, before the leader's write finishes", () => {
   const group = new TestGroup([1, 2, 3]);
   group.elect(1);
   group.node(1).holdWrites = true;
@@ -59,13 +59,13 @@ Deno.test("A follower does not acknowledge an entry before it is durable", () =>
   node.holdWrites = true;
   node.raft.step(append({ from: 2, to: 1, term: 1 }, [0, 0], [[1, 1]]));
   assertEquals(node.work(), []);
-  // The same again: all there, but still not durable.
+  // A duplicate append: the entry is present but still not durable.
   node.raft.step(append({ from: 2, to: 1, term: 1 }, [0, 0], [[1, 1]]));
   assertEquals(node.work(), []);
   assertEquals(node.finishWrites().map(({ kind }) => kind), ["appendResponse"]);
 });
 
-Deno.test("Nothing piles up behind a write that hangs, however long the leader goes on", () => {
+Deno.test("Acknowledgments do not pile up behind a stalled write", () => {
   const node = new TestNode({ id: 1, voters: [1, 2, 3] });
   node.holdWrites = true;
   const from = { from: 2, to: 1, term: 1 };
@@ -98,7 +98,7 @@ Deno.test("A stale report of a write that was overwritten does not count for a n
   assertEquals(node.raft.status().durableIndex, 2);
 });
 
-Deno.test("An acknowledgement of an earlier term does not count", () => {
+Deno.test("An acknowledgment from an earlier term does not count", () => {
   const group = new TestGroup([1, 2, 3], { preVote: false, checkQuorum: false });
   group.elect(1);
   group.isolate(1);
@@ -112,7 +112,7 @@ Deno.test("An acknowledgement of an earlier term does not count", () => {
   assertEquals(leader.commitIndex, leader.lastIndex - 1);
 });
 
-Deno.test("Acknowledgements of one ready are merged into the highest", () => {
+Deno.test("Acknowledgments in one ready are coalesced into the highest", () => {
   const raft = makeRaft();
   const from = { from: 2, to: 1, term: 1 };
   raft.step(append(from, [0, 0], [[1, 1]]));
@@ -130,7 +130,7 @@ Deno.test("Lists in a ready never change after they were handed out", () => {
   assertEquals([first.messages, first.messagesAfterPersist, first.entries], [[], [], []]);
 });
 
-Deno.test("Proposals between two readies travel in one append to each follower", () => {
+Deno.test("Proposals between two readies are batched into one append per follower", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   for (const name of ["a", "b", "c"]) raft.propose([bytes(name)]);
@@ -138,14 +138,14 @@ Deno.test("Proposals between two readies travel in one append to each follower",
   assertEquals([appendsTo(2, messages), appendsTo(3, messages)], [["a,b,c"], ["a,b,c"]]);
 });
 
-Deno.test("Appends are cut to appendBytesMax, and a bigger entry travels alone", () => {
+Deno.test("Appends are limited to appendBytesMax, and a larger entry is sent alone", () => {
   const group = new TestGroup([1, 2, 3], { appendBytesMax: 4 });
   const raft = group.elect(1);
   raft.propose(["aa", "bb", "cccccc", "d"].map(bytes));
   assertEquals(appendsTo(2, raft.ready().messages), ["aa,bb", "cccccc", "d"]);
 });
 
-Deno.test("A window bounds what is on its way to a follower, and moves on with its answers", () => {
+Deno.test("The window limits appends in flight to a follower and advances with its acknowledgments", () => {
   const group = new TestGroup([1, 2, 3], { appendBytesMax: 1, inflightMessagesMax: 2 });
   const raft = group.elect(1);
   group.isolate(3);
@@ -157,7 +157,7 @@ Deno.test("A window bounds what is on its way to a follower, and moves on with i
   assertEquals(appendsTo(2, raft.ready().messages), ["d"]);
 });
 
-Deno.test("A window in bytes bounds what is on its way to a follower", () => {
+Deno.test("The byte window limits data in flight to a follower", () => {
   const group = new TestGroup([1, 2, 3], { appendBytesMax: 10, inflightBytesMax: 15 });
   const raft = group.elect(1);
   raft.propose(["x", "y", "z"].map((name) => bytes(name.repeat(10))));
@@ -172,13 +172,13 @@ Deno.test("A slow follower does not hold up the others", () => {
   assertEquals(group.raft(1).commitIndex, 21);
   const slow = group.raft(1).status().progress.find(({ id }) => id === 3)!;
   assertEquals([slow.matchIndex, slow.inflightMessages], [1, 2]);
-  // What was in flight is lost: an answer to a heartbeat gets things going again.
+  // The appends in flight are lost. A heartbeat response resumes replication.
   group.loses = () => false;
   group.tick(2);
   assertEquals(group.node(3).texts, group.node(1).texts);
 });
 
-Deno.test("A follower whose log is 100,000 entries off is found in a handful of round trips", () => {
+Deno.test("The match point of a follower that is 100,000 entries off is found in a few round trips", () => {
   const length = 100_000;
   const group = new TestGroup([], { preVote: false, checkQuorum: false });
   const common = Array.from({ length: 1000 }, () => 1);
@@ -196,7 +196,7 @@ Deno.test("A follower whose log is 100,000 entries off is found in a handful of 
   assertEquals(group.node(2).terms, group.node(1).terms);
 });
 
-Deno.test("Heartbeats carry no more of the commit index than a follower is known to hold", () => {
+Deno.test("The commit index in a heartbeat is capped at the follower's match index", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.isolate(3);
@@ -208,7 +208,7 @@ Deno.test("Heartbeats carry no more of the commit index than a follower is known
   assertEquals(commits, [[2, 2], [3, 1]]);
 });
 
-Deno.test("A follower learns by heartbeat of a commit whose news was lost", () => {
+Deno.test("A follower learns a commit index from a heartbeat if the append was lost", () => {
   const group = new TestGroup([1, 2, 3]);
   group.elect(1);
   group.loses = (message) =>
@@ -219,7 +219,7 @@ Deno.test("A follower learns by heartbeat of a commit whose news was lost", () =
   assertEquals(group.raft(3).commitIndex, 2);
 });
 
-Deno.test("With commitNews `tick`, a commit is told with the next append or the next tick", () => {
+Deno.test("With commitNews `tick`, the commit index is sent with the next append or tick", () => {
   const group = new TestGroup([1, 2, 3], { commitNews: "tick", heartbeatTicks: 5 });
   group.elect(1);
   group.tick(1, 1);
@@ -238,13 +238,13 @@ Deno.test("With commitNews `tick`, a commit is told with the next append or the 
     lastIndex + 1,
     lastIndex + 1,
   ]);
-  // Once told, nothing more is said.
+  // The commit index is not sent again.
   group.delivered.length = 0;
   group.tick(1, 1);
   assertEquals(group.delivered, []);
 });
 
-Deno.test("With commitNews `tick`, an answer that commits nothing gives a leader nothing to do", () => {
+Deno.test("With commitNews `tick`, a response that commits nothing creates no work for the leader", () => {
   const group = new TestGroup([1, 2, 3], { commitNews: "tick" });
   const leader = group.elect(1);
   group.isolate(3);
@@ -254,7 +254,7 @@ Deno.test("With commitNews `tick`, an answer that commits nothing gives a leader
   assertEquals(leader.status().progress.map(({ matchIndex }) => matchIndex), [2, 2]);
 });
 
-Deno.test("reportUnreachable() goes back to probing, and an answered heartbeat to replicating", () => {
+Deno.test("reportUnreachable() switches to probing, and a heartbeat response resumes replication", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   const states = () => raft.status().progress.map(({ state }) => state);
@@ -264,7 +264,7 @@ Deno.test("reportUnreachable() goes back to probing, and an answered heartbeat t
   assertEquals(states(), ["replicate", "replicate"]);
 });
 
-Deno.test("Proposals are refused while too many bytes are uncommitted, and taken again afterwards", () => {
+Deno.test("Proposals are rejected while too many bytes are uncommitted, and accepted again afterward", () => {
   const group = new TestGroup([1, 2, 3], { uncommittedBytesMax: 10 });
   const raft = group.elect(1);
   group.isolate(1);
@@ -277,18 +277,18 @@ Deno.test("Proposals are refused while too many bytes are uncommitted, and taken
   assertEquals(raft.propose([bytes("ab")]).kind, "accepted");
 });
 
-Deno.test("A proposal on an empty tail is taken, whatever its size", () => {
+Deno.test("A proposal of any size is accepted while nothing is uncommitted", () => {
   const group = new TestGroup([1, 2, 3], { uncommittedBytesMax: 10 });
   const raft = group.elect(1);
   assertEquals(raft.propose([new Uint8Array(1000)]).kind, "accepted");
   assertEquals(raft.propose([new Uint8Array(1)]).kind, "refused");
 });
 
-Deno.test("propose() wants a command", () => {
+Deno.test("propose() requires at least one command", () => {
   assertThrows(() => makeRaft().propose([]), RangeError, "current value is []");
 });
 
-Deno.test("A follower refuses proposals and names the leader", () => {
+Deno.test("A follower rejects proposals with the leader's id", () => {
   const group = new TestGroup([1, 2, 3]);
   group.elect(1);
   assertEquals(group.raft(2).propose([bytes("x")]), {
@@ -298,7 +298,7 @@ Deno.test("A follower refuses proposals and names the leader", () => {
   });
 });
 
-Deno.test("A follower that lacks what the leader has dropped gets a snapshot, then the log behind it", () => {
+Deno.test("A follower that lacks compacted entries gets a snapshot, then the log after it", () => {
   const group = new TestGroup([1, 2, 3]);
   group.elect(1);
   group.isolate(3);
@@ -317,7 +317,7 @@ Deno.test("A follower that lacks what the leader has dropped gets a snapshot, th
   ]);
 });
 
-Deno.test("A snapshot on its way blocks nobody else, and is tried again when it fails", () => {
+Deno.test("A snapshot in flight blocks no other follower and is retried on failure", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.isolate(3);
@@ -336,7 +336,7 @@ Deno.test("A snapshot on its way blocks nobody else, and is tried again when it 
   assertEquals([stateOf3(), group.raft(3).appliedIndex], ["replicate", 3]);
 });
 
-Deno.test("A follower that is there and takes nothing of the log gets a snapshot in the end", () => {
+Deno.test("A responsive follower that accepts no entries eventually gets a snapshot", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.loses = (message) => {
@@ -349,7 +349,7 @@ Deno.test("A follower that is there and takes nothing of the log gets a snapshot
   assertEquals(raft.hasStuckFollower, false);
   group.tick(20, 1);
   assertEquals([raft.hasStuckFollower, group.raft(3).commitIndex], [true, 1]);
-  // One that is gone needs no snapshot.
+  // An unreachable follower needs no snapshot.
   const { loses } = group;
   group.isolate(3);
   group.tick(40, 1);
@@ -357,7 +357,7 @@ Deno.test("A follower that is there and takes nothing of the log gets a snapshot
   group.loses = loses;
   group.tick(5, 1);
   assertEquals(raft.hasStuckFollower, true);
-  // The log that it stands for is all there, too.
+  // The entries that the snapshot covers are still in the log.
   storage.snapshot = () => ({ metadata, data: bytes("state") });
   group.tick(50, 1);
   assertEquals([raft.hasStuckFollower, group.raft(3).commitIndex], [false, 2]);
@@ -366,7 +366,7 @@ Deno.test("A follower that is there and takes nothing of the log gets a snapshot
   assertEquals(group.raft(3).commitIndex, 3);
 });
 
-Deno.test("A snapshot that is no news is acknowledged and not installed", () => {
+Deno.test("A stale snapshot is acknowledged but not installed", () => {
   const node = new TestNode({ id: 1, storage: storageOf([1, 2, 3], [1, 1, 1]) });
   const metadata = { index: 2, term: 1, configuration: node.raft.configuration };
   const snapshot = { metadata, data: bytes("state") };
@@ -377,8 +377,8 @@ Deno.test("A snapshot that is no news is acknowledged and not installed", () => 
   assertEquals([answer.rejected, answer.index], [false, 2]);
 });
 
-Deno.test("What a snapshot replaces does not count as committed after a crash before its write", () => {
-  // Three entries that nobody else has, and then the snapshot of a leader who knows nothing of them.
+Deno.test("Entries replaced by a snapshot do not count as committed after a crash before its write", () => {
+  // Three entries that no other node has, then a snapshot from a leader that lacks them.
   const storage = storageOf([1, 2, 3], [1, 1, 1]);
   const raft = makeRaft({ storage });
   const metadata = { index: 10, term: 2, configuration: raft.configuration };
@@ -411,7 +411,7 @@ Deno.test("A leader that hears another leader of its own term reports a diverged
   assert(raft.divergedIndex > 0);
 });
 
-Deno.test("A node whose disk lost what it had acknowledged says so instead of pretending", () => {
+Deno.test("A node reports that its disk lost acknowledged entries", () => {
   const node = new TestNode({ id: 1, voters: [1, 2, 3] });
   const heartbeat: Message = {
     kind: "heartbeat",
@@ -427,7 +427,7 @@ Deno.test("A node whose disk lost what it had acknowledged says so instead of pr
   assertEquals(node.raft.ready().messages, []);
 });
 
-Deno.test("persisted() insists on the order of readies", () => {
+Deno.test("persisted() requires readies in order", () => {
   const raft = makeRaft();
   const from = { from: 2, to: 1, term: 1 };
   raft.step(append(from, [0, 0], [[1, 1]]));
@@ -437,7 +437,7 @@ Deno.test("persisted() insists on the order of readies", () => {
   assertThrows(() => raft.persisted(second), InvariantError, "in their order");
 });
 
-Deno.test("A restarted node goes on from its disk and applies the log again", () => {
+Deno.test("A restarted node resumes from storage and reapplies the log", () => {
   const group = new TestGroup([1, 2, 3]);
   group.elect(1);
   group.propose(1, "a", "b");
@@ -448,7 +448,7 @@ Deno.test("A restarted node goes on from its disk and applies the log again", ()
   assertEquals(group.node(2).terms, entriesOf([1, 1, 1]).map(({ term }) => term));
 });
 
-Deno.test("Refusals do not pile up behind a write that hangs, either", () => {
+Deno.test("Rejections do not pile up behind a stalled write", () => {
   const node = new TestNode({ id: 1, voters: [1, 2, 3] });
   node.holdWrites = true;
   const from = { from: 2, to: 1, term: 1 };
@@ -461,7 +461,7 @@ Deno.test("Refusals do not pile up behind a write that hangs, either", () => {
   assertEquals(node.finishWrites().length, 1);
 });
 
-Deno.test("A learner that does not know how the group began gets a snapshot, and never the log alone", () => {
+Deno.test("A learner without the initial configuration gets a snapshot, never the log alone", () => {
   const group = new TestGroup([1, 2], { learnersBeginWith: "snapshot" });
   const leader = group.elect(1);
   group.propose(1, "a", "b");

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { NodeId } from "./mod.ts";
 import { bytes, type TestConfig, TestGroup } from "./_test_group.ts";
 
-/** Three nodes of which the first leads. They may rest. */
+/** Three nodes, led by the first, that are allowed to quiesce. */
 class RestingGroup extends TestGroup {
   constructor(ids: readonly NodeId[] = [1, 2, 3], config: TestConfig = {}) {
     super(ids, { electionTicks: 10, heartbeatTicks: 3, ...config });
@@ -21,7 +21,7 @@ class RestingGroup extends TestGroup {
     return [...this.nodes.keys()].filter((id) => this.raft(id).isResting);
   }
 
-  /** How many messages are delivered meanwhile. */
+  /** Counts the messages delivered during `work`. */
   messagesDuring(work: () => void): number {
     const before = this.delivered.length;
     work();
@@ -29,7 +29,7 @@ class RestingGroup extends TestGroup {
   }
 }
 
-Deno.test("a group with nothing to say rests, and says nothing for as long as that lasts", () => {
+Deno.test("an idle group quiesces and sends no messages", () => {
   const group = new RestingGroup();
   group.pass(6);
   assertEquals(group.resting, [1, 2, 3]);
@@ -37,13 +37,13 @@ Deno.test("a group with nothing to say rests, and says nothing for as long as th
   assertEquals(group.raft(1).role, "leader");
 });
 
-Deno.test("a node alone rests at once", () => {
+Deno.test("a single node quiesces at once", () => {
   const group = new RestingGroup([1]);
   group.pass(3);
   assertEquals(group.resting, [1]);
 });
 
-Deno.test("a group does not rest unless it is told that it may", () => {
+Deno.test("a group does not quiesce unless allowed to", () => {
   const group = new RestingGroup();
   group.tick(100);
   assertEquals(group.resting, []);
@@ -59,7 +59,7 @@ Deno.test("a proposal wakes the group, and is committed everywhere", () => {
   assertEquals(group.resting, [1, 2, 3]);
 });
 
-Deno.test("the leader does not rest while a follower has not answered that it does", () => {
+Deno.test("the leader does not quiesce until every follower has acknowledged", () => {
   const group = new RestingGroup();
   group.isolate(3);
   group.pass(8);
@@ -70,7 +70,7 @@ Deno.test("the leader does not rest while a follower has not answered that it do
   assertEquals(group.resting, [1, 2, 3]);
 });
 
-Deno.test("a proposal between the last heartbeat and rest keeps the leader awake", () => {
+Deno.test("a proposal after the last heartbeat stops the leader from quiescing", () => {
   const group = new RestingGroup();
   group.pass(2);
   const raft = group.raft(1);
@@ -82,7 +82,7 @@ Deno.test("a proposal between the last heartbeat and rest keeps the leader awake
   assertEquals([raft.isResting, group.resting], [false, []]);
 });
 
-Deno.test("a read at rest is answered by a quorum", () => {
+Deno.test("a read in a quiesced group is confirmed by a quorum", () => {
   const group = new RestingGroup();
   group.pass(6);
   group.raft(1).readIndex(bytes("r"));
@@ -90,7 +90,7 @@ Deno.test("a read at rest is answered by a quorum", () => {
   assertEquals(group.node(1).reads.length, 1);
 });
 
-Deno.test("whoever needs a leader that has died finds another within a time-out", () => {
+Deno.test("waking a group whose leader has died elects a new one within a timeout", () => {
   const group = new RestingGroup();
   group.pass(6);
   group.isolate(1);
@@ -101,7 +101,7 @@ Deno.test("whoever needs a leader that has died finds another within a time-out"
   assertEquals(group.raft(2).role === "leader" || group.raft(3).role === "leader", true);
 });
 
-Deno.test("whoever needs a leader that is there deposes nobody", () => {
+Deno.test("waking a group does not depose a live leader", () => {
   const group = new RestingGroup();
   group.pass(6);
   const { term } = group.raft(1);

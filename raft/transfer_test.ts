@@ -20,7 +20,7 @@ Deno.test("transferLeadership() brings the target up to date first", () => {
   assertEquals([group.raft(3).role, group.node(3).texts], ["leader", ["", "a", "b", ""]]);
 });
 
-Deno.test("Proposals are refused while leadership is handed over, and taken when nothing came of it", () => {
+Deno.test("Proposals are rejected during a leadership transfer, and accepted again if it times out", () => {
   const group = new TestGroup([1, 2, 3], { electionTicks: 10 });
   const raft = group.elect(1);
   group.isolate(3);
@@ -33,7 +33,7 @@ Deno.test("Proposals are refused while leadership is handed over, and taken when
   assertEquals([raft.role, raft.propose([bytes("x")]).kind], ["leader", "accepted"]);
 });
 
-Deno.test("A second transfer takes the place of the first", () => {
+Deno.test("A second transfer replaces the first", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   group.isolate(3);
@@ -43,7 +43,7 @@ Deno.test("A second transfer takes the place of the first", () => {
   assertEquals(group.raft(2).role, "leader");
 });
 
-Deno.test("transferLeadership() goes to voters only", () => {
+Deno.test("transferLeadership() accepts only voters as targets", () => {
   const group = new TestGroup([1, 2, 3]);
   const raft = group.elect(1);
   raft.proposeConfigChange({ steps: [{ kind: "addLearner", node: 4 }], transition: "auto" });
@@ -53,7 +53,7 @@ Deno.test("transferLeadership() goes to voters only", () => {
   assertEquals(raft.transferLeadership(9), { kind: "refused", reason: "notVoter", leader: 1 });
 });
 
-Deno.test("transferLeadership() is for leaders", () => {
+Deno.test("transferLeadership() is rejected on a non-leader", () => {
   const refused = { kind: "refused", reason: "notLeader", leader: 0 } as const;
   assertEquals(new TestGroup([1, 2, 3]).raft(2).transferLeadership(3), refused);
 });

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { addAbortCallback, follow, removeAbortCallback } from "./abort_signals.ts";
 
-Deno.test("many wait for one signal with one listener, and leave none behind", () => {
+Deno.test("many callbacks on one signal share one listener, which is removed afterward", () => {
   const source = new AbortController();
   const { signal } = source;
   const listeners = () => getEventListeners(signal, "abort").length;
@@ -20,7 +20,7 @@ Deno.test("many wait for one signal with one listener, and leave none behind", (
   assertEquals(called, [0, 2], "what another one took back is not called");
 });
 
-Deno.test("a controller follows signals with their reason, until it need not", () => {
+Deno.test("follow() propagates abort reasons until it is stopped", () => {
   const [one, other, late] = [1, 2, 3].map(() => new AbortController()) as [
     AbortController,
     AbortController,

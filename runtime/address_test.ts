@@ -7,13 +7,13 @@ Deno.test("parseAddress() reads names, IPv4 and bracketed IPv6 addresses", () =>
   assertEquals(parseAddress("[::1]:7400"), { hostname: "::1", port: 7400 });
 });
 
-Deno.test("parseAddress() names the value it cannot read", () => {
+Deno.test("parseAddress() includes the invalid value in its error", () => {
   for (const text of ["", "7400", "host", "host:", ":7400", "::1:7400", "host:65536", "a b:1"]) {
     assertThrows(() => parseAddress(text), SyntaxError, `"${text}"`);
   }
 });
 
-Deno.test("parseAddress() says why something is no address", () => {
+Deno.test("parseAddress() explains why an address is invalid", () => {
   for (
     const [text, why] of [
       ["localhost", "the port is missing"],
@@ -29,7 +29,7 @@ Deno.test("parseAddress() says why something is no address", () => {
   }
 });
 
-Deno.test("formatAddress() writes what parseAddress() reads", () => {
+Deno.test("formatAddress() round-trips with parseAddress()", () => {
   for (const text of ["127.0.0.1:7400", "10.0.0.1:0", "[::1]:7400", "queue.example.org:65535"]) {
     assertEquals(formatAddress(parseAddress(text)), text);
   }

@@ -3,7 +3,7 @@ import { localStreams } from "./local_streams.ts";
 
 const bytes = (...values: number[]) => new Uint8Array(values);
 
-Deno.test("localStreams() carries bytes both ways, as many as the reader takes", async () => {
+Deno.test("localStreams() carries bytes both ways, limited by the reader's buffer", async () => {
   const [one, other] = localStreams("test");
   const buffer = new Uint8Array(2);
   const written = one.write(bytes(1, 2, 3));
@@ -16,7 +16,7 @@ Deno.test("localStreams() carries bytes both ways, as many as the reader takes",
   assertEquals(buffer[0], 9);
 });
 
-Deno.test("localStreams() ends both ways, and gives out what was being written", async () => {
+Deno.test("localStreams() closes both directions and still delivers a pending write", async () => {
   const [one, other] = localStreams("test");
   const waiting = one.read(new Uint8Array(1));
   void other.write(bytes(1));

@@ -2,7 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { outcomeOf, runMicrotasks } from "./_testing.ts";
 import { type MessageSocket, MessageStream, WINDOW_BYTES } from "./message_stream.ts";
 
-/** Two streams whose messages reach each other at once; `sent` has those of the first. */
+/** Two streams connected synchronously. `sent` records the first one's messages. */
 function pair(): { one: MessageStream; other: MessageStream; sent: (string | number)[] } {
   const sent: (string | number)[] = [];
   const socketTo = (to: () => MessageStream, noted?: (string | number)[]): MessageSocket => ({
@@ -17,7 +17,7 @@ function pair(): { one: MessageStream; other: MessageStream; sent: (string | num
   return { one, other, sent };
 }
 
-Deno.test("MessageStream has no more under way than the other side has room for", async () => {
+Deno.test("MessageStream keeps in-flight data within the peer's window", async () => {
   const { one, other, sent } = pair();
   const bytes = new Uint8Array(3 * WINDOW_BYTES).map((_, i) => i % 251);
   const written = outcomeOf((async () => {
@@ -33,7 +33,7 @@ Deno.test("MessageStream has no more under way than the other side has room for"
   assertEquals(read, bytes);
 });
 
-Deno.test("MessageStream gives out what came before the end", async () => {
+Deno.test("MessageStream delivers data received before the connection ended", async () => {
   const { one, other } = pair();
   await one.write(new Uint8Array([1, 2, 3]));
   one.close();
@@ -45,7 +45,7 @@ Deno.test("MessageStream gives out what came before the end", async () => {
   assertEquals(await one.read(buffer), null);
 });
 
-Deno.test("MessageStream ends a connection whose other side does not keep to the window", async () => {
+Deno.test("MessageStream closes a connection whose peer violates the window", async () => {
   for (const message of ["1", "much", new Uint8Array(WINDOW_BYTES + 1)]) {
     let isClosed = false;
     const stream = new MessageStream({ send() {}, close: () => isClosed = true }, "test");

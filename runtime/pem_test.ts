@@ -4,9 +4,9 @@ import { certificatesIn, tidyCertificates } from "./pem.ts";
 
 const [a, b] = [(await createAuthority()).cert, (await createAuthority()).cert];
 
-Deno.test("certificatesIn() finds all certificates, as people and programs have saved them", () => {
+Deno.test("certificatesIn() finds all certificates in loosely formatted PEM", () => {
   const bytes = atob(a.replaceAll(/-----.*-----|\s/g, ""));
-  // OpenSSL writes what the certificate is trusted for behind it.
+  // OpenSSL appends trust settings to the certificate.
   const trusted = `-----BEGIN TRUSTED CERTIFICATE-----\n${btoa(`${bytes}0\0`)}\n` +
     "-----END TRUSTED CERTIFICATE-----";
   const texts = {
@@ -23,7 +23,7 @@ Deno.test("certificatesIn() finds all certificates, as people and programs have 
   assertEquals(certificatesIn("# no CA yet"), []);
 });
 
-Deno.test("certificatesIn() refuses a text of which a part is lost", () => {
+Deno.test("certificatesIn() rejects incomplete PEM", () => {
   for (const text of [a.slice(0, 60), a + b.slice(0, 300), a.slice(0, 300) + b, a.slice(300) + b]) {
     assertThrows(() => certificatesIn(text), SyntaxError, "cut off");
   }
@@ -31,7 +31,7 @@ Deno.test("certificatesIn() refuses a text of which a part is lost", () => {
   assertThrows(() => certificatesIn(withoutLine + b), SyntaxError, "damaged");
 });
 
-Deno.test("tidyCertificates() leaves a text alone that it cannot read", () => {
+Deno.test("tidyCertificates() returns unparsable text unchanged", () => {
   assertEquals(tidyCertificates(`\uFEFF${a}`), a);
   for (const text of ["", "none", a.slice(0, 60)]) assertEquals(tidyCertificates(text), text);
 });

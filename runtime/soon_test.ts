@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { afterSends, soon } from "./soon.ts";
 
-Deno.test("afterSends() comes after all that happens soon, in the order in which it was asked for", async () => {
+Deno.test("afterSends() resolves after all soon() callbacks, in call order", async () => {
   const order: string[] = [];
   const log = (async () => {
     await afterSends();

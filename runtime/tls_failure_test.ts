@@ -19,7 +19,7 @@ Deno.test("tlsFailure() names the hosts of a certificate, in Deno and in Node", 
   }
 });
 
-Deno.test("tlsFailure() says what is missing in a certificate that cannot name its host", () => {
+Deno.test("tlsFailure() explains what a certificate lacks to match its host", () => {
   const names = 'certificate not valid for name "127.0.0.1"; certificate is';
   const node =
     "Hostname/IP does not match certificate's altnames: IP: 127.0.0.1 is not in the cert's list: ";
@@ -44,7 +44,7 @@ Deno.test("tlsFailure() says what is missing in a certificate that cannot name i
   }
 });
 
-Deno.test("tlsFailure() leaves errors of the network as they are", () => {
+Deno.test("tlsFailure() returns network errors unchanged", () => {
   const refused = new Deno.errors.ConnectionRefused("Connection refused (os error 111)");
   assertEquals(tlsFailure(refused, "a.example"), refused);
 });

@@ -9,7 +9,7 @@ Deno.test("resolveConfig() fills in the defaults", () => {
   assertEquals([settings.preVote, settings.checkQuorum], [true, true]);
 });
 
-Deno.test("new Raft() refuses settings that are out of range", () => {
+Deno.test("new Raft() rejects settings that are out of range", () => {
   assertThrows(() => makeRaft({ id: 0 }), RangeError, "current value is 0");
   assertThrows(
     () => makeRaft({ electionTicks: 3, heartbeatTicks: 3 }),

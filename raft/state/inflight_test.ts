@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { InflightWindow } from "./inflight.ts";
 import { InvariantError } from "./invariant.ts";
 
-Deno.test("InflightWindow is full at its number of messages", () => {
+Deno.test("InflightWindow is full at its message limit", () => {
   const window = new InflightWindow(2, 1000);
   window.add(1, 10);
   assertEquals(window.full, false);
@@ -14,7 +14,7 @@ Deno.test("InflightWindow is full at its number of messages", () => {
   assertEquals(window.full, false);
 });
 
-Deno.test("InflightWindow is full at its number of bytes, which the last message may overshoot", () => {
+Deno.test("InflightWindow is full at its byte limit, which the last message may overshoot", () => {
   const window = new InflightWindow(100, 25);
   window.add(5, 20);
   assertEquals(window.full, false);
@@ -24,7 +24,7 @@ Deno.test("InflightWindow is full at its number of bytes, which the last message
   assertEquals([window.full, window.bytes, window.count], [false, 0, 0]);
 });
 
-Deno.test("InflightWindow agrees with a list, however it is used", () => {
+Deno.test("InflightWindow matches a list model under random operations", () => {
   const action = fc.oneof(
     fc.record({ add: fc.nat({ max: 50 }) }),
     fc.record({ free: fc.nat({ max: 5 }) }),

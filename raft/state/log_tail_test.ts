@@ -12,7 +12,7 @@ Deno.test("LogTail hands out each entry for writing once", () => {
   assertEquals(tail.takeBatch(0).map(({ index }) => index), [7]);
 });
 
-Deno.test("LogTail is durable up to what was reported, in the order of writing", () => {
+Deno.test("LogTail advances the durable index as writes are reported in order", () => {
   const tail = new LogTail(0);
   tail.append(entriesOf([1, 1]));
   tail.takeBatch(0);
@@ -38,7 +38,7 @@ Deno.test("LogTail does not count a write of entries that were overwritten since
   assertEquals(tail.durableIndex, 2);
 });
 
-Deno.test("LogTail does not count a write whose entries were overwritten and then came back", () => {
+Deno.test("LogTail does not count a write whose entries were overwritten and then restored", () => {
   const tail = new LogTail(0);
   tail.append(entriesOf([1, 1]));
   tail.takeBatch(0);
@@ -75,7 +75,7 @@ Deno.test("LogTail.slice() returns at least one entry and no more than fit", () 
   assertEquals(tail.slice(1, 4, Infinity).length, 3);
 });
 
-Deno.test("LogTail starts over behind a snapshot", () => {
+Deno.test("LogTail restarts after a snapshot", () => {
   const tail = new LogTail(0);
   tail.append(entriesOf([1, 1]));
   tail.takeBatch(0);

@@ -25,7 +25,7 @@ function change(text: string, transition: ConfigChange["transition"] = "auto"): 
   return { steps, transition };
 }
 
-Deno.test("changedConfiguration() makes one step directly", () => {
+Deno.test("changedConfiguration() applies a single step directly", () => {
   const start = bootstrapConfiguration([1, 2], [4]);
   assertEquals(changedConfiguration(start, change("v3")), configurationOf([1, 2, 3], [], [4]));
   assertEquals(changedConfiguration(start, change("v4")), configurationOf([1, 2, 4]));
@@ -34,7 +34,7 @@ Deno.test("changedConfiguration() makes one step directly", () => {
   assertEquals(changedConfiguration(start, change("r9")), start);
 });
 
-Deno.test("changedConfiguration() makes more steps through a joint configuration", () => {
+Deno.test("changedConfiguration() applies multiple steps through a joint configuration", () => {
   const start = bootstrapConfiguration([1, 2, 3]);
   const joint = changedConfiguration(start, change("r1 v4 l3 l5"));
   assertEquals(joint, {
@@ -48,7 +48,7 @@ Deno.test("changedConfiguration() makes more steps through a joint configuration
   assertEquals(changedConfiguration(joint, LEAVE_JOINT), configurationOf([2, 4], [], [3, 5]));
 });
 
-Deno.test("changedConfiguration() goes through a joint configuration where that is wanted", () => {
+Deno.test("changedConfiguration() uses a joint configuration on request", () => {
   const start = bootstrapConfiguration([1]);
   const implicit = changedConfiguration(start, change("v2", "implicit"));
   const explicit = changedConfiguration(start, change("v2", "explicit"));
@@ -56,7 +56,7 @@ Deno.test("changedConfiguration() goes through a joint configuration where that 
   assertEquals([isJoint(explicit), explicit.autoLeave], [true, false]);
 });
 
-Deno.test("reasonAgainst() says why a change does not fit", () => {
+Deno.test("reasonAgainst() returns why a change is invalid", () => {
   const plain = bootstrapConfiguration([1]);
   const joint = changedConfiguration(plain, change("v2 v3", "explicit"));
   assertEquals(reasonAgainst(plain, change("v2")), undefined);
@@ -66,7 +66,7 @@ Deno.test("reasonAgainst() says why a change does not fit", () => {
   assertEquals(reasonAgainst(joint, LEAVE_JOINT), undefined);
 });
 
-Deno.test("changedConfiguration() does not begin from nothing", () => {
+Deno.test("changedConfiguration() rejects an empty configuration", () => {
   assertThrows(() => changedConfiguration(EMPTY_CONFIGURATION, change("v1")), InvariantError);
 });
 
@@ -74,12 +74,12 @@ Deno.test("bootstrapConfiguration() sorts its members", () => {
   assertEquals(bootstrapConfiguration([3, 1, 2]).voters, [1, 2, 3]);
 });
 
-Deno.test("bootstrapConfiguration() refuses ids that are no ids, or occur twice", () => {
+Deno.test("bootstrapConfiguration() rejects invalid or duplicate ids", () => {
   assertThrows(() => bootstrapConfiguration([0]), RangeError, "current value is 0");
   assertThrows(() => bootstrapConfiguration([1, 2], [2]), RangeError, "1, 2, 2");
 });
 
-Deno.test("decodeConfigChange() reads what encodeConfigChange() made", () => {
+Deno.test("decodeConfigChange() round-trips with encodeConfigChange()", () => {
   const step = fc.record({
     kind: fc.constantFrom("addVoter" as const, "addLearner" as const, "remove" as const),
     node: fc.maxSafeNat().filter((id) => id > 0),
@@ -93,7 +93,7 @@ Deno.test("decodeConfigChange() reads what encodeConfigChange() made", () => {
   }));
 });
 
-Deno.test("decodeConfigChange() refuses bytes that are no change", () => {
+Deno.test("decodeConfigChange() rejects malformed bytes", () => {
   const good = encodeConfigChange(change("v1 v2"));
   for (let length = 0; length < good.length; length++) {
     assertThrows(() => decodeConfigChange(good.subarray(0, length)), SyntaxError);

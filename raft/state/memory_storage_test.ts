@@ -14,7 +14,7 @@ Deno.test("MemoryStorage.append() replaces the log from the first new entry on",
   assertThrows(() => storage.append(entriesOf([2], 4)), InvariantError);
 });
 
-Deno.test("MemoryStorage.compact() keeps the log behind the snapshot, and its term", () => {
+Deno.test("MemoryStorage.compact() keeps the snapshot's term and the entries after it", () => {
   const storage = storageOf([1], [1, 2, 3]);
   const configuration = bootstrapConfiguration([1, 2]);
   storage.compact({ metadata: { index: 2, term: 2, configuration }, data: bytes("state") });

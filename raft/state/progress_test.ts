@@ -6,7 +6,7 @@ function makeProgress(nextIndex: number, matchIndex = 0): Progress {
   return new Progress(nextIndex, matchIndex, true, new InflightWindow(2, 1000));
 }
 
-Deno.test("Progress in probe waits for an answer after each append", () => {
+Deno.test("Progress in probe waits for a response after each append", () => {
   const progress = makeProgress(10);
   progress.sent(3, 30, 5);
   assertEquals([progress.blocked, progress.nextIndex], [true, 10]);
@@ -14,7 +14,7 @@ Deno.test("Progress in probe waits for an answer after each append", () => {
   assertEquals([progress.blocked, progress.nextIndex, progress.matchIndex], [false, 13, 12]);
 });
 
-Deno.test("Progress in replicate runs ahead until its window is full", () => {
+Deno.test("Progress in replicate pipelines until its window is full", () => {
   const progress = makeProgress(10, 9);
   progress.becomeReplicate();
   progress.sent(3, 30, 5);
@@ -23,7 +23,7 @@ Deno.test("Progress in replicate runs ahead until its window is full", () => {
   assertEquals([progress.blocked, progress.nextIndex], [true, 14]);
 });
 
-Deno.test("Progress in snapshot is blocked, and goes on behind the snapshot", () => {
+Deno.test("Progress in snapshot is blocked, then resumes after the snapshot", () => {
   const progress = makeProgress(3);
   progress.becomeSnapshot(100);
   assertEquals(progress.blocked, true);
@@ -31,7 +31,7 @@ Deno.test("Progress in snapshot is blocked, and goes on behind the snapshot", ()
   assertEquals([progress.blocked, progress.nextIndex], [false, 101]);
 });
 
-Deno.test("Progress.reject() goes to the hint, but never behind what is known to match", () => {
+Deno.test("Progress.reject() moves to the hint, but never below the match index", () => {
   const progress = makeProgress(100, 20);
   assertEquals(progress.reject(99, 50), true);
   assertEquals(progress.nextIndex, 51);
@@ -39,7 +39,7 @@ Deno.test("Progress.reject() goes to the hint, but never behind what is known to
   assertEquals(progress.nextIndex, 21);
 });
 
-Deno.test("Progress.reject() ignores a refusal that is late", () => {
+Deno.test("Progress.reject() ignores a stale rejection", () => {
   const probing = makeProgress(100);
   assertEquals(probing.reject(50, 10), false);
   assertEquals(probing.nextIndex, 100);
@@ -48,13 +48,13 @@ Deno.test("Progress.reject() ignores a refusal that is late", () => {
   assertEquals(replicating.reject(60, 10), false);
 });
 
-Deno.test("Progress.lacksCommit() is true only where a commit index can do something", () => {
+Deno.test("Progress.lacksCommit() is true only if the commit index would commit an entry", () => {
   const progress = makeProgress(11, 10);
   progress.becomeReplicate();
   assertEquals(progress.lacksCommit(5), true);
   progress.sent(2, 20, 10);
   assertEquals([progress.lacksCommit(10), progress.lacksCommit(11)], [false, true]);
   progress.sent(0, 0, 12);
-  // The follower was sent nothing behind 12 that could be committed.
+  // The follower was sent no entry after 12 that could be committed.
   assertEquals(progress.lacksCommit(13), false);
 });

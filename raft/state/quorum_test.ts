@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { configurationOf } from "../_test_group.ts";
 import { majorityIndex, majorityVote, quorumIndex, quorumVote, type VoteResult } from "./quorum.ts";
 
-/** By definition: the highest index for which more than half can be counted. */
+/** Reference model: the highest index that more than half of the voters have reached. */
 function naiveMajorityIndex(voters: readonly number[], reached: ReadonlyMap<number, number>) {
   if (voters.length === 0) return Infinity;
   const has = (index: number) => voters.filter((id) => (reached.get(id) ?? 0) >= index).length;
@@ -11,7 +11,7 @@ function naiveMajorityIndex(voters: readonly number[], reached: ReadonlyMap<numb
   return Math.max(...candidates);
 }
 
-/** By definition: what follows from every way in which the missing votes could still come out. */
+/** Reference model: tries every outcome of the missing votes. */
 function naiveVote(voters: readonly number[], votes: ReadonlyMap<number, boolean>): VoteResult {
   const missing = voters.filter((id) => !votes.has(id));
   const outcomes = new Set<boolean>();
@@ -29,7 +29,7 @@ const reached = fc.array(fc.tuple(fc.integer({ min: 1, max: 12 }), fc.nat({ max:
 const votes = fc.array(fc.tuple(fc.integer({ min: 1, max: 12 }), fc.boolean()))
   .map((pairs) => new Map(pairs));
 
-Deno.test("majorityIndex() agrees with counting by definition", () => {
+Deno.test("majorityIndex() matches the reference model", () => {
   fc.assert(fc.property(voters, reached, (voters, reached) => {
     const fast = majorityIndex(voters, (id) => reached.get(id) ?? 0);
     assertEquals(fast, naiveMajorityIndex(voters, reached));
@@ -50,7 +50,7 @@ Deno.test("majorityVote() agrees with trying out every outcome", () => {
   }));
 });
 
-Deno.test("quorumVote() needs both halves to be won, and one to be lost", () => {
+Deno.test("quorumVote() is won only in both halves, and lost in either", () => {
   fc.assert(fc.property(voters, voters, votes, (incoming, outgoing, votes) => {
     const halves = [naiveVote(incoming, votes), naiveVote(outgoing, votes)];
     const expected = halves.includes("lost")

@@ -25,16 +25,16 @@ Deno.test("RaftLog.isUpToDate() compares the last term first, then the length", 
   assertEquals(log.isUpToDate(1, 3), true);
 });
 
-Deno.test("RaftLog.tryAppend() refuses what does not meet, keeps what is the same, replaces the rest", () => {
+Deno.test("RaftLog.tryAppend() rejects a mismatch, keeps matching entries and replaces the rest", () => {
   const cases = [
     { previous: [4, 1], terms: [1], last: undefined, after: [1, 1, 2] },
     { previous: [3, 1], terms: [1], last: undefined, after: [1, 1, 2] },
     { previous: [3, 2], terms: [], last: 3, after: [1, 1, 2] },
     { previous: [3, 2], terms: [2, 3], last: 5, after: [1, 1, 2, 2, 3] },
-    // All there already: what follows stays.
+    // All entries are already present, so later ones stay.
     { previous: [0, 0], terms: [1], last: 1, after: [1, 1, 2] },
     { previous: [1, 1], terms: [1, 2], last: 3, after: [1, 1, 2] },
-    // A conflict takes everything behind it away.
+    // A conflict truncates all later entries.
     { previous: [1, 1], terms: [3], last: 2, after: [1, 3] },
     { previous: [0, 0], terms: [1, 1, 3, 3], last: 4, after: [1, 1, 3, 3] },
   ];
@@ -51,7 +51,7 @@ Deno.test("RaftLog.tryAppend() never replaces a committed entry", () => {
   assertThrows(() => log.tryAppend(1, 1, entriesOf([3], 2)), InvariantError);
 });
 
-Deno.test("RaftLog.commitTo() refuses what is not in the log", () => {
+Deno.test("RaftLog.commitTo() rejects an index beyond the log", () => {
   const log = logOf([1]);
   assertThrows(() => log.commitTo(2), InvariantError, "acknowledged");
   assertEquals(log.commitTo(1), true);
@@ -92,7 +92,7 @@ Deno.test("RaftLog hands out committed entries once, in order, within the limit"
   log.commitTo(5);
   const taken: number[][] = [];
   while (log.hasCommitted) taken.push(log.takeCommitted(2).map((entry) => entry.index));
-  // What is in storage and what is in memory come apart.
+  // Stored and in-memory entries are returned in separate batches.
   assertEquals(taken, [[1, 2], [3], [4, 5]]);
 });
 
@@ -123,7 +123,7 @@ function withChanges(indexes: readonly number[]): MemoryStorage {
   return storage;
 }
 
-Deno.test("RaftLog knows that a change is committed by the change behind it", () => {
+Deno.test("RaftLog infers that a change is committed from the change after it", () => {
   assertEquals(new RaftLog(withChanges([]), 0, 0).commitIndex, 0);
   assertEquals(new RaftLog(withChanges([3]), 0, 0).commitIndex, 0);
   assertEquals(new RaftLog(withChanges([3, 5]), 0, 0).commitIndex, 3);

@@ -57,7 +57,7 @@ linuxTest("tryLock() locks directories, too", () => {
 linuxTest("roomOf() tells what Deno tells", (path) => {
   const { bfree, bavail, files, ffree } = statfsSync(path);
   const room = roomOf(path);
-  // Others write to the disk meanwhile.
+  // Other processes write to the disk meanwhile.
   const near = (value: number, other: number) => Math.abs(value - other) <= 0.1 * other;
   assert(room.blockBytes >= 512 && room.freeBlocks <= bfree * 1.1);
   assert(near(room.freeBlocks, bavail) && near(room.freeFiles, ffree));
@@ -66,7 +66,7 @@ linuxTest("roomOf() tells what Deno tells", (path) => {
 
 linuxTest("giveBackMemory() gives back what was freed between blocks that are in use", () => {
   const blocks = Array.from({ length: 1_000 }, () => new Uint8Array(64 << 10).fill(1).buffer);
-  // It lies behind the others, and keeps them in the process.
+  // Allocated after the others, so that it keeps their memory in the process.
   const last = new Uint8Array(64 << 10).fill(1);
   for (const block of blocks) block.transfer(0);
   const before = Deno.memoryUsage().rss;

@@ -31,7 +31,7 @@ Deno.test({
     for (let i = 0; i < 20; i++) knock(listener.address.port);
     using client = await Deno.connect({ ...listener.address });
     const told: string[] = [];
-    // A caller that waits would wait for ever.
+    // Timers never fire here, so a caller that waits would hang.
     const standing = { ...clock, setTimeout: () => 0 };
     const log = { ...silentLogger, error: (message: string) => told.push(message) };
     for await (const { stream } of acceptAll(listener, "test", standing, log)) {

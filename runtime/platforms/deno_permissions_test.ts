@@ -3,7 +3,7 @@ import { permittedDialer } from "./deno_permissions.ts";
 import { parseAddress } from "../address.ts";
 import type { ByteStream } from "../runtime.ts";
 
-/** Which of these addresses are dialled by a program that names some and may reach some. */
+/** Returns which addresses are dialed, given the configured and the permitted ones. */
 async function dialled(
   named: readonly string[],
   permitted: readonly string[],
@@ -20,13 +20,13 @@ async function dialled(
   return answers.filter((address) => address !== "");
 }
 
-Deno.test("a program dials what it may reach, and nobody is asked for the rest", async () => {
+Deno.test("permitted addresses are dialed, and others trigger no prompt", async () => {
   const all = ["a:7400", "b:7400", "c:7400"];
   assertEquals(await dialled(["a:7400"], ["a:7400"], all), ["a:7400"]);
   assertEquals(await dialled(["a:7400", "b:7400"], ["b:7400"], all), ["b:7400"]);
   assertEquals(await dialled(["a:7400"], all, all), all);
 });
 
-Deno.test("without any permission Deno asks for what the program names, and for nothing else", async () => {
+Deno.test("without any permission, Deno prompts only for the configured addresses", async () => {
   assertEquals(await dialled(["b:7400"], [], ["a:7400", "b:7400"]), ["b:7400"]);
 });

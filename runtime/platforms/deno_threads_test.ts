@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 
 const threads = new URL("./deno_threads.ts", import.meta.url).href;
 
-/** Runs a program whose thread does something, and tells what it says of the end of that thread. */
+/** Runs a program whose worker performs `action`, and returns the program's output. */
 async function endOf(action: string): Promise<{ stdout: string; stderr: string }> {
   const thread = `import { portToStarter } from "${threads}";
     const port = portToStarter();
@@ -24,7 +24,7 @@ async function endOf(action: string): Promise<{ stdout: string; stderr: string }
   return { stdout: out!, stderr: err! };
 }
 
-Deno.test("an error that nobody catches ends its thread, and is told to the first one only", async () => {
+Deno.test("an uncaught error ends its thread and is reported only to the main thread", async () => {
   for (const action of ["throw new Error('oh')", "Promise.reject(new Error('oh'))"]) {
     assertEquals(await endOf(action), { stdout: "here\noh true\n", stderr: "" });
   }

@@ -4,7 +4,7 @@ import { denoClock } from "./deno_client_runtime.ts";
 import type { ByteStream, Dialer } from "../runtime.ts";
 import { nameDialer } from "./name_dialer.ts";
 
-/** Answers at some addresses only, and notes the addresses that are dialled. */
+/** A dialer that connects only to the `open` addresses and records every attempt. */
 function fakeDialer(open: readonly string[]): { dialer: Dialer; dialled: string[] } {
   const dialled: string[] = [];
   const connect: Dialer["connect"] = ({ hostname, port }, signal) => {
@@ -16,7 +16,7 @@ function fakeDialer(open: readonly string[]): { dialer: Dialer; dialled: string[
   return { dialer: { connect }, dialled };
 }
 
-Deno.test("nameDialer() tries all addresses of a name, and looks no address up", async () => {
+Deno.test("nameDialer() tries all addresses of a name and does not resolve IP addresses", async () => {
   const { dialer, dialled } = fakeDialer(["10.0.0.2", "fd00::1"]);
   const names = nameDialer(dialer, () => Promise.resolve(["10.0.0.1", "10.0.0.2"]), denoClock);
   const streams = await Promise.all(
@@ -29,7 +29,7 @@ Deno.test("nameDialer() tries all addresses of a name, and looks no address up",
   await assertRejects(() => nobody.connect(place), Deno.errors.ConnectionRefused);
 });
 
-Deno.test("nameDialer() begins no second lookup of a name while the first hangs", async () => {
+Deno.test("nameDialer() starts no second lookup of a name while the first hangs", async () => {
   const answers: ((addresses: string[]) => void)[] = [];
   const { dialer } = fakeDialer(["10.0.0.2"]);
   const names = nameDialer(
@@ -52,7 +52,7 @@ Deno.test("nameDialer() begins no second lookup of a name while the first hangs"
   assertEquals(answers.length, 2, "what was found is not kept: names move");
 });
 
-Deno.test("nameDialer() does not wait long for an address that says nothing, and keeps one connection", async () => {
+Deno.test("nameDialer() moves on from an unresponsive address and keeps one connection", async () => {
   const clock = new ManualClock();
   const closed: string[] = [];
   const answers = new Map<string, (stream: ByteStream) => void>();

@@ -7,7 +7,7 @@ import { nodeQuietRuntime } from "./node_client_runtime.ts";
 
 const answer = new TextEncoder().encode("who are you?");
 
-/** Answers whatever each connection says first. */
+/** Responds to the first read on each connection. */
 async function answerAll(listener: Deno.Listener<Deno.Conn>): Promise<void> {
   const talks: Promise<void>[] = [];
   for await (const conn of listener) {
@@ -24,7 +24,7 @@ const runtimes = {
 };
 
 for (const [where, makeRuntime] of Object.entries(runtimes)) {
-  Deno.test(`tlsDialer() ${where} encrypts, checks the server, and says what is wrong`, async () => {
+  Deno.test(`tlsDialer() ${where} encrypts, verifies the server, and explains failures`, async () => {
     const authority = await createAuthority();
     const { cert, key } = await createCertificate(authority, ["a.example"]);
     using encrypted = Deno.listenTls({ hostname: "127.0.0.1", port: 0, cert, key });
@@ -55,7 +55,7 @@ for (const [where, makeRuntime] of Object.entries(runtimes)) {
     await Promise.all(servers);
   });
 
-  Deno.test(`tlsDialer() ${where} names the host that it wants, and no address`, async () => {
+  Deno.test(`tlsDialer() ${where} sends SNI for host names but not for IP addresses`, async () => {
     using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     const { tlsDialer, keepAlive } = await makeRuntime();
     keepAlive?.(true);
@@ -68,7 +68,7 @@ for (const [where, makeRuntime] of Object.entries(runtimes)) {
       await conn.read(hello);
       conn.close();
       await refused;
-      // The name is there in plain text.
+      // The name appears in plaintext in the ClientHello.
       const hasName = new TextDecoder("latin1").decode(hello).includes(hostname);
       assertEquals(hasName, hostname === "localhost");
     }
@@ -76,7 +76,7 @@ for (const [where, makeRuntime] of Object.entries(runtimes)) {
   });
 }
 
-Deno.test("on Node, caCerts count beside the authorities that Node knows", async () => {
+Deno.test("on Node, caCerts are trusted in addition to the default CAs", async () => {
   const [known, own] = [await createAuthority(), await createAuthority()];
   const { getCACertificates } = tls;
   tls.getCACertificates = () => [known.cert];

@@ -13,7 +13,7 @@ const { listen, tlsDialer } = denoNodeRuntime();
 const endsAtMs = Infinity;
 const DAY_MS = 86_400_000;
 
-/** Answers every read with two writes, and keeps why connections are refused. */
+/** Responds to every read with two writes, and records why connections are rejected. */
 async function answerAll(listener: Listener, refusals: string[]): Promise<void> {
   const answer = async (stream: ByteStream) => {
     while (await stream.read(new Uint8Array(9)) !== null) {
@@ -66,7 +66,7 @@ async function serve(authority: Certificate, more: Partial<ServerTls> = {}) {
         try {
           return await tlsDialer!(settings).connect(listener.address);
         } catch (error) {
-          // For an instant, while its certificate is renewed, the server takes nobody.
+          // The server briefly refuses connections while its certificate is renewed.
           const { ConnectionRefused, ConnectionReset } = Deno.errors;
           if (!(error instanceof ConnectionRefused || error instanceof ConnectionReset)) {
             throw error;
@@ -83,7 +83,7 @@ async function serve(authority: Certificate, more: Partial<ServerTls> = {}) {
 }
 
 Deno.test({
-  name: "an encrypted server sends at once, also a second answer",
+  name: "a TLS server sends consecutive writes without Nagle's delay",
   ignore: Deno.build.os !== "linux",
   async fn() {
     const authority = await createAuthority();
@@ -114,7 +114,7 @@ for (const kind of ["any client", "clients with a certificate"]) {
   });
 }
 
-Deno.test("a server may ask for a certificate, and says why it refuses one", async () => {
+Deno.test("a server can require a client certificate and explains rejections", async () => {
   const [own, other] = [await createAuthority(), await createAuthority()];
   const certificateOf = async (authority: Certificate, aheadMs = 0) => {
     const now = Date.now;
@@ -144,7 +144,7 @@ Deno.test("a server may ask for a certificate, and says why it refuses one", asy
   stream.close();
 });
 
-Deno.test("an expired client certificate is refused even if TLS accepts it, as on a resumed session", async () => {
+Deno.test("an expired client certificate is rejected even if TLS accepts it, as on a resumed session", async () => {
   const authority = await createAuthority();
   const settings = { caCerts: [authority.cert], ...await createCertificate(authority, []) };
   await using server = await serve(authority, { clientCa: authority.cert });

@@ -20,7 +20,7 @@ async function written() {
   return { disk, clock, store };
 }
 
-Deno.test("inspectShard() says what is there, and changes nothing", async () => {
+Deno.test("inspectShard() summarizes a shard without modifying it", async () => {
   const { disk } = await written();
   const { writes } = disk.counts;
   const file = disk.open("s/00000000000000000015.seg", { write: true });
@@ -37,7 +37,7 @@ Deno.test("inspectShard() says what is there, and changes nothing", async () => 
   assertEquals(disk.counts.writes, writes);
 });
 
-Deno.test("readShardRecords() reads every record, and says where it is", async () => {
+Deno.test("readShardRecords() yields every record with its location", async () => {
   const { disk } = await written();
   const found = [...readShardRecords(disk, "s")];
   assertEquals(found.length, 19);
@@ -49,7 +49,7 @@ Deno.test("readShardRecords() reads every record, and says where it is", async (
   assertEquals([found[18]!.path, found[18]!.offset], ["s/00000000000000000015.seg", 64 + 4 * 56]);
 });
 
-Deno.test("readShardRecords() ends at a damaged record with its place", async () => {
+Deno.test("readShardRecords() stops at a corrupt record and reports its location", async () => {
   const { disk } = await written();
   disk.flipBit("s/00000000000000000008.seg", 64 + 56 + 33, 1);
   const indexes: number[] = [];
@@ -63,7 +63,7 @@ Deno.test("readShardRecords() ends at a damaged record with its place", async ()
   assertEquals(indexes, [1, 2, 3, 4, 5, 6, 7, 8]);
 });
 
-Deno.test("readShardRecords() ends at a damaged header, quietly in the newest segment", async () => {
+Deno.test("readShardRecords() stops at a corrupt header, silently in the newest segment", async () => {
   const { disk } = await written();
   disk.flipBit("s/00000000000000000015.seg", 20, 1);
   assertEquals([...readShardRecords(disk, "s")].length, 14);

@@ -21,7 +21,7 @@ function written() {
   return disk;
 }
 
-Deno.test("ReadOnlyView keeps showing what was there, whatever becomes of it", () => {
+Deno.test("ReadOnlyView is unaffected by later changes to the files", () => {
   const disk = written();
   using view = new ReadOnlyView(disk, "d");
   put(disk, "d/a", "first and more");
@@ -43,7 +43,7 @@ Deno.test("ReadOnlyView keeps showing what was there, whatever becomes of it", (
   assertEquals([handle.readSync(buffer, 3), handle.readSync(buffer, 5), handle.size()], [2, 0, 5]);
 });
 
-Deno.test("ReadOnlyView keeps showing zeros where a segment had room for more", () => {
+Deno.test("ReadOnlyView keeps reading zeros from a segment's preallocated space", () => {
   const { disk } = newDisk();
   disk.makeDirectory("d");
   const size = 200_000;
@@ -87,7 +87,7 @@ Deno.test("ReadOnlyView never writes, and never locks", async () => {
   assertEquals(text(disk.readFile("d/a")), "first");
 });
 
-/** Something happens to the files right before one of them is opened, once. */
+/** Runs `disturb` once, just before `path` is opened. */
 function disturbed(files: FileSystem, path: string, disturb: () => void): FileSystem {
   let isDisturbed = false;
   return {
@@ -103,7 +103,7 @@ function disturbed(files: FileSystem, path: string, disturb: () => void): FileSy
   } as unknown as FileSystem;
 }
 
-Deno.test("ReadOnlyView begins again when a file goes before it is opened", () => {
+Deno.test("ReadOnlyView retries when a file is deleted before it is opened", () => {
   const disk = written();
   const files = disturbed(disk, "d/inner/b", () => {
     disk.remove("d/inner/b");
@@ -114,7 +114,7 @@ Deno.test("ReadOnlyView begins again when a file goes before it is opened", () =
   assertEquals(text(view.readFile("d/inner/c")), "third");
 });
 
-Deno.test("ReadOnlyView keeps others from taking files of logs, and no other files", () => {
+Deno.test("ReadOnlyView takes shared locks on log files only", () => {
   const disk = written();
   put(disk, "d/inner/1.seg", "records");
   put(disk, "d/lock", "1");
@@ -130,7 +130,7 @@ Deno.test("ReadOnlyView keeps others from taking files of logs, and no other fil
   assertEquals(locked("d/inner/1.seg"), false);
 });
 
-Deno.test("ReadOnlyView begins again when a file is being cut that it has just opened", () => {
+Deno.test("ReadOnlyView retries when a file that it just opened is being truncated", () => {
   const disk = written();
   put(disk, "d/inner/1.seg", "records");
   const cut = disk.open("d/inner/1.seg", { write: true });
@@ -153,12 +153,12 @@ Deno.test("ReadOnlyView begins again when a file is being cut that it has just o
   assertEquals(view.list("d/inner").map(({ name }) => name), ["2.seg", "b"]);
 });
 
-Deno.test("ReadOnlyView throws for a directory that is not there", () => {
+Deno.test("ReadOnlyView throws for a missing directory", () => {
   const { disk } = newDisk();
   assertEquals(assertThrows(() => new ReadOnlyView(disk, "d"), Error).message.includes("d"), true);
 });
 
-Deno.test("ReadOnlyView reports a part of a file that the disk cannot read as damage", () => {
+Deno.test("ReadOnlyView reports a read error as corruption", () => {
   const disk = written();
   const broken = {
     list: () => [{ name: "a", isDirectory: false }],

@@ -11,7 +11,7 @@ import { verifyDataDirectory } from "./verify.ts";
 const directory = "data";
 const needsNothing = () => new IndexSet();
 
-/** A data directory with one shard: some segments, a snapshot, in good order. */
+/** A healthy data directory with one shard, several segments and a snapshot. */
 async function written(end: "closed" | "killed" = "closed"): Promise<SimulatedDisk> {
   const { disk, clock } = newDisk();
   const data = await clock.run(DataDirectory.open(disk, directory, {
@@ -64,7 +64,7 @@ function change(disk: SimulatedDisk, path: string, work: (bytes: Uint8Array) => 
 
 const newest = "data/shard-0/00000000000000000015.seg";
 
-Deno.test("verifyDataDirectory() finds nothing in a directory in good order, and changes nothing", async () => {
+Deno.test("verifyDataDirectory() reports nothing for a healthy directory and does not modify it", async () => {
   const disk = await written();
   const { writes } = disk.counts;
   const { findings, records, shards, meta } = verifyDataDirectory(disk, directory, needsNothing);
@@ -73,14 +73,14 @@ Deno.test("verifyDataDirectory() finds nothing in a directory in good order, and
   assertEquals(disk.counts.writes, writes);
 });
 
-Deno.test("verifyDataDirectory() finds every byte that has changed, and says in which file", async () => {
+Deno.test("verifyDataDirectory() detects every changed byte and names the file", async () => {
   const disk = await written();
   const files = filesIn(disk, directory).filter((path) => path !== "data/lock");
   assertEquals(files.length, 8);
   let flips = 0;
   for (const path of files) {
     const size = disk.readFile(path).length;
-    // Between the slots of a hard state there is a lot of nothing.
+    // The gap between the hard state slots is large and empty.
     for (
       let at = 0;
       at < size;
@@ -92,7 +92,7 @@ Deno.test("verifyDataDirectory() finds every byte that has changed, and says in 
       flips++;
       const found = findings.find((finding) => finding.path === path);
       assert(found !== undefined, `${path} byte ${at}: ${JSON.stringify(findings)}`);
-      // The mark at the end of all speaks for everything but itself.
+      // No later mark proves that the final mark was durable.
       const isLastMark = path === newest && at >= size - markBytes;
       assertEquals(found!.kind, isLastMark ? "remark" : "damage", `${path} byte ${at}`);
     }
@@ -101,7 +101,7 @@ Deno.test("verifyDataDirectory() finds every byte that has changed, and says in 
   assertEquals(verify(disk), []);
 });
 
-Deno.test("verifyDataDirectory() goes on behind a damaged record", async () => {
+Deno.test("verifyDataDirectory() continues past a corrupt record", async () => {
   const disk = await written();
   const path = "data/shard-0/00000000000000000008.seg";
   disk.flipBit(path, 64 + 56 + 33, 1);
@@ -116,14 +116,14 @@ Deno.test("verifyDataDirectory() goes on behind a damaged record", async () => {
   assertEquals(records, 16);
 });
 
-Deno.test("verifyDataDirectory() only remarks on a tail that a crash may have torn", async () => {
+Deno.test("verifyDataDirectory() reports a possibly torn tail as a remark only", async () => {
   const disk = await written("killed");
   change(disk, newest, (bytes) => bytes.subarray(0, bytes.length - 1));
   const findings = verify(disk);
   assertEquals(findings.map(({ kind, index }) => [kind, index]), [["remark", 19]]);
 });
 
-Deno.test("verifyDataDirectory() notices a segment, a snapshot and a slot that are missing", async () => {
+Deno.test("verifyDataDirectory() detects a missing segment, snapshot or slot", async () => {
   const disk = await written();
   disk.remove("data/shard-0/00000000000000000008.seg");
   assertEquals(verify(disk).map(({ path, reason }) => [path, reason]), [
@@ -151,16 +151,16 @@ Deno.test("verifyDataDirectory() notices a segment, a snapshot and a slot that a
   ]);
 });
 
-Deno.test("verifyDataDirectory() notices that the log lost its end, marks and all", async () => {
+Deno.test("verifyDataDirectory() detects a lost log tail even if its marks are lost too", async () => {
   const disk = await written();
   disk.remove(newest);
-  // The process ended in good order, and noted then how far the log was committed.
+  // The graceful shutdown stored the commit index.
   assertEquals(verify(disk).map(({ kind, reason }) => [kind, reason]), [
     ["damage", "the log ends at 14, but 18 was committed: its end is missing"],
   ]);
 });
 
-Deno.test("verifyDataDirectory() passes on what is wrong with the state in a snapshot", async () => {
+Deno.test("verifyDataDirectory() reports invalid snapshot state", async () => {
   const disk = await written();
   const { findings } = verifyDataDirectory(disk, directory, (shard, state) => {
     const bytes = [...state].reduce((sum, piece) => sum + piece.length, 0);
@@ -172,7 +172,7 @@ Deno.test("verifyDataDirectory() passes on what is wrong with the state in a sna
   ]]);
 });
 
-Deno.test("verifyDataDirectory() notices that an entry is missing which a snapshot needs", async () => {
+Deno.test("verifyDataDirectory() detects a missing entry that a snapshot needs", async () => {
   const disk = await written();
   const needs = () => IndexSet.of([5, 9, 12]);
   assertEquals(verifyDataDirectory(disk, directory, needs).findings, []);
@@ -185,10 +185,10 @@ Deno.test("verifyDataDirectory() notices that an entry is missing which a snapsh
   }]);
 });
 
-Deno.test("verifyDataDirectory() remarks on what does not count", async () => {
+Deno.test("verifyDataDirectory() reports unused files as remarks", async () => {
   const disk = await written();
   disk.makeDirectory("data/lost-shard-1");
-  // Certificates of the node, and what file systems make.
+  // The node's certificates, and a directory that file systems create.
   for (const name of ["secure", "lost+found"]) disk.makeDirectory(`data/${name}`);
   // From `flowmq secure admin`.
   disk.open("data/admin-request", { write: true, create: true }).close();

@@ -3,7 +3,7 @@ import { newDisk, randomFrom } from "../_testing.ts";
 import { readCheckedFile, writeCheckedFile } from "./checked_file.ts";
 import { CorruptFileError, StorageFailedError, UnsupportedFormatError } from "./errors.ts";
 
-Deno.test("readCheckedFile() gives back what writeCheckedFile() was given", async () => {
+Deno.test("readCheckedFile() round-trips with writeCheckedFile()", async () => {
   const { disk, clock } = newDisk();
   assertEquals(readCheckedFile(disk, "meta", "meta", 2), undefined);
   await clock.run(writeCheckedFile(disk, "meta", "meta", 2, { name: "größer" }));
@@ -19,13 +19,13 @@ Deno.test("readCheckedFile() finds every flipped bit", async () => {
   const size = disk.readFile("meta").length;
   for (let bit = 0; bit < size * 8; bit++) {
     disk.flipBit("meta", bit >> 3, bit & 7);
-    // A flipped version number does not pass for a newer format.
+    // A flipped version number must not be mistaken for a newer format.
     assertThrows(() => readCheckedFile(disk, "meta", "meta", 2), CorruptFileError);
     disk.flipBit("meta", bit >> 3, bit & 7);
   }
 });
 
-Deno.test("readCheckedFile() refuses another kind of file and a newer format", async () => {
+Deno.test("readCheckedFile() rejects another file kind and a newer format", async () => {
   const { disk, clock } = newDisk();
   await clock.run(writeCheckedFile(disk, "x", "meta", 3, {}));
   assertThrows(() => readCheckedFile(disk, "x", "configuration", 3), CorruptFileError);

@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { crc32c, crc32cRange } from "./crc32c.ts";
 
-/** The definition, bit by bit. */
+/** A bitwise reference implementation. */
 function naive(bytes: Uint8Array, seed = 0): number {
   let crc = ~seed;
   for (const byte of bytes) {
@@ -21,7 +21,7 @@ Deno.test("crc32c() gives the published check values", () => {
   assertEquals(crc32c(new Uint8Array()), 0);
 });
 
-/** Bytes without a pattern that a wrong block could hide in. */
+/** Pseudorandom bytes, so that no pattern can hide a wrong block. */
 function noise(length: number): Uint8Array {
   let state = 1;
   return Uint8Array.from({ length }, () => {
@@ -88,7 +88,7 @@ Deno.test("crc32c() of two parts is the checksum of the whole", () => {
   ));
 });
 
-Deno.test("crc32c() sees every flipped bit", () => {
+Deno.test("crc32c() detects every flipped bit", () => {
   for (const length of [100, 4099]) {
     const bytes = new Uint8Array(length).fill(0x5a);
     const expected = crc32c(bytes);

@@ -26,7 +26,7 @@ import {
 
 const mark = { nextIndex: 10, durableIndex: 9, group: { bytes: 0, checksum: 0 } };
 
-Deno.test("decodeRecords() gives back what encodeRecords() was given", () => {
+Deno.test("decodeRecords() round-trips with encodeRecords()", () => {
   fc.assert(fc.property(
     fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER - 20 }),
     fc.array(
@@ -56,7 +56,7 @@ Deno.test("a record has the bytes that docs/FORMAT.md shows", () => {
   );
 });
 
-Deno.test("decodeRecords() refuses a record with any one bit flipped", () => {
+Deno.test("decodeRecords() rejects a record with any single bit flipped", () => {
   const bytes = encodeRecords(entriesFrom(4, 7, 2, 21));
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     bytes[bit >> 3]! ^= 1 << (bit & 7);
@@ -66,7 +66,7 @@ Deno.test("decodeRecords() refuses a record with any one bit flipped", () => {
   assertEquals(decodeRecords(bytes).length, 3);
 });
 
-Deno.test("decodeRecords() refuses bytes that end within a record", () => {
+Deno.test("decodeRecords() rejects a truncated record", () => {
   const bytes = encodeRecords(entriesFrom(1, 3));
   const half = bytes.length / 2;
   for (let length = 0; length < bytes.length; length++) {
@@ -76,7 +76,7 @@ Deno.test("decodeRecords() refuses bytes that end within a record", () => {
   }
 });
 
-Deno.test("decodeRecords() refuses indexes with a gap and terms that fall", () => {
+Deno.test("decodeRecords() rejects index gaps and decreasing terms", () => {
   const gap = encodeRecords([entryAt(1), entryAt(3)]);
   const error = assertThrows(() => decodeRecords(gap), MalformedRecordError, "index 3 after 1");
   assertStringIncludes((error as MalformedRecordError).message, `at byte ${recordBytes(20)}:`);
@@ -84,14 +84,14 @@ Deno.test("decodeRecords() refuses indexes with a gap and terms that fall", () =
   assertThrows(() => decodeRecords(falling), MalformedRecordError, "term 4 after 5");
 });
 
-Deno.test("decodeRecords() refuses marks, which are nobody else's business", () => {
+Deno.test("decodeRecords() rejects marks, which are never replicated", () => {
   const bytes = new Uint8Array(markBytes);
   encodeMark(mark, bytes, 0, 0);
   assertEquals(recordFault(bytes, 0, markBytes, 0), undefined);
   assertThrows(() => decodeRecords(bytes), MalformedRecordError, "mark");
 });
 
-Deno.test("recordFault() refuses an impossible length before it asks for so many bytes", () => {
+Deno.test("recordFault() rejects an impossible length instead of requesting that many bytes", () => {
   const bytes = encodeRecords([entryAt(1)]);
   writeU32(bytes, 4, recordDataBytesMax + 1);
   assertEquals(recordFault(bytes, 0, bytes.length)?.bytesNeeded, 0);
@@ -99,14 +99,14 @@ Deno.test("recordFault() refuses an impossible length before it asks for so many
   assertEquals(recordFault(bytes, 0, bytes.length)?.bytesNeeded, recordDataBytesMax + 32);
 });
 
-Deno.test("a mark is good with the salt of its file only", () => {
+Deno.test("a mark is valid only with its file's salt", () => {
   const bytes = new Uint8Array(markBytes);
   encodeMark(mark, bytes, 0, 12345);
   assertEquals(recordFault(bytes, 0, markBytes, 12345), undefined);
   assertEquals(recordFault(bytes, 0, markBytes, 12346)?.reason, "wrong checksum");
 });
 
-Deno.test("verbatimRun() ends where the bytes do not go on", () => {
+Deno.test("verbatimRun() ends at the first non-adjacent record", () => {
   const entries = received(entriesFrom(1, 6));
   assertEquals(verbatimRun(entries, 0), 5);
   assertEquals(verbatimRun(entries, 3), 2);
@@ -116,7 +116,7 @@ Deno.test("verbatimRun() ends where the bytes do not go on", () => {
   assertEquals(verbatimRun([...entries.slice(0, 2), entryAt(3)], 0), 2);
 });
 
-Deno.test("encodeRecords() copies nothing of what was decoded", () => {
+Deno.test("encodeRecords() does not copy decoded records", () => {
   const bytes = encodeRecords(entriesFrom(1, 6));
   const entries = decodeRecords(bytes);
   const again = encodeRecords(entries.slice(1, 4));
@@ -125,7 +125,7 @@ Deno.test("encodeRecords() copies nothing of what was decoded", () => {
   assert(entries[0]!.data.buffer === bytes.buffer);
 });
 
-Deno.test("encodeRecord() says where the next record goes", () => {
+Deno.test("encodeRecord() returns the offset of the next record", () => {
   const buffer = new Uint8Array(200);
   const next = encodeRecord(entryAt(1), buffer, 8);
   assertEquals(next, 8 + recordBytes(20));

@@ -14,7 +14,10 @@ import { verifyDataDirectory } from "../check/verify.ts";
 const shards = [0, 1, 2];
 const journalPath = "data/journal-0";
 
-/** What a power cut leaves of a node whose shards have shared syncs, and all entries there must be. */
+/**
+ * The disk after a power cut on a node whose shards shared syncs, and the entries that must
+ * survive.
+ */
 async function crashed(seed = 1) {
   const random = randomFrom(seed);
   const { disk, clock } = newDisk({ random });
@@ -43,7 +46,7 @@ async function crashed(seed = 1) {
     const hardState = index === 1 ? { term: 1, vote: 1, commit: 0 } : undefined;
     const writes = stores.map((store) => store.persist(hardState, entriesFrom(index, index + 1)));
     await clock.run(Promise.all(writes));
-    // Meanwhile the journal is being made.
+    // The journal is being created in the background.
     if (index === 2) { while (await clock.step()); }
   }
   return { disk: disk.crash(), clock, options, salt };
@@ -58,7 +61,7 @@ function findDamage(files: FileSystem) {
   return findings.filter(({ kind }) => kind === "damage");
 }
 
-Deno.test("ReadOnlyView shows logs as the next start will make them", async () => {
+Deno.test("ReadOnlyView shows logs as they will be after journal replay", async () => {
   const whole = shards.map(() => 20);
   let lacking = 0;
   for (let seed = 1; seed <= 10; seed++) {
@@ -76,7 +79,7 @@ Deno.test("ReadOnlyView shows logs as the next start will make them", async () =
   assert(lacking > 0);
 });
 
-Deno.test("A damaged journal is named, and costs a node its replicas only where others have them", async () => {
+Deno.test("A corrupt journal is reported, and replicas are discarded only if other nodes have copies", async () => {
   const { disk, clock, options, salt } = await crashed();
   const rounds = readRounds(disk, journalPath, salt);
   const { start, number } = rounds.at(-2)!;

@@ -37,7 +37,7 @@ async function complete(disk: SimulatedDisk): Promise<void> {
   await removeJournals(disk, "data");
 }
 
-/** Appends an entry to each of some logs, at the same time. */
+/** Appends one entry to each log concurrently. */
 async function append(clock: TestClock, logs: readonly SegmentedLog[]): Promise<void> {
   for (const log of logs) log.append(entriesFrom(log.lastIndex + 1, log.lastIndex + 2));
   await clock.run(Promise.all(logs.map((log) => log.perform(log.takePlan()))));
@@ -51,13 +51,13 @@ async function sharing() {
   const logs = await openAll(disk, clock, journal);
   for (let i = 0; i < 3; i++) {
     await append(clock, logs);
-    // Meanwhile the journal is being made.
+    // The journal is being created in the background.
     while (await clock.step());
   }
   return { disk, clock, journal, logs };
 }
 
-Deno.test("Logs that are written together need one sync, and a log alone needs no journal", async () => {
+Deno.test("Concurrent log writes share one sync, and a lone log needs no journal", async () => {
   const { disk, clock } = newDisk();
   await newDirectories(disk, clock);
   const journal = newJournal(disk);
@@ -70,7 +70,7 @@ Deno.test("Logs that are written together need one sync, and a log alone needs n
   const { syncs } = disk.counts;
   await append(clock, logs);
   assertEquals(disk.counts.syncs, syncs + 1);
-  // The shards of some have to apply something first.
+  // Some shards must apply entries first.
   const first = append(clock, logs.slice(0, 2));
   const later = afterSends().then(() => append(clock, logs.slice(2)));
   await Promise.all([first, later]);
@@ -82,7 +82,7 @@ Deno.test("Logs that are written together need one sync, and a log alone needs n
   for (const log of logs) await clock.run(log.close());
 });
 
-Deno.test("A journal with a damaged bit is found, unless it looks like a write that a crash has torn", async () => {
+Deno.test("A flipped bit in a journal is detected, unless it looks like a torn write", async () => {
   const { disk, clock, logs } = await sharing();
   await append(clock, logs);
   const bytes = disk.readFile(path);
@@ -108,7 +108,7 @@ Deno.test("A journal with a damaged bit is found, unless it looks like a write t
   await assertRejects(() => completeLogs(disk, "data", salt), CorruptFileError, path);
 });
 
-Deno.test("Without room there is no journal", async () => {
+Deno.test("No journal is created when disk space is low", async () => {
   const { disk, clock, journal, logs } = await sharing();
   const { disk: small, clock: itsClock } = newDisk({ capacityBytes: 20_000 });
   await newDirectories(small, itsClock);
@@ -116,14 +116,14 @@ Deno.test("Without room there is no journal", async () => {
   for (let i = 0; i < 3; i++) await append(itsClock, others);
   while (await itsClock.step());
   assert(!small.exists(path));
-  // One that is there goes on.
+  // An existing journal stays in use.
   disk.capacityBytes = disk.usedBytes + 2_000;
   await append(clock, logs);
   assert(disk.exists(path));
   await clock.run(journal.end());
 });
 
-Deno.test("After a failed sync nobody is told that a log is durable", async () => {
+Deno.test("After a failed sync no write is reported as durable", async () => {
   const { disk, clock, journal, logs } = await sharing();
   disk.failSyncs();
   await assertRejects(() => append(clock, logs));
@@ -132,13 +132,13 @@ Deno.test("After a failed sync nobody is told that a log is durable", async () =
   assert(disk.exists(path));
 });
 
-Deno.test("A journal is whole, wherever a crash ends it", async () => {
+Deno.test("A journal stays valid after a crash at any point", async () => {
   for (let steps = 0; steps < 100; steps++) {
     const { disk, clock, logs } = await sharing();
     let isOver = false;
     const write = async () => {
       while (!isOver) {
-        // So long that a half is full before the logs are synced.
+        // Large enough to fill a half before the logs are synced.
         for (const log of logs) {
           log.append(entriesFrom(log.lastIndex + 1, log.lastIndex + 3, 1, 200));
         }
@@ -155,7 +155,7 @@ Deno.test("A journal is whole, wherever a crash ends it", async () => {
   }
 });
 
-Deno.test("What was synced in the journal survives power cuts, whatever else happens to the logs", async () => {
+Deno.test("Writes synced through the journal survive power cuts under random log operations", async () => {
   let completed = 0;
   for (let seed = 1; seed <= 60; seed++) {
     const random = randomFrom(seed);
@@ -164,14 +164,14 @@ Deno.test("What was synced in the journal survives power cuts, whatever else hap
     await newDirectories(disk, clock);
     // With long entries a half is full before the logs are synced.
     const dataBytes = seed % 2 === 0 ? 20 : 200;
-    /** By shard: the term of each entry that has to be there, and how many were synced. */
+    /** Per shard, the term of each expected entry and the number of synced entries. */
     const terms = shards.map((): number[] => []);
     const durable = shards.map(() => 0);
-    /** The terms before the step that a crash has cut short: what it was to cut off may still be there. */
+    /** The terms before the interrupted step. Entries that it was truncating may still exist. */
     let before = shards.map((): number[] => []);
     for (let life = 1; life <= 4; life++) {
       if (disk.list("data").some(({ name }) => isJournal(name))) completed++;
-      // Some starts are cut short as well.
+      // Some restarts are interrupted too.
       while (random() < 0.3) {
         complete(disk).catch(() => {});
         for (let n = random() * 20; n > 0; n--) await clock.step();
@@ -214,7 +214,7 @@ Deno.test("What was synced in the journal survives power cuts, whatever else hap
             running--;
           });
         }
-        // The last step is cut short.
+        // The last step is interrupted.
         if (step === 99) { for (let n = random() * 6; n > 0; n--) await clock.step(); }
         else while (running > 0) await clock.step();
       }

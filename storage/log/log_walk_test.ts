@@ -12,7 +12,7 @@ function refusal(work: () => unknown): unknown {
   }
 }
 
-Deno.test("a start refuses what flowmq log verify calls damage, and only that", async () => {
+Deno.test("startup rejects exactly what flowmq log verify reports as damage", async () => {
   const seen = { refused: 0, taken: 0 };
   for (let seed = 0; seed < 200; seed++) {
     const random = randomFrom(seed);

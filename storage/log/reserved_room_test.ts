@@ -6,7 +6,7 @@ import { verifyLog } from "../check/verify_log.ts";
 
 const reserveBytes = 1_000;
 const first = "log/00000000000000000001.seg";
-/** The record of `entryAt()`, and a mark. */
+/** The sizes of an `entryAt()` record and of a mark. */
 const recordBytes = 56;
 const markBytes = 40;
 const headerBytes = 64;
@@ -20,7 +20,7 @@ class Rig extends LogRig {
     return this.append(log, entriesFrom(low, high, 1, dataBytes));
   }
 
-  /** What is said of the log as it lies there. */
+  /** Verifies the log as it is on disk. */
   verify(): string[] {
     const { findings } = verifyLog(this.disk, "log", 1, 5);
     return findings.map(({ kind, reason }) => `${kind}: ${reason}`);
@@ -33,7 +33,7 @@ function allOf(log: SegmentedLog): number[] {
   );
 }
 
-Deno.test("a second small write reserves room, and those behind it make the file no longer", async () => {
+Deno.test("a second small write preallocates space, and later writes do not grow the file", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.add(log, 1);
@@ -45,13 +45,13 @@ Deno.test("a second small write reserves room, and those behind it make the file
   for (let index = 3; index <= 6; index++) await rig.add(log, index);
   assertEquals(rig.disk.counts.writes - writes, 4);
   assertEquals(rig.size(first), size);
-  // The room is used up once in a while.
+  // The preallocated space runs out periodically.
   for (let index = 7; index <= 20; index++) await rig.add(log, index);
   const used = headerBytes + 20 * recordBytes + 19 * markBytes;
   assertEquals(rig.size(first) > used && rig.size(first) <= used + reserveBytes, true);
 });
 
-Deno.test("a long write reserves nothing, nor does a small one behind it", async () => {
+Deno.test("neither a large write nor the small write after it preallocates space", async () => {
   const rig = new Rig();
   const log = await rig.open();
   for (let index = 1; index <= 6; index++) {
@@ -60,7 +60,7 @@ Deno.test("a long write reserves nothing, nor does a small one behind it", async
   }
 });
 
-Deno.test("what is reserved is not called torn when the process dies, and goes at the next start", async () => {
+Deno.test("preallocated space is not reported as torn after a crash, and the next start truncates it", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.add(log, 1);
@@ -73,7 +73,7 @@ Deno.test("what is reserved is not called torn when the process dies, and goes a
   assertEquals(rig.size(first), again.bytes);
 });
 
-Deno.test("a tail that is torn within what is reserved is cut off", async () => {
+Deno.test("a torn tail within preallocated space is truncated", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.add(log, 1);
@@ -93,7 +93,7 @@ Deno.test("a tail that is torn within what is reserved is cut off", async () => 
   assertEquals(allOf(again), [1, 2]);
 });
 
-Deno.test("a record that was durable is damage, though what is reserved lies behind it", async () => {
+Deno.test("an invalid durable record is corruption even if preallocated space follows it", async () => {
   const rig = new Rig();
   const log = await rig.open();
   for (let index = 1; index <= 3; index++) await rig.add(log, index);
@@ -102,7 +102,7 @@ Deno.test("a record that was durable is damage, though what is reserved lies beh
   await assertRejects(() => rig.open(), CorruptRecordError);
 });
 
-Deno.test("an orderly end, and the next segment, leave nothing reserved", async () => {
+Deno.test("graceful shutdown and segment rollover truncate preallocated space", async () => {
   const rig = new Rig();
   const log = await rig.open({ segmentBytesMax: 300 });
   for (let index = 1; index <= 6; index++) await rig.add(log, index);
@@ -112,7 +112,7 @@ Deno.test("an orderly end, and the next segment, leave nothing reserved", async 
   assertEquals(sizes.length > 1, true);
 });
 
-Deno.test("a power cut while the next segment is made leaves the one before it as it should be", async () => {
+Deno.test("a power cut during segment rollover leaves the previous segment intact", async () => {
   for (let steps = 1; steps <= 8; steps++) {
     const rig = new Rig();
     const log = await rig.open({ segmentBytesMax: 300 });
@@ -127,7 +127,7 @@ Deno.test("a power cut while the next segment is made leaves the one before it a
   }
 });
 
-Deno.test("a suffix is cut with what is reserved behind it", async () => {
+Deno.test("suffix truncation also removes the preallocated space", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.add(log, 1, 4);
@@ -137,12 +137,12 @@ Deno.test("a suffix is cut with what is reserved behind it", async () => {
   assertEquals([again.tornTails, allOf(again)], [[], [1, 2]]);
 });
 
-Deno.test("a full disk reserves nothing, and fails those only who have something to write", async () => {
+Deno.test("a full disk skips preallocation and fails only writes that need space", async () => {
   const rig = new Rig();
   const log = await rig.open();
   for (let index = 1; index <= 2; index++) await rig.add(log, index);
   rig.disk.capacityBytes = rig.disk.usedBytes;
-  // There is room for these, which was reserved.
+  // These fit into the preallocated space.
   for (let index = 3; index <= 12; index++) await rig.add(log, index);
   log.append([entryAt(13)]);
   await assertRejects(() => rig.clock.run(log.perform(log.takePlan())), DiskFullError);

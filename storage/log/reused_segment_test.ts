@@ -10,7 +10,7 @@ import { verifyLog } from "../check/verify_log.ts";
 const segmentBytesMax = 500;
 const headerBytes = 64;
 const markBytes = 40;
-/** The record of `entryAt()`. */
+/** The size of an `entryAt()` record. */
 const recordBytes = 56;
 
 class Rig extends LogRig {
@@ -18,7 +18,7 @@ class Rig extends LogRig {
     super({ segmentBytesMax, reserveBytes: 0, ...options });
   }
 
-  /** Entries one by one, each in a group of its own. */
+  /** Appends entries one at a time, each in its own group. */
   async addUpTo(log: SegmentedLog, last: number): Promise<void> {
     for (let index = log.lastIndex + 1; index <= last; index++) {
       await this.append(log, [entryAt(index)]);
@@ -32,7 +32,7 @@ class Rig extends LogRig {
     await this.clock.run(log.trash.emptied());
   }
 
-  /** A log that goes on in a segment which was its first one before. */
+  /** A log whose newest segment recycles the file of its first. */
   async reused(last = 11, options = {}): Promise<SegmentedLog> {
     const log = await this.open(options);
     await this.addUpTo(log, 6);
@@ -41,7 +41,7 @@ class Rig extends LogRig {
     return log;
   }
 
-  /** The same with segments of 4,000 bytes: the one from 140 on is written into the first. */
+  /** Like `reused()`, with 4,000-byte segments. The segment from index 140 recycles the first. */
   async longReused(last = 140): Promise<SegmentedLog> {
     const log = await this.open();
     await this.append(log, entriesFrom(1, 71));
@@ -54,7 +54,7 @@ class Rig extends LogRig {
     return log;
   }
 
-  /** Puts other bytes into a file. */
+  /** Overwrites bytes of a file. */
   overwrite(path: string, position: number, bytes: Uint8Array): void {
     const file = this.disk.open(path, { write: true });
     file.writeSync(bytes, position);
@@ -77,7 +77,7 @@ function allOf(log: SegmentedLog): number[] {
   return entries.map(({ index }) => index);
 }
 
-Deno.test("a segment that is not needed any more becomes the next one, and takes no more room", async () => {
+Deno.test("an obsolete segment is recycled as the next one without using more space", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.addUpTo(log, 6);
@@ -92,8 +92,8 @@ Deno.test("a segment that is not needed any more becomes the next one, and takes
   assertEquals(allOf(log), [6, 7, 8, 9, 10, 11]);
 });
 
-Deno.test("a log ends where it ends, whatever its file held before", async () => {
-  // Of the same length, so that an old mark or record stands right behind each new one.
+Deno.test("the end of a log is found regardless of a recycled file's stale contents", async () => {
+  // Equal lengths put a stale mark or record directly after each new one.
   for (let last = 11; last <= 15; last++) {
     const rig = new Rig();
     await rig.reused(last);
@@ -107,12 +107,12 @@ Deno.test("a log ends where it ends, whatever its file held before", async () =>
   }
 });
 
-Deno.test("what a file held before is no part of the log, even if it looks like its next record", async () => {
-  // Right behind the newest record, and where the next one would be with a mark in front of it.
+Deno.test("stale data is not part of the log, even if it looks like the next record", async () => {
+  // Directly after the newest record, and where the next would be after a mark.
   for (const gap of [0, markBytes]) {
     const rig = new Rig();
     const log = await rig.open();
-    // The segment from 8 on is written into the first.
+    // The segment from index 8 recycles the first.
     const forged = encodeRecords([entryAt(9)]);
     const end = headerBytes + recordBytes + gap;
     const data = new Uint8Array(300);
@@ -129,7 +129,7 @@ Deno.test("what a file held before is no part of the log, even if it looks like 
   }
 });
 
-Deno.test("of a torn group nothing is taken, and what is written in its place is found", async () => {
+Deno.test("a torn group is dropped entirely, and its replacement is recovered", async () => {
   let torn = 0;
   for (let seed = 0; seed < 300; seed++) {
     const random = randomFrom(seed);
@@ -154,7 +154,7 @@ Deno.test("of a torn group nothing is taken, and what is written in its place is
   assert(torn > 100, `${torn}`);
 });
 
-Deno.test("a torn group is not made whole by what looks like a record of it", async () => {
+Deno.test("a stale lookalike record does not complete a torn group", async () => {
   const rig = new Rig();
   const log = await rig.reused(10);
   await rig.append(log, entriesFrom(11, 13));
@@ -165,7 +165,7 @@ Deno.test("a torn group is not made whole by what looks like a record of it", as
   assertEquals(allOf(await rig.open()).at(-1), 10);
 });
 
-Deno.test("a torn head of a record may say any length", async () => {
+Deno.test("a torn record header may hold any length", async () => {
   for (const length of [0x7fff_ffff, 0x8000_0000, 0xc1d2_e3f4, 0xffff_ffff, 1_000, 3]) {
     const rig = new Rig();
     const log = await rig.reused(10);
@@ -179,7 +179,7 @@ Deno.test("a torn head of a record may say any length", async () => {
   }
 });
 
-Deno.test("a durable record with any bit of its length flipped is damage", async () => {
+Deno.test("any flipped bit in the length of a durable record is corruption", async () => {
   const rig = new Rig();
   await rig.reused(14);
   const path = rig.newest();
@@ -192,7 +192,7 @@ Deno.test("a durable record with any bit of its length flipped is damage", async
   assertEquals(allOf(await rig.open()).at(-1), 14);
 });
 
-Deno.test("a suffix of a log in such a file is replaced, and a crash leaves it as it was or shorter", async () => {
+Deno.test("replacing a suffix in a recycled file leaves the old log or a shorter one after a crash", async () => {
   const ends = new Set<number>();
   for (let steps = 0; steps < 9; steps++) {
     for (let seed = 0; seed < 10; seed++) {
@@ -215,7 +215,7 @@ Deno.test("a suffix of a log in such a file is replaced, and a crash leaves it a
   assertEquals([...ends].sort(), [145, 147, 150]);
 });
 
-Deno.test("a file that was cut holds nothing of what it was before", async () => {
+Deno.test("a truncated recycled file has no stale data", async () => {
   const rig = new Rig({ segmentBytesMax: 4_000 });
   const log = await rig.longReused(150);
   const path = rig.newest();
@@ -227,7 +227,7 @@ Deno.test("a file that was cut holds nothing of what it was before", async () =>
   assertEquals(rig.size(path), headerBytes + 7 * recordBytes + markBytes);
 });
 
-Deno.test("damage in such a file is found where a mark speaks of it, and is nobody's old record", async () => {
+Deno.test("corruption in a recycled file is detected by a mark and not mistaken for stale data", async () => {
   const rig = new Rig();
   await rig.reused(14);
   const path = rig.newest();
@@ -243,7 +243,7 @@ Deno.test("damage in such a file is found where a mark speaks of it, and is nobo
   assertEquals(allOf(await rig.open()).at(-1), 14);
 });
 
-Deno.test("whoever looks at a running node sees zeros in place of old records", async () => {
+Deno.test("a view of a running node shows zeros instead of stale records", async () => {
   const rig = new Rig();
   const log = await rig.reused(12);
   const path = rig.newest();
@@ -257,7 +257,7 @@ Deno.test("whoever looks at a running node sees zeros in place of old records", 
   assertEquals([findings, extent?.lastIndex], [[], 12]);
 });
 
-Deno.test("an orderly end leaves nothing behind the last record", async () => {
+Deno.test("graceful shutdown leaves nothing after the last record", async () => {
   const rig = new Rig();
   const log = await rig.reused(12);
   await rig.clock.run(log.close());
@@ -265,7 +265,7 @@ Deno.test("an orderly end leaves nothing behind the last record", async () => {
   assertEquals(allOf(await rig.open()).at(-1), 12);
 });
 
-Deno.test("no more spare segments are kept than was asked for", async () => {
+Deno.test("the number of spare segments stays within the limit", async () => {
   for (const sparesMax of [0, 1, 2]) {
     const rig = new Rig({ sparesMax });
     const log = await rig.open();
@@ -275,7 +275,7 @@ Deno.test("no more spare segments are kept than was asked for", async () => {
   }
 });
 
-Deno.test("a segment that somebody reads is not written again", async () => {
+Deno.test("a segment that has a reader is not recycled", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.addUpTo(log, 6);
@@ -287,11 +287,11 @@ Deno.test("a segment that somebody reads is not written again", async () => {
   assertEquals(view.readFile("log/00000000000000000001.seg"), before);
 });
 
-Deno.test("spare segments are given back where the disk is getting full", async () => {
+Deno.test("spare segments are deleted when disk space is low", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.addUpTo(log, 11);
-  // There is room, but not for many more.
+  // There is free space, but not for many more segments.
   rig.disk.capacityBytes = rig.disk.usedBytes + 3_000;
   await rig.drop(log, 5);
   assertEquals(rig.files(), ["6.seg", "11.seg"]);
@@ -304,7 +304,7 @@ Deno.test("spare segments are given back where the disk is getting full", async 
   assertEquals(rig.files(), ["11.seg"]);
 });
 
-Deno.test("cutting a segment that was written again waits where a full disk takes no new file", async () => {
+Deno.test("truncating a recycled segment waits if a full disk cannot create the copy", async () => {
   const rig = new Rig();
   let waits = 0;
   const noRoom = () => {

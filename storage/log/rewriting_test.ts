@@ -24,13 +24,13 @@ const configuration = soloConfiguration;
 const SEGMENT_BYTES = 500;
 const pause = () => Promise.resolve();
 
-/** A shard whose entries die as a test says. */
+/** A shard whose live entries the test controls. */
 class Rig {
   disk: SimulatedDisk;
   readonly clock: TestClock;
   store!: ShardStore;
   readonly done: Rewritten[] = [];
-  /** How much was read or written from one pause to the next. */
+  /** The bytes read or written between pauses. */
   readonly paces: number[] = [];
   readonly #segmentBytesMax: number;
 
@@ -85,7 +85,7 @@ class Rig {
     });
   }
 
-  /** The files of the log, and how long they are. */
+  /** The log's files and their sizes. */
   files(): [string, number][] {
     return this.disk.list(directory)
       .map(({ name }): [string, number] => [name, this.#size(name)])
@@ -116,7 +116,7 @@ function stateOf(index: number): Uint8Array {
   return new Uint8Array(100).fill(index);
 }
 
-Deno.test("a message that nobody acks keeps its record, and nothing that comes behind it", async () => {
+Deno.test("an unacked message retains only its own record, not the log after it", async () => {
   const rig = await new Rig().open();
   const bytes: number[] = [];
   for (let last = 100; last <= 3_000; last += 100) {
@@ -135,7 +135,7 @@ Deno.test("a message that nobody acks keeps its record, and nothing that comes b
   await rig.open([3]);
   rig.check([3, 3_000]);
   assertEquals(rig.store.segmentCount, rig.files().length);
-  // It is acked at last.
+  // The message is finally acked.
   await rig.snapshot([], 3_000);
   assertEquals(rig.files().length, 1);
 });
@@ -164,7 +164,7 @@ for (const where of ["in the log", "in front of the log"]) {
   });
 }
 
-Deno.test("Raft sees a log that begins behind what was rewritten", async () => {
+Deno.test("Raft sees a log that starts after the rewritten segments", async () => {
   const rig = await (await new Rig().open()).fill(60);
   await rig.snapshot([2, 30, 31], 50);
   const first = rig.store.firstIndex();
@@ -182,7 +182,7 @@ Deno.test("Raft sees a log that begins behind what was rewritten", async () => {
   ]);
 });
 
-Deno.test("what follows on a full segment leaves it as it is, in front of the log", async () => {
+Deno.test("rewriting later segments leaves a fully live segment unchanged in the archive", async () => {
   const rig = await (await new Rig().open()).fill(60);
   const full = Array.from({ length: 7 }, (_, i) => i + 1);
   await rig.snapshot([...full, 40], 50);
@@ -196,7 +196,7 @@ Deno.test("what follows on a full segment leaves it as it is, in front of the lo
   assertEquals([findings, [...full, 40].filter((index) => !archived.has(index))], [[], []]);
 });
 
-Deno.test("what is needed is there, wherever rewriting and merging ended", async () => {
+Deno.test("live entries survive a crash at any point of rewriting and merging", async () => {
   const lives = [[2, 3, 4, 9, 30, 55, 56, 57, 58, 59], [3, 9, 56], [9, 56]] as const;
   const seen = new Set<string>();
   let crashes = 0;
@@ -229,7 +229,7 @@ Deno.test("what is needed is there, wherever rewriting and merging ended", async
       assertEquals(rig.store.segmentCount, rig.files().length, "nothing is left over");
       seen.add(`${index} ${rig.files().map(([name]) => Number.parseInt(name)).join()}`);
       crashes++;
-      // It goes on from there.
+      // The store keeps working afterward.
       await rig.fill(140);
       await rig.snapshot([9], 135);
       rig.check([9]);
@@ -240,7 +240,7 @@ Deno.test("what is needed is there, wherever rewriting and merging ended", async
   assert(crashes > 60 && seen.size >= 5, `${crashes} crashes: ${[...seen].join("; ")}`);
 });
 
-Deno.test("files that come back lie within a sparse segment, and are removed", async () => {
+Deno.test("files restored by a crash within a sparse segment's range are deleted", async () => {
   const rig = await (await new Rig().open()).fill(60);
   const before = new Map(
     rig.files().map(([name]) => [name, rig.disk.readFile(`${directory}/${name}`)]),
@@ -263,7 +263,7 @@ Deno.test("files that come back lie within a sparse segment, and are removed", a
   assertEquals(rig.files().map(([name]) => name), kept.map(([name]) => name));
 });
 
-Deno.test("a sparse segment in which anything is changed or missing is damage", async () => {
+Deno.test("any changed or missing byte in a sparse segment is corruption", async () => {
   const rig = await (await new Rig().open()).fill(60);
   const live = [2, 20, 40];
   await rig.snapshot(live, 55);
@@ -296,7 +296,7 @@ Deno.test("a sparse segment in which anything is changed or missing is damage", 
   await assertRejects(() => rig.open(live), CorruptFileError, "a segment is missing");
 });
 
-Deno.test("an entry that is needed and was left out is named at the start", async () => {
+Deno.test("a missing live entry is reported at startup", async () => {
   const rig = await (await new Rig().open()).fill(60);
   await rig.snapshot([2, 20, 40], 55);
   await rig.clock.run(rig.store.close());
@@ -307,7 +307,7 @@ Deno.test("an entry that is needed and was left out is named at the start", asyn
   );
 });
 
-Deno.test("rewriting reads only where something is alive, and little at a time", async () => {
+Deno.test("rewriting reads only ranges with live records, in small chunks", async () => {
   const rig = await new Rig(4 << 20).open();
   for (let last = 200; last <= 1_000; last += 200) await rig.fill(last, 20_000);
   await rig.snapshot([3, 500], 990);
@@ -317,7 +317,7 @@ Deno.test("rewriting reads only where something is alive, and little at a time",
   assert(Math.max(...rig.paces) <= 256 << 10);
 });
 
-Deno.test("rewriting that finds the disk full leaves all as it was, and goes on later", async () => {
+Deno.test("rewriting on a full disk changes nothing and resumes later", async () => {
   const rig = await (await new Rig().open()).fill(60);
   const live = [2, 3, 4, 20];
   const writer = rig.store.beginSnapshot({ index: 55, term: 1, configuration, neededIndex: 2 });
@@ -336,7 +336,7 @@ Deno.test("rewriting that finds the disk full leaves all as it was, and goes on 
   rig.check(live);
 });
 
-Deno.test("a directory without room for a name keeps nothing of what was to have it, and the store goes on", async () => {
+Deno.test("a rename that fails on a full disk leaves no partial file, and the store keeps working", async () => {
   const rig = await (await new Rig().open()).fill(60);
   const live = [2, 3, 4, 20];
   const { disk, store } = rig;
@@ -370,7 +370,7 @@ Deno.test("a directory without room for a name keeps nothing of what was to have
   rig.check(live);
 });
 
-Deno.test("ShardStore.close() ends a rewriting, and leaves nothing of it", async () => {
+Deno.test("ShardStore.close() aborts a rewrite and deletes its output", async () => {
   for (let pauses = 0;; pauses++) {
     const rig = await (await new Rig().open()).fill(60);
     const live = [2, 3, 20, 40];
@@ -396,7 +396,7 @@ Deno.test("ShardStore.close() ends a rewriting, and leaves nothing of it", async
   }
 });
 
-Deno.test("as much of the log is spared for laggards as is alive, if that is wanted", async () => {
+Deno.test("a log tail as large as the live data can be kept for lagging followers", async () => {
   const rig = await (await new Rig().open()).fill(100);
   const live = Array.from({ length: 20 }, (_, i) => i + 1);
   const writer = rig.store.beginSnapshot({ index: 95, term: 1, configuration, neededIndex: 1 });
@@ -409,10 +409,10 @@ Deno.test("as much of the log is spared for laggards as is alive, if that is wan
   rig.check(live);
 });
 
-Deno.test("whatever is acked, what is not is there, and takes about its own room", async () => {
+Deno.test("unacked entries survive any ack pattern and take about their own size on disk", async () => {
   const round = fc.record({
     publish: fc.integer({ min: 1, max: 60 }),
-    /** Of which share of what is alive the others die. */
+    /** The fraction of live entries that stay live. */
     keep: fc.constantFrom(0, 0.02, 0.3, 0.5, 0.9),
     seed: fc.nat(),
     reopen: fc.boolean(),
@@ -429,7 +429,7 @@ Deno.test("whatever is acked, what is not is there, and takes about its own room
         live = live.filter(() => random() < keep);
         const snapshotIndex = last + publish;
         await rig.snapshot(live, snapshotIndex);
-        // What one pass makes may be worth another one.
+        // The output of one pass may be worth rewriting again.
         if (reopen) {
           rig.disk = rig.disk.crash(random);
           await rig.open(live);

@@ -16,7 +16,7 @@ import { SegmentedLog } from "./segmented_log.ts";
 const first = "log/00000000000000000001.seg";
 
 class Rig extends LogRig {
-  /** A log that was written, one flush for each list, and whose process then died. */
+  /** A log written with one flush per list, by a process that then died. */
   async written(
     lists: readonly (readonly Entry[])[],
     options: Partial<SegmentedLogOptions> = {},
@@ -43,7 +43,7 @@ function allOf(log: SegmentedLog): Entry[] {
     : log.entries(log.firstIndex, log.lastIndex + 1, Infinity).map(plain);
 }
 
-Deno.test("SegmentedLog.open() makes an empty log of an empty directory, and no file", async () => {
+Deno.test("SegmentedLog.open() returns an empty log for an empty directory and creates no file", async () => {
   const rig = new Rig();
   const log = await rig.open();
   assertEquals([log.firstIndex, log.lastIndex, log.durableIndex, log.bytes], [1, 0, 0, 0]);
@@ -52,7 +52,7 @@ Deno.test("SegmentedLog.open() makes an empty log of an empty directory, and no 
   assertEquals(rig.names(), []);
 });
 
-Deno.test("SegmentedLog.append() is seen at once, and durable after perform()", async () => {
+Deno.test("SegmentedLog.append() is readable at once and durable after perform()", async () => {
   const rig = new Rig();
   const log = await rig.open();
   log.append(entriesFrom(1, 4));
@@ -67,7 +67,7 @@ Deno.test("SegmentedLog.append() is seen at once, and durable after perform()", 
   assertEquals(rig.disk.counts.syncs, 3); // the directory at open, the directory, the file
 });
 
-Deno.test("SegmentedLog writes what was appended between two flushes in one go", async () => {
+Deno.test("SegmentedLog batches the appends between two flushes into one write", async () => {
   const rig = new Rig();
   const log = await rig.open();
   // The second small write in a row is followed by zeros.
@@ -79,7 +79,7 @@ Deno.test("SegmentedLog writes what was appended between two flushes in one go",
   assertEquals(rig.disk.counts.syncs - syncs, 1);
 });
 
-Deno.test("SegmentedLog writes a long run of received records from where it is", async () => {
+Deno.test("SegmentedLog writes a long run of received records without copying", async () => {
   const rig = new Rig();
   const log = await rig.open();
   const run = received(entriesFrom(1, 41, 1, 1_000));
@@ -94,7 +94,7 @@ Deno.test("SegmentedLog writes a long run of received records from where it is",
   assertEquals(allOf(await rig.open()), [...run, ...short].map(plain));
 });
 
-Deno.test("SegmentedLog.append() takes a gap, or a hole in the entries, for a bug", async () => {
+Deno.test("SegmentedLog.append() treats an index gap as a bug", async () => {
   const rig = new Rig();
   const log = await rig.open();
   log.append(entriesFrom(1, 3));
@@ -103,14 +103,14 @@ Deno.test("SegmentedLog.append() takes a gap, or a hole in the entries, for a bu
   assertThrows(() => log.append([entryAt(3), entryAt(5)]), InvariantError);
 });
 
-Deno.test("SegmentedLog.append() refuses an entry over the limit", async () => {
+Deno.test("SegmentedLog.append() rejects an entry over the size limit", async () => {
   const log = await new Rig().open();
   const data = { length: recordDataBytesMax + 1 } as unknown as Uint8Array;
   assertThrows(() => log.append([{ ...entryAt(1), data }]), RangeError, "67108865");
   assertEquals(log.lastIndex, 0);
 });
 
-Deno.test("SegmentedLog begins a segment before one gets too long, and names it by its index", async () => {
+Deno.test("SegmentedLog rolls over before a segment exceeds its limit, and names segments by index", async () => {
   const rig = new Rig();
   const options = { segmentBytesMax: segmentHeaderBytes + 10 * recordBytes(20) };
   const log = await rig.open(options);
@@ -130,7 +130,7 @@ Deno.test("SegmentedLog begins a segment before one gets too long, and names it 
   assertEquals(again.durableIndex, 26);
 });
 
-Deno.test("SegmentedLog keeps recent entries within bounds and reads the others back", async () => {
+Deno.test("SegmentedLog bounds its cache of recent entries and reads older ones from disk", async () => {
   const rig = new Rig();
   const log = await rig.open({
     recentBytesMax: 10_000,
@@ -147,7 +147,7 @@ Deno.test("SegmentedLog keeps recent entries within bounds and reads the others 
   assert(log.memoryBytes <= 32_000, `${log.memoryBytes}`);
 });
 
-Deno.test("SegmentedLog keeps what is not durable in memory whatever the bounds", async () => {
+Deno.test("SegmentedLog keeps non-durable entries in memory regardless of the limit", async () => {
   const rig = new Rig();
   const log = await rig.open({ recentBytesMax: 0, bufferBytes: 100 });
   log.append(entriesFrom(1, 50, 1, 500));
@@ -157,7 +157,7 @@ Deno.test("SegmentedLog keeps what is not durable in memory whatever the bounds"
   assert(log.memoryBytes < 1_000);
 });
 
-Deno.test("SegmentedLog reads on where it read before", async () => {
+Deno.test("SegmentedLog continues sequential reads from the previous position", async () => {
   const rig = new Rig();
   await rig.written([entriesFrom(1, 2_001, 1, 500)]);
   const log = await rig.open({ readAheadBytes: 65_536 });
@@ -166,7 +166,7 @@ Deno.test("SegmentedLog reads on where it read before", async () => {
   const open = disk.open.bind(disk);
   disk.open = (path, options) => (opened++, open(path, options));
   assertEquals(log.entries(1, 2_001, Infinity).length, 2_000);
-  // About as many reads as the file has chunks, not one each entry.
+  // About one read per chunk, not one per entry.
   assert(opened <= Math.ceil(rig.size(first) / 65_000) + 1, `${opened} reads`);
 });
 
@@ -178,7 +178,7 @@ Deno.test("SegmentedLog reads a record that is longer than a chunk", async () =>
   for (const entry of entries.toReversed()) assertEquals(plain(log.entry(entry.index)), entry);
 });
 
-Deno.test("SegmentedLog.records() stops at the bytes asked for, but not before one record", async () => {
+Deno.test("SegmentedLog.records() honors the byte limit but returns at least one record", async () => {
   const rig = new Rig();
   const log = await rig.open();
   for (let index = 1; index <= 20; index++) await rig.append(log, [entryAt(index)]);
@@ -217,7 +217,7 @@ Deno.test("SegmentedLog.append() can replace everything", async () => {
   assertEquals(rig.names(), ["00000000000000000001.seg"]);
 });
 
-Deno.test("SegmentedLog.durableIndex falls when durable entries are replaced", async () => {
+Deno.test("SegmentedLog.durableIndex decreases when durable entries are replaced", async () => {
   const rig = new Rig();
   const log = await rig.open();
   await rig.append(log, entriesFrom(1, 10));
@@ -231,7 +231,7 @@ Deno.test("SegmentedLog.durableIndex falls when durable entries are replaced", a
   assertEquals(log.durableIndex, 5);
 });
 
-Deno.test("SegmentedLog.open() cuts off a torn tail, wherever the tear is", async () => {
+Deno.test("SegmentedLog.open() truncates a tail that is torn at any position", async () => {
   const rig = new Rig();
   const options = { reserveBytes: 0 };
   await rig.written([entriesFrom(1, 4), entriesFrom(4, 6)], options);
@@ -268,7 +268,7 @@ Deno.test("SegmentedLog.open() finds every flipped bit of a log that was closed"
   let flips = 0;
   for (const name of rig.names()) {
     const path = `log/${name}`;
-    // The last mark has nothing behind it that would call it durable, and nobody needs it.
+    // No later mark proves the last mark durable, and it holds no data.
     const size = rig.size(path) - (name === lastName ? markBytes : 0);
     for (let offset = 0; offset < size; offset++) {
       rig.disk.flipBit(path, offset, offset % 8);
@@ -283,7 +283,7 @@ Deno.test("SegmentedLog.open() finds every flipped bit of a log that was closed"
   assertEquals(allOf(await rig.open()), entriesFrom(1, 6));
 });
 
-Deno.test("SegmentedLog.open() names the record that is damaged", async () => {
+Deno.test("SegmentedLog.open() identifies the corrupt record", async () => {
   const rig = new Rig();
   await rig.written([entriesFrom(1, 4), entriesFrom(4, 6)]);
   rig.disk.flipBit(first, 64 + 56 + 40, 3);
@@ -295,20 +295,20 @@ Deno.test("SegmentedLog.open() names the record that is damaged", async () => {
   assertEquals((error as CorruptRecordError).index, 2);
 });
 
-Deno.test("SegmentedLog.open() says that a segment is missing", async () => {
+Deno.test("SegmentedLog.open() reports a missing segment", async () => {
   const rig = new Rig();
   await rig.written([entriesFrom(1, 41)], { segmentBytesMax: 600 });
   rig.disk.remove(`log/${rig.names()[1]}`);
   await assertRejects(() => rig.open(), CorruptFileError, "a segment is missing");
 });
 
-Deno.test("SegmentedLog.open() refuses the log of another shard", async () => {
+Deno.test("SegmentedLog.open() rejects the log of another shard", async () => {
   const rig = new Rig();
   await rig.written([entriesFrom(1, 4)]);
   await assertRejects(() => rig.open({ shard: 2 }), DataDirectoryMismatchError, "shard 1");
 });
 
-Deno.test("SegmentedLog.entry() finds damage that came after the log was opened", async () => {
+Deno.test("SegmentedLog.entry() detects corruption that occurred after the log was opened", async () => {
   const rig = new Rig();
   await rig.written([entriesFrom(1, 4)]);
   const log = await rig.open();
@@ -317,7 +317,7 @@ Deno.test("SegmentedLog.entry() finds damage that came after the log was opened"
   assertThrows(() => log.entry(2), CorruptRecordError, "log index 2");
 });
 
-Deno.test("SegmentedLog.open() refuses settings that make no sense", async () => {
+Deno.test("SegmentedLog.open() rejects invalid options", async () => {
   const { disk } = newDisk();
   const open = (options: Partial<SegmentedLogOptions>) => {
     return SegmentedLog.open(disk as FileSystem, "log", { shard: 1, ...options });

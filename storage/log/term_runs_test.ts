@@ -29,7 +29,7 @@ Deno.test("TermRuns agrees with a plain list of terms", () => {
   ));
 });
 
-Deno.test("TermRuns.append() takes a term that falls for a bug", () => {
+Deno.test("TermRuns.append() treats a decreasing term as a bug", () => {
   const runs = new TermRuns();
   runs.append(1, 5);
   assertThrows(() => runs.append(2, 4), InvariantError);

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { randomFrom } from "../_testing.ts";
 import { IndexSet } from "./index_set.ts";
 
-Deno.test("IndexSet does what a sorted list of numbers does", () => {
+Deno.test("IndexSet behaves like a sorted list of numbers", () => {
   for (let seed = 0; seed < 30; seed++) {
     const random = randomFrom(seed);
     const range = [50, 3_000, 200_000, 2 ** 45][seed % 4]!;
@@ -33,7 +33,7 @@ Deno.test("IndexSet does what a sorted list of numbers does", () => {
   }
 });
 
-Deno.test("IndexSet.range() has all of them, and an empty set has none", () => {
+Deno.test("IndexSet.range() contains the whole range, and an empty set contains nothing", () => {
   const set = IndexSet.range(1_000, 4_100);
   assertEquals([set.size, set.nth(0), set.nth(3_099)], [3_100, 1_000, 4_099]);
   assertEquals(set.countIn(1_023, 1_025), 2);

@@ -30,14 +30,14 @@ function choose(...segments: string[]): number[][] {
     .map((some) => some.map(({ firstIndex }) => (firstIndex - 1) / 10));
 }
 
-Deno.test("RewriteChooser takes segments of which half is dead, and leaves others", () => {
+Deno.test("RewriteChooser selects only segments that are at least half dead", () => {
   assertEquals(choose("dense 1000 live 501"), []);
   assertEquals(choose("dense 1000 live 500"), [[0]]);
   assertEquals(choose("dense 1000 live 900", "dense 1000 live 3", "dense 1000 live 900"), [[1]]);
   assertEquals(choose("sparse 400 live 100", "dense 1000 live 990"), [[0]]);
 });
 
-Deno.test("RewriteChooser makes one of small ones that lie side by side, up to what one may hold", () => {
+Deno.test("RewriteChooser merges adjacent small segments up to the size limit", () => {
   assertEquals(choose("sparse 10 live 10", "sparse 12 live 12", "dense 1000 live 0"), [[0, 1, 2]]);
   assertEquals(choose("sparse 10 live 10"), []);
   assertEquals(choose("sparse 0 live 0", "sparse 0 live 0"), [[0, 1]]);
@@ -50,14 +50,14 @@ Deno.test("RewriteChooser makes one of small ones that lie side by side, up to w
   assertEquals(many.map((some) => some.length), [16, 16, 8]);
 });
 
-Deno.test("RewriteChooser does not copy a large one for the sake of small ones beside it", () => {
+Deno.test("RewriteChooser does not copy a large segment to merge its small neighbors", () => {
   assertEquals(choose("sparse 300 live 300", "sparse 10 live 10", "dense 1000 live 5"), [[1, 2]]);
   assertEquals(choose("dense 1000 live 5", "sparse 300 live 300", "sparse 10 live 10"), [[0]]);
   assertEquals(choose("sparse 300 live 300", "sparse 10 live 10"), []);
   assertEquals(choose("sparse 300 live 300", "sparse 200 live 200"), [[0, 1]]);
 });
 
-Deno.test("estimateLiveBytes() knows which parts of a segment have something alive", () => {
+Deno.test("estimateLiveBytes() accounts for which ranges of a segment have live records", () => {
   const places = new RecordPlaces();
   // A hundred records of 10,000 bytes each.
   for (let i = 0; i < 100; i++) places.note(i + 1, 64 + i * 10_000);

@@ -14,11 +14,11 @@ import {
 
 const header = { shard: 5, firstIndex: 1_000, previousTerm: 7, salt: 0xfedcba98 };
 
-Deno.test("decodeSegmentHeader() gives back what encodeSegmentHeader() was given", () => {
+Deno.test("decodeSegmentHeader() round-trips with encodeSegmentHeader()", () => {
   assertEquals(decodeSegmentHeader(encodeSegmentHeader(header), "x"), header);
 });
 
-Deno.test("decodeSegmentHeader() finds no header where any bit is flipped", () => {
+Deno.test("decodeSegmentHeader() rejects a header with any bit flipped", () => {
   const bytes = encodeSegmentHeader(header);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     bytes[bit >> 3]! ^= 1 << (bit & 7);
@@ -28,7 +28,7 @@ Deno.test("decodeSegmentHeader() finds no header where any bit is flipped", () =
   assertEquals(decodeSegmentHeader(bytes.subarray(0, 63), "x"), undefined);
 });
 
-Deno.test("decodeSegmentHeader() names a format that is newer", () => {
+Deno.test("decodeSegmentHeader() reports a newer format", () => {
   const bytes = encodeSegmentHeader(header);
   writeU32(bytes, 8, 3);
   writeU32(bytes, 60, crc32cRange(bytes, 0, 60));
@@ -40,7 +40,7 @@ Deno.test("decodeSegmentHeader() names a format that is newer", () => {
   assertEquals((error as UnsupportedFormatError).version, 3);
 });
 
-Deno.test("RecordPlaces.before() names a record near the one that is asked for", () => {
+Deno.test("RecordPlaces.before() returns a record near the requested one", () => {
   const segment = new Segment("x", header);
   const positions: number[] = [];
   for (let i = 0; i < 500; i++) {
@@ -57,14 +57,14 @@ Deno.test("RecordPlaces.before() names a record near the one that is asked for",
   }
 });
 
-Deno.test("scanRecords() stops at a record that is good but out of place", () => {
+Deno.test("scanRecords() stops at a valid but misplaced record", () => {
   const bytes = encodeRecords(entriesFrom(10, 13, 4));
   assertEquals(scanRecords(bytes, 10, 4, 0).offsets.length, 3);
   assertEquals(scanRecords(bytes, 11, 4, 0).fault?.reason, "it has index 10");
   assertEquals(scanRecords(bytes, 10, 5, 0).fault?.reason, "it has term 4 after term 5");
 });
 
-Deno.test("wasDurable() believes marks with the right salt, behind the fault, about its index", () => {
+Deno.test("wasDurable() accepts only later marks that have the right salt and cover the index", () => {
   const bytes = new Uint8Array(4 * recordBytes(20) + markBytes);
   bytes.set(encodeRecords(entriesFrom(1, 5)));
   const at = 4 * recordBytes(20);

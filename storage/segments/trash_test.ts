@@ -5,10 +5,10 @@ import { readFull } from "../../runtime/file_system.ts";
 import { Trash } from "./trash.ts";
 import type { SimulatedDisk } from "../../tests/simulation/world/disk.ts";
 
-/** Files as long as this are cut by 100 bytes at a time. */
+/** Files of this size are truncated in steps of 100 bytes. */
 const FILE_BYTES = 400;
 
-/** Files of these lengths, named `0`, `1` …, that survive anything, and an empty trash. */
+/** Durable files of these sizes, named `0`, `1` …, and an empty trash. */
 async function filled(...lengths: number[]) {
   const { disk, clock } = newDisk();
   for (const [i, length] of lengths.entries()) {
@@ -21,12 +21,12 @@ async function filled(...lengths: number[]) {
   return { disk, clock, trash: new Trash(disk, "", FILE_BYTES) };
 }
 
-/** What there is, with the lengths. */
+/** The existing files with their sizes. */
 function files(disk: SimulatedDisk): string[] {
   return disk.list("").map(({ name }) => `${name} ${disk.readFile(name).length}`);
 }
 
-/** What there was, from one step of the clock to the next, until nothing happens any more. */
+/** The file listings seen at each clock step, until the disk is idle. */
 async function watch(disk: SimulatedDisk, clock: TestClock): Promise<string[]> {
   const seen: string[] = [];
   do {
@@ -37,7 +37,7 @@ async function watch(disk: SimulatedDisk, clock: TestClock): Promise<string[]> {
   return seen;
 }
 
-Deno.test("Trash takes the names first, and then gives back space step by step, the oldest first", async () => {
+Deno.test("Trash renames files first, then frees their space in steps, oldest first", async () => {
   const { disk, clock, trash } = await filled(250, 90, 201);
   const discarded = trash.discard(["0", "1"]);
   assertEquals(files(disk), ["0.trash 250", "1.trash 90", "2 201"]);
@@ -55,7 +55,7 @@ Deno.test("Trash takes the names first, and then gives back space step by step, 
   assertEquals(disk.usedBytes, 0);
 });
 
-Deno.test("a file is whole until a crash cannot bring back its name", async () => {
+Deno.test("a file is not truncated until its rename is durable", async () => {
   const seen = new Set<string>();
   for (let seed = 0; seed < 200; seed++) {
     const { disk, clock, trash } = await filled(350);
@@ -70,7 +70,7 @@ Deno.test("a file is whole until a crash cannot bring back its name", async () =
   assertEquals([...seen].sort(), all.sort());
 });
 
-Deno.test("Trash.discard() waits for one sync of the directory, and of nothing for none", async () => {
+Deno.test("Trash.discard() syncs the directory once, and not at all for an empty list", async () => {
   const { disk, clock, trash } = await filled(10, 10);
   const { syncs } = disk.counts;
   await trash.discard([]);
@@ -80,7 +80,7 @@ Deno.test("Trash.discard() waits for one sync of the directory, and of nothing f
   assertEquals([disk.counts.syncs, files(disk)], [syncs + 1, []]);
 });
 
-Deno.test("Trash.stop() waits for the step that is under way, and begins no other", async () => {
+Deno.test("Trash.stop() waits for the current step and starts no other", async () => {
   const { disk, clock, trash } = await filled(350, 50, 60);
   await clock.run(trash.discard(["0", "1"]));
   await runMicrotasks();
@@ -97,7 +97,7 @@ Deno.test("Trash.stop() waits for the step that is under way, and begins no othe
   assertEquals(await clock.step(), false);
 });
 
-Deno.test("Trash tells all who ask of a failure, and does nothing more", async () => {
+Deno.test("Trash reports a failure to every caller and stops", async () => {
   const { disk, clock, trash } = await filled(350, 50);
   await clock.run(trash.discard(["0"]));
   disk.failSyncs();
@@ -108,7 +108,7 @@ Deno.test("Trash tells all who ask of a failure, and does nothing more", async (
   assertEquals(files(disk), ["0.trash 200", "1.trash 50"]);
 });
 
-Deno.test("a machine that is off in the middle of freeing ends nothing but that", async () => {
+Deno.test("a power cut while freeing space stops only that work", async () => {
   for (const steps of [0, 1, 2, 3]) {
     const { disk, clock, trash } = await filled(350);
     trash.discard(["0"]).catch(() => {});
@@ -118,7 +118,7 @@ Deno.test("a machine that is off in the middle of freeing ends nothing but that"
   }
 });
 
-Deno.test("what somebody reads is removed as it is, and can be read to its end", async () => {
+Deno.test("a file with a reader is deleted without truncation and stays readable", async () => {
   const { disk, clock, trash } = await filled(350);
   const reader = disk.open("0", { read: true });
   reader.share();
@@ -128,7 +128,7 @@ Deno.test("what somebody reads is removed as it is, and can be read to its end",
   assertEquals(readFull(reader, new Uint8Array(400), 0), 350);
 });
 
-Deno.test("a file is removed at once where there is no room for another name", async () => {
+Deno.test("a file is deleted at once if a full disk prevents the rename", async () => {
   const { disk, clock, trash } = await filled(350);
   disk.rename = () => {
     throw Object.assign(new Error("No space left"), { code: "ENOSPC" });

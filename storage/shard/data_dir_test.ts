@@ -14,7 +14,7 @@ import { writeCheckedFile } from "../files/checked_file.ts";
 
 const random = randomFrom(7);
 
-Deno.test("DataDirectory.open() makes a directory, and knows it again", async () => {
+Deno.test("DataDirectory.open() creates a directory and reopens it", async () => {
   const { disk, clock } = newDisk();
   const open = () => clock.run(DataDirectory.open(disk, "a/b/data", { nodeId: 3, random }));
   const directory = await open();
@@ -34,7 +34,7 @@ Deno.test("DataDirectory.open() makes a directory, and knows it again", async ()
   );
 });
 
-Deno.test("DataDirectory.open() makes sure of names that a killed process could not sync", async () => {
+Deno.test("DataDirectory.open() syncs directory entries that a killed process left unsynced", async () => {
   for (let steps = 0; steps < 8; steps++) {
     const { disk, clock } = newDisk();
     const options = { nodeId: 3, random };
@@ -48,7 +48,7 @@ Deno.test("DataDirectory.open() makes sure of names that a killed process could 
   }
 });
 
-Deno.test("DataDirectory.open() needs no permission above a directory that is there", async () => {
+Deno.test("DataDirectory.open() needs no permission on the parent of an existing directory", async () => {
   const { disk, clock } = newDisk();
   disk.makeDirectory("a/mine");
   const syncDirectory = disk.syncDirectory.bind(disk);
@@ -61,7 +61,7 @@ Deno.test("DataDirectory.open() needs no permission above a directory that is th
   (await clock.run(DataDirectory.open(disk, "a/mine/data", { nodeId: 3, random }))).close();
 });
 
-Deno.test("DataDirectory.open() gives another incarnation to a directory that was wiped", async () => {
+Deno.test("DataDirectory.open() gives a wiped directory a new incarnation", async () => {
   const incarnations = await Promise.all([1, 2].map(async () => {
     const { disk, clock } = newDisk();
     const { meta } = await clock.run(DataDirectory.open(disk, "data", { nodeId: 3, random }));
@@ -70,7 +70,7 @@ Deno.test("DataDirectory.open() gives another incarnation to a directory that wa
   assertNotEquals(incarnations[0], incarnations[1]);
 });
 
-Deno.test("DataDirectory.open() lets one process in at a time, and names it", async () => {
+Deno.test("DataDirectory.open() admits one process at a time and reports the lock holder", async () => {
   const { disk, clock } = newDisk();
   const options = { nodeId: 1, pid: 4242, random };
   const directory = await clock.run(DataDirectory.open(disk, "data", options));
@@ -82,11 +82,11 @@ Deno.test("DataDirectory.open() lets one process in at a time, and names it", as
   assertEquals((error as DataDirectoryLockedError).pid, 4242);
   directory.close();
   await clock.run(DataDirectory.open(disk, "data", options));
-  // The end of the process frees it as well.
+  // Process exit also releases the lock.
   await clock.run(DataDirectory.open(disk.kill(), "data", options));
 });
 
-Deno.test("DataDirectory.open() refuses the directory of another node or cluster", async () => {
+Deno.test("DataDirectory.open() rejects the directory of another node or cluster", async () => {
   const { disk, clock } = newDisk();
   const open = (nodeId: number, ...clusterIds: string[]) => {
     return clock.run(DataDirectory.open(disk, "data", { nodeId, clusterIds, random }));
@@ -108,7 +108,7 @@ Deno.test("DataDirectory.open() refuses the directory of another node or cluster
   assertEquals((await open(1, "green", "red")).meta.clusterId, "red");
 });
 
-Deno.test("DataDirectory.open() refuses a newer format, and a stranger's directory", async () => {
+Deno.test("DataDirectory.open() rejects a newer format and a foreign directory", async () => {
   const { disk, clock } = newDisk();
   disk.makeDirectory("newer");
   await clock.run(writeCheckedFile(disk, "newer/meta", "meta", 3, {}));
@@ -128,7 +128,7 @@ Deno.test("DataDirectory.open() refuses a newer format, and a stranger's directo
   (await clock.run(DataDirectory.open(disk, "new", { nodeId: 1, random }))).close();
 });
 
-Deno.test("DataDirectory.setStanding() survives a power cut, with whom the cluster began", async () => {
+Deno.test("DataDirectory.setStanding() durably records the state and the initial members", async () => {
   const { disk, clock } = newDisk();
   const options = { nodeId: 1, random };
   const directory = await clock.run(DataDirectory.open(disk, "data", options));
@@ -144,7 +144,7 @@ Deno.test("DataDirectory.setStanding() survives a power cut, with whom the clust
   assertEquals(newestReplica, 4_097);
 });
 
-Deno.test("DataDirectory.open() takes a directory of version 1 for that of a member", async () => {
+Deno.test("DataDirectory.open() treats a version 1 directory as a member's", async () => {
   const { disk, clock } = newDisk();
   disk.makeDirectory("data");
   const old = { nodeId: 1, clusterId: null, incarnation: "abc" };
@@ -180,7 +180,7 @@ Deno.test("DataDirectory.giveUp() keeps the first copy, and discardLost() remove
   assertEquals(survivor.exists("data/shard-0"), false);
 });
 
-Deno.test("DataDirectory.discardLost() removes what was given up, and minds where there is nothing", async () => {
+Deno.test("DataDirectory.discardLost() deletes a discarded replica and tolerates a missing one", async () => {
   const { disk, clock, directory } = await directoryWithShards();
   await clock.run(directory.giveUp(0));
   await clock.run(directory.discardLost(0));
@@ -188,7 +188,7 @@ Deno.test("DataDirectory.discardLost() removes what was given up, and minds wher
   assertEquals(disk.crash(() => 0).exists("data/lost-shard-0"), false);
 });
 
-Deno.test("DataDirectory.open() gives up all shards when the meta file is damaged", async () => {
+Deno.test("DataDirectory.open() discards all shards when the meta file is corrupt", async () => {
   const { disk, clock, options, directory } = await directoryWithShards();
   directory.close();
   disk.flipBit("data/meta", 40, 2);
@@ -204,7 +204,7 @@ Deno.test("DataDirectory.open() gives up all shards when the meta file is damage
   assertEquals(disk.crash(() => 0).exists("data/lost-shard-0/first"), true);
 });
 
-Deno.test("DataDirectory.open() replaces a damaged meta file beside replicas that were given up before", async () => {
+Deno.test("DataDirectory.open() replaces a corrupt meta file next to previously discarded replicas", async () => {
   const { disk, clock, options, directory } = await directoryWithShards();
   for (const shard of [0, 1]) await clock.run(directory.giveUp(shard));
   directory.close();
@@ -213,7 +213,7 @@ Deno.test("DataDirectory.open() replaces a damaged meta file beside replicas tha
   assertEquals(again.meta.standing, "lost");
 });
 
-Deno.test("DataDirectory keeps changes apart that are made at the same time", async () => {
+Deno.test("DataDirectory serializes concurrent updates", async () => {
   const { disk, clock } = newDisk();
   const options = { nodeId: 1, random };
   const directory = await clock.run(DataDirectory.open(disk, "data", options));
@@ -221,7 +221,7 @@ Deno.test("DataDirectory keeps changes apart that are made at the same time", as
     directory.setNewestReplica(4_097),
     directory.setStanding("member"),
     directory.setNewestReplica(8_193),
-    // Heard of late: what was newer stays so, else a name would be given twice.
+    // A late update must not lower the id, or it could be assigned twice.
     directory.setNewestReplica(4_097),
   ];
   await clock.run(Promise.all(changes));
@@ -229,7 +229,7 @@ Deno.test("DataDirectory keeps changes apart that are made at the same time", as
   assertEquals([meta.standing, meta.newestReplica], ["member", 8_193]);
 });
 
-Deno.test("DataDirectory.open() says what the file system says, and leaves no lock", async () => {
+Deno.test("DataDirectory.open() reports a file system error and releases the lock", async () => {
   const { disk, clock } = newDisk();
   disk.makeDirectory("data");
   disk.failSyncs();
@@ -238,7 +238,7 @@ Deno.test("DataDirectory.open() says what the file system says, and leaves no lo
   (await open()).close();
 });
 
-Deno.test("a node that joins gets its number, and keeps all that the cluster has told it", async () => {
+Deno.test("a joining node stores its id and the membership that the cluster sent", async () => {
   const { disk, clock } = newDisk();
   const open = (nodeId: number, ...clusterIds: string[]) => {
     return clock.run(DataDirectory.open(disk, "data", { nodeId, clusterIds, random }));

@@ -3,7 +3,7 @@ import { entriesFrom, newDisk, soloConfiguration } from "../_testing.ts";
 import { IndexSet } from "../segments/index_set.ts";
 import { ShardStore } from "./shard_store.ts";
 
-Deno.test("a snapshot that waits for the log does not keep the room that the log waits for", async () => {
+Deno.test("a snapshot waiting for the log releases the disk space that the log is waiting for", async () => {
   const { disk, clock } = newDisk();
   let waits = 0;
   const store = await clock.run(ShardStore.open(disk, "data/shard-0", {
@@ -19,7 +19,7 @@ Deno.test("a snapshot that waits for the log does not keep the room that the log
   await clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, entriesFrom(1, 11)));
 
   disk.capacityBytes = disk.usedBytes + 5_000;
-  // Others have committed what this node has yet to write, and it is in the state already.
+  // Other nodes have committed entries that this node has applied but not yet written.
   const written = store.persist(undefined, entriesFrom(11, 12, 1, 3_000));
   const metadata = { index: 11, term: 1, configuration: soloConfiguration, neededIndex: 12 };
   const snapshot = store.beginSnapshot(metadata);

@@ -8,7 +8,7 @@ import { ShardStore } from "./shard_store.ts";
 
 const state = new Uint8Array(350).fill(7);
 
-/** A node whose first replica was lost, and whose second one is about to be. */
+/** A node that has lost its first replica and is about to lose its second. */
 class Rig {
   disk: SimulatedDisk;
   readonly #clock;
@@ -34,7 +34,7 @@ class Rig {
     );
   }
 
-  /** Brings a replica up to date: by a snapshot, where it gets one, and by entries. */
+  /** Brings a replica up to date with entries and, optionally, a snapshot. */
   async fill(store: ShardStore, snapshotIndex: number): Promise<void> {
     if (snapshotIndex > 0) {
       const index = snapshotIndex;
@@ -49,7 +49,10 @@ class Rig {
     await this.#clock.run(store.persist({ term: 2, vote: 0, commit: 0 }, entries));
   }
 
-  /** Gives the shard up, and is killed when so many files are removed. Tells whether it was. */
+  /**
+   * Discards the shard and kills the process after `removals` deletions. Returns whether it was
+   * killed.
+   */
   async giveUp(directory: DataDirectory, removals = Infinity): Promise<boolean> {
     const dying = this.disk;
     const remove = dying.remove.bind(dying);
@@ -65,7 +68,7 @@ class Rig {
 
 for (const snapshotIndex of [0, 60]) {
   const origin = snapshotIndex === 0 ? "from its first entry on" : "from a snapshot on";
-  Deno.test(`of a replica ${origin} that is given up, nothing comes back, whenever that ends`, async () => {
+  Deno.test(`a discarded replica ${origin} never reappears after a crash at any point`, async () => {
     let isKilled = true;
     for (let removals = 0; isKilled; removals++) {
       const rig = new Rig();
@@ -77,7 +80,7 @@ for (const snapshotIndex of [0, 60]) {
       if (!isKilled) break;
       directory = await rig.openDirectory();
       const found = await rig.open(2_001).catch(async (error) => {
-        // What is left is known for what it is, and given up in turn.
+        // The remains are detected as corrupt and discarded again.
         if (!(error instanceof CorruptFileError)) throw error;
         await rig.giveUp(directory);
         return await rig.open(2_001);

@@ -26,7 +26,7 @@ async function written(
   return { disk, clock, state };
 }
 
-Deno.test("HardStateFiles begins with term 0, and remembers what was written", async () => {
+Deno.test("HardStateFiles starts at term 0 and persists writes", async () => {
   const { disk, clock, state } = await written(0);
   assertEquals(state.current, { term: 0, vote: 0, commit: 0 });
   await clock.run(state.write({ term: 8, vote: 2, commit: 77 }));
@@ -35,27 +35,27 @@ Deno.test("HardStateFiles begins with term 0, and remembers what was written", a
   assertEquals(again.current, { term: 8, vote: 2, commit: 77 });
 });
 
-Deno.test("HardStateFiles survives any damage to one of its files", async () => {
+Deno.test("HardStateFiles survives any corruption of one of its files", async () => {
   for (const path of paths) {
     for (let byte = 0; byte < 4096 + 64; byte += byte === 63 ? 4096 - 63 : 1) {
       const { disk, clock } = await written(2);
       if (byte < disk.readFile(path).length) disk.flipBit(path, byte, byte % 8);
       const state = await clock.run(HardStateFiles.open(disk, "d", 4, false));
       assertEquals(state.current, { term: 2, vote: 12, commit: 102 });
-      // The third generation is in the second slot: the first is that of the start.
+      // Generation 3 is in the second slot. Generation 1 was written on creation.
       assertEquals(state.mended, byte >= 4096 ? path : undefined);
     }
     const { disk, clock } = await written(2);
     disk.remove(path);
     const state = await clock.run(HardStateFiles.open(disk, "d", 4, false));
     assertEquals(state.current, { term: 2, vote: 12, commit: 102 });
-    // And mends it.
+    // Opening also repairs the file.
     disk.remove(paths.find((other) => other !== path)!);
     assertEquals(readHardState(disk, "d")?.term, 2);
   }
 });
 
-Deno.test("HardStateFiles holds the old or the new state after a crash, never less", async () => {
+Deno.test("HardStateFiles holds the old or the new state after a crash, never an earlier one", async () => {
   const seen = new Map<number, number>();
   for (let seed = 0; seed < 300; seed++) {
     const { disk, clock, state } = await written(5);
@@ -72,7 +72,7 @@ Deno.test("HardStateFiles holds the old or the new state after a crash, never le
   assert(seen.get(5)! > 20 && seen.get(6)! > 20);
 });
 
-Deno.test("HardStateFiles.open() does not guess when both files are damaged or gone", async () => {
+Deno.test("HardStateFiles.open() fails when both files are corrupt or missing", async () => {
   const { disk } = await written(2);
   for (const path of paths) for (const at of [20, 4096 + 20]) disk.flipBit(path, at, 0);
   await assertRejects(() => HardStateFiles.open(disk, "d", 4, true), CorruptFileError, "readable");
@@ -80,7 +80,7 @@ Deno.test("HardStateFiles.open() does not guess when both files are damaged or g
   await assertRejects(() => HardStateFiles.open(disk, "d", 4, false), CorruptFileError);
 });
 
-Deno.test("HardStateFiles.open() leaves the generation before alone", async () => {
+Deno.test("HardStateFiles.open() does not modify the previous generation", async () => {
   const { disk, clock, state } = await written(4);
   state.close();
   const before = paths.map((path) => disk.readFile(path));
@@ -90,7 +90,7 @@ Deno.test("HardStateFiles.open() leaves the generation before alone", async () =
   assertEquals(paths.map((path) => disk.readFile(path)), before);
 });
 
-Deno.test("HardStateFiles.open() refuses the files of another shard and of a newer format", async () => {
+Deno.test("HardStateFiles.open() rejects another shard's files and a newer format", async () => {
   const { disk } = await written(1);
   await assertRejects(
     () => HardStateFiles.open(disk, "d", 3, false),
@@ -104,7 +104,7 @@ Deno.test("HardStateFiles.open() refuses the files of another shard and of a new
   assertThrows(() => readHardState(disk, "d"), UnsupportedFormatError);
 });
 
-Deno.test("HardStateFiles.open() says which file a full disk has no room for", async () => {
+Deno.test("HardStateFiles.open() names the file when the disk is full", async () => {
   const { disk, clock } = newDisk({ capacityBytes: 10 });
   disk.makeDirectory("d");
   const error = await assertRejects(
@@ -114,13 +114,13 @@ Deno.test("HardStateFiles.open() says which file a full disk has no room for", a
   assertEquals(error.message.match(/Cannot write \S+/g), [`Cannot write ${paths[0]}:`]);
 });
 
-Deno.test("readHardState() finds nothing where there is nothing", () => {
+Deno.test("readHardState() returns undefined when there are no files", () => {
   const { disk } = newDisk();
   disk.makeDirectory("d");
   assertEquals(readHardState(disk, "d"), undefined);
 });
 
-Deno.test("HardStateFiles.write() waits for room where a file system finds none", async () => {
+Deno.test("HardStateFiles.write() waits for free space when an overwrite finds the disk full", async () => {
   const { disk, clock } = newDisk();
   disk.makeDirectory("d");
   await clock.run(disk.syncDirectory(""));

@@ -1,10 +1,10 @@
 /**
- * Random histories of a shard on the simulated disk, with crashes and failing syncs in between, while
- * it starts too, against a model: what was answered for is never lost, and what is found is always a
- * prefix of what was once written. Snapshots are saved, the log is compacted behind them, segments are
- * rewritten to what is alive, and logs of other nodes take its place: what is found then is the old log
- * or the new one, and with it every entry that its snapshot needs. Every other shard has a busy neighbour, and shares
- * its syncs.
+ * Checks random histories of a shard against a model, on the simulated disk, with crashes and sync
+ * failures at any time including startup. Acknowledged data is never lost, and the recovered log is
+ * always a prefix of a log that was written. Histories include snapshots, compaction, segment
+ * rewrites, and installs of another node's log. After an install, recovery finds the old or the new
+ * log, with every entry that its snapshot needs. Every other shard shares its syncs with a busy
+ * neighbor.
  */
 
 import { assert, assertEquals } from "@std/assert";
@@ -30,10 +30,10 @@ import { ShardStore } from "./shard_store.ts";
 
 /** The state after a call of `persist()`, or of `installSnapshot()`. */
 interface Version {
-  /** All entries there ever were, those included that a snapshot now stands for. */
+  /** All entries, including those that a snapshot now covers. */
   readonly log: readonly Entry[];
   readonly hardState: HardState;
-  /** How many entries of the version before it are left. */
+  /** How many entries of the previous version remain. */
   readonly kept: number;
 }
 
@@ -63,11 +63,11 @@ class History {
   /** Starts that found a journal. */
   completed = 0;
   disk: SimulatedDisk;
-  /** The last one that was answered for, and all since. */
+  /** The last acknowledged version and all later ones. */
   versions: Version[] = [{ log: [], hardState: { term: 0, vote: 0, commit: 0 }, kept: 0 }];
   answered = 0;
   crashes = 0;
-  /** Ends of the process while it was starting. */
+  /** Crashes during startup. */
   interrupted = 0;
   failedStores = 0;
   /** How many syncs had failed when the process started. */
@@ -77,23 +77,26 @@ class History {
   segmentsDropped = 0;
   segmentsRewritten = 0;
   segmentsMerged = 0;
-  /** Files whose space was being given back when the process ended. */
+  /** Files that were being freed when the process died. */
   leftInTrash = 0;
-  /** Entries that nobody needs any more. */
+  /** Entries that are no longer needed. */
   readonly dead = new Set<number>();
-  /** How many die from one snapshot to the next. */
+  /** The rate at which entries die between snapshots. */
   readonly deathRate: number;
-  /** Of so many entries one lives for ever. */
+  /** One in this many entries stays live forever. */
   readonly tough: number;
-  /** What the snapshots need that were made, by their indexes. */
+  /** The live entries of each snapshot, by snapshot index. */
   readonly liveOf = new Map<number, readonly number[]>();
   /** The index of a snapshot that is known to be on disk. */
   savedIndex = 0;
-  /** Up to here a snapshot was, or is being, made: so it is committed. */
+  /** The index of the newest started snapshot, which is therefore committed. */
   snapshotIndex = 0;
-  /** A snapshot or a log is on its way to the disk: one at a time, and the commit index waits. */
+  /**
+   * Set while a snapshot or log is being written. Only one runs at a time, and the commit index
+   * waits.
+   */
   busy = false;
-  /** The process is about to end in an orderly way. */
+  /** The process is about to shut down gracefully. */
   closing = false;
 
   constructor(seed: number) {
@@ -128,7 +131,7 @@ class History {
     return this.versions.at(-1)!;
   }
 
-  /** Starts, perhaps not at the first attempt. */
+  /** Opens the store, possibly after interrupted attempts. */
   async open(): Promise<ShardStore> {
     while (this.random() < 0.3) {
       const { disk } = this;
@@ -147,7 +150,7 @@ class History {
     return store;
   }
 
-  /** What a process does first. */
+  /** The startup sequence of a process. */
   async begin(): Promise<ShardStore> {
     const { disk } = this;
     if (disk.exists("data")) {
@@ -162,7 +165,7 @@ class History {
     return await ShardStore.open(disk, "data/shard-3", { ...this.options, journal: this.journal });
   }
 
-  /** Lets entries die, and says which ones are alive then. */
+  /** Marks some entries as dead and returns the live ones. */
   reap(low: number, index: number): readonly number[] {
     const live: number[] = [];
     for (let at = low; at <= index; at++) {
@@ -173,7 +176,7 @@ class History {
     return live;
   }
 
-  /** Rewrites what is worth it. */
+  /** Rewrites the worthwhile segments. */
   rewrite(store: ShardStore): Promise<void> {
     return store.rewriteSegments(this.latest.log.length, {
       pace: () => this.random() < 0.7 ? Promise.resolve() : this.pause(),
@@ -229,7 +232,7 @@ class History {
     );
   }
 
-  /** Only a process whose machine is off, or whose disk is broken, may fail to write. */
+  /** A write may fail only after a power cut or a disk failure. */
   expect(work: Promise<void>): void {
     const disk = this.disk;
     work.catch((error) => {
@@ -243,7 +246,7 @@ class History {
     return new Promise((resolve) => void this.clock.setTimeout(() => resolve(), this.random()));
   };
 
-  /** Saves a snapshot of something that is committed, and compacts behind it. */
+  /** Saves a snapshot at a committed index and compacts the log. */
   async snapshot(store: ShardStore): Promise<void> {
     const committed = Math.max(this.latest.hardState.commit, this.snapshotIndex);
     const least = store.storedSnapshot?.index ?? 0;
@@ -273,7 +276,7 @@ class History {
     if (!this.closing) await this.rewrite(store);
   }
 
-  /** A log of another node arrives, and takes the place of this one. */
+  /** Installs another node's log in place of this one. */
   async install(store: ShardStore): Promise<void> {
     const { log, hardState } = this.latest;
     if (this.busy || hardState.term === 0) return;
@@ -310,7 +313,7 @@ class History {
     this.installs++;
   }
 
-  /** Whatever is asked for, the store answers as the model does. */
+  /** Checks that reads match the model. */
   checkReads(store: ShardStore): void {
     const { log } = this.latest;
     assertEquals(store.lastIndex(), log.length);
@@ -337,7 +340,7 @@ class History {
     assertEquals(store.term(index), log[index - 1]!.term);
   }
 
-  /** What the newest snapshot needs is there. */
+  /** Checks that the newest snapshot's live entries exist. */
   checkLive(store: ShardStore, step: number): void {
     const live = this.liveOf.get(store.storedSnapshot?.index ?? 0) ?? [];
     for (let at = this.below(step); at < live.length; at += step) {
@@ -345,13 +348,13 @@ class History {
     }
   }
 
-  /** What is not needed any more, and still takes room. */
+  /** The obsolete files that still use disk space. */
   trash(): string[] {
     return this.disk.list("data/shard-3").map(({ name }) => name)
       .filter((name) => name.endsWith(".trash"));
   }
 
-  /** What was found after the process ended in one way or another. */
+  /** Checks the state recovered after a shutdown or crash. */
   checkRecovered(store: ShardStore): void {
     const low = store.firstIndex();
     const found = store.entries(low, store.lastIndex() + 1, Infinity).map(plain);
@@ -450,7 +453,7 @@ async function live(seed: number): Promise<History> {
         store = await history.open();
         history.checkRecovered(store);
         if (history.random() < 0.8) break;
-        // What was found counts, though nothing was written since.
+        // The recovered state must be durable, even without further writes.
         history.end();
         history.crashes++;
       }
@@ -461,7 +464,7 @@ async function live(seed: number): Promise<History> {
   return history;
 }
 
-Deno.test("ShardStore loses nothing that it answered for, whatever a crash tears", async () => {
+Deno.test("ShardStore loses no acknowledged data in any crash", async () => {
   const totals = {
     crashes: 0,
     completed: 0,
@@ -504,6 +507,6 @@ Deno.test("ShardStore loses nothing that it answered for, whatever a crash tears
       throw new Error(`Seed ${seed}`, { cause: error });
     }
   }
-  // All that the test is about must really have happened.
+  // Every scenario under test must actually have occurred.
   for (const [name, count] of Object.entries(totals)) assert(count > 50, `${name}: ${count}`);
 });

@@ -79,7 +79,7 @@ async function writeSnapshot(store: ShardStore, index: number, neededIndex: numb
   return await writer.finish(IndexSet.range(neededIndex, index + 1), pause);
 }
 
-/** What a node in term 2 has: entries of term 2 from 31 on. */
+/** The entries of a node in term 2. Those from index 31 have term 2. */
 function foreign(low: number, high: number): RecordEntry[] {
   return received(
     Array.from({ length: high - low }, (_, i) => entryAt(low + i, low + i > 30 ? 2 : 1)),
@@ -98,7 +98,7 @@ async function stage(store: ShardStore, index: number, neededIndex: number): Pro
   return staged;
 }
 
-Deno.test("ShardStore finds its snapshot again, and its configuration counts", async () => {
+Deno.test("ShardStore recovers its snapshot and uses the snapshot's configuration", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   assert(await rig.snapshot(store, 20));
@@ -139,7 +139,7 @@ Deno.test("ShardStore.compact() drops whole segments that the snapshot does not 
   assertEquals(again.durableIndex, 59);
 });
 
-Deno.test("ShardStore.compact() makes the room that a write to the log waits for", async () => {
+Deno.test("ShardStore.compact() frees the space that a log write is waiting for", async () => {
   const rig = new Rig();
   const whenFull = () => new Promise<void>((resolve) => rig.clock.setTimeout(resolve, 100));
   const store = await rig.filled({ whenFull });
@@ -153,7 +153,7 @@ Deno.test("ShardStore.compact() makes the room that a write to the log waits for
   await rig.clock.run(store.close());
 });
 
-Deno.test("ShardStore keeps the newest segment, however little is needed of it", async () => {
+Deno.test("ShardStore always keeps the newest segment", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   await rig.snapshot(store, 40);
@@ -180,7 +180,7 @@ Deno.test("ShardStore keeps what a pinned snapshot needs until it is released", 
   assert(store.firstIndex() > 30);
 });
 
-Deno.test("ShardStore keeps the log for a reader, whatever snapshots come meanwhile", async () => {
+Deno.test("ShardStore retains the log for a reader across later snapshots", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   const kept = store.keepLog(25, 12);
@@ -199,8 +199,8 @@ Deno.test("ShardStore keeps the log for a reader, whatever snapshots come meanwh
   assert(kept.isStale);
 });
 
-Deno.test("a pinned snapshot can still be checked when a newer one has taken its place", async () => {
-  // Found by the simulator (seed 20039): the leader looked for the file by its name, and ended itself.
+Deno.test("a pinned snapshot can still be verified after a newer one replaces it", async () => {
+  // Regression (simulator seed 20039): the leader reopened the file by name and exited.
   const rig = new Rig();
   const store = await rig.filled();
   await rig.snapshot(store, 20, 5);
@@ -234,7 +234,7 @@ Deno.test("ShardStore.installSnapshot() replaces log and snapshot, and reads see
   }
   assertEquals(readState(again), stateOf(60));
   assertEquals([...readShardRecords(rig.disk, directory)].length, 40);
-  // It goes on as any log does, and another one takes its place.
+  // The new log works like any other, and can itself be replaced.
   await rig.snapshot(again, 64);
   await rig.clock.run(again.compact(64));
   const next = await rig.stage(again, 90, 91);
@@ -243,7 +243,7 @@ Deno.test("ShardStore.installSnapshot() replaces log and snapshot, and reads see
   assertEquals(rig.names(), ["log-2"]);
 });
 
-Deno.test("ShardStore cuts a log back to where it begins, and it still begins there", async () => {
+Deno.test("ShardStore keeps a log's start index after truncating all its entries", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   await rig.clock.run(
@@ -259,7 +259,7 @@ Deno.test("ShardStore cuts a log back to where it begins, and it still begins th
   assertEquals(again.term(60), 2);
 });
 
-Deno.test("ShardStore.open() finds the old log or the new one, wherever an install ended", async () => {
+Deno.test("ShardStore.open() recovers the old or the new log after a crash at any point of an install", async () => {
   let old = 0;
   let fresh = 0;
   for (let steps = 0;; steps++) {
@@ -295,7 +295,7 @@ Deno.test("ShardStore.open() finds the old log or the new one, wherever an insta
   assert(old > 10 && fresh > 0, `${old} ${fresh}`);
 });
 
-Deno.test("a log that finds the disk full when it is to take the place of another waits for room", async () => {
+Deno.test("installing a log on a full disk waits for free space", async () => {
   const rig = new Rig();
   let waits = 0;
   const whenFull = () => {
@@ -311,8 +311,9 @@ Deno.test("a log that finds the disk full when it is to take the place of anothe
   assertEquals((await rig.open()).lastIndex(), 60);
 });
 
-Deno.test("ShardStore.open() keeps the old log until the name of the new one is durable", async () => {
-  // Found by the random crash test, with more seeds than it has: a kill left the name in the page cache.
+Deno.test("ShardStore.open() keeps the old log until the switch to the new one is durable", async () => {
+  // Regression (random crash test, extra seeds): after a kill, the rename was only in the page
+  // cache.
   let old = 0;
   for (let seed = 0; seed < 60; seed++) {
     const rig = new Rig();
@@ -333,8 +334,8 @@ Deno.test("ShardStore.open() keeps the old log until the name of the new one is 
   assert(old > 5, `${old}`);
 });
 
-Deno.test("ShardStore.open() takes the new log for whole, wherever an install with entries behind it ended", async () => {
-  // Found by random histories: the commit index of the entries was durable before they were.
+Deno.test("ShardStore.open() accepts the new log after a crash at any point of an install followed by appends", async () => {
+  // Regression (random histories): the commit index became durable before its entries.
   for (let steps = 0;; steps++) {
     const rig = new Rig();
     const store = await rig.filled();
@@ -354,7 +355,7 @@ Deno.test("ShardStore.open() takes the new log for whole, wherever an install wi
   }
 });
 
-Deno.test("ShardStore.open() finds a good snapshot, wherever saving and compacting ended", async () => {
+Deno.test("ShardStore.open() finds a valid snapshot after a crash at any point of saving and compacting", async () => {
   const seen = new Set<string>();
   for (let steps = 0;; steps++) {
     const rig = new Rig();
@@ -383,7 +384,7 @@ Deno.test("ShardStore.open() finds a good snapshot, wherever saving and compacti
   assert(seen.size >= 4, [...seen].join(", "));
 });
 
-Deno.test("ShardStore.open() goes on without a snapshot that is damaged if the log allows it", async () => {
+Deno.test("ShardStore.open() ignores a corrupt snapshot if the log suffices", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   await rig.snapshot(store, 20);
@@ -401,7 +402,7 @@ Deno.test("ShardStore.open() goes on without a snapshot that is damaged if the l
   assert(error.path.endsWith("30.snap"), error.message);
 });
 
-Deno.test("ShardStore.open() says so where the log lacks what the snapshot needs", async () => {
+Deno.test("ShardStore.open() fails if the log lacks entries that the snapshot needs", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   await rig.snapshot(store, 30, 20);
@@ -412,7 +413,7 @@ Deno.test("ShardStore.open() says so where the log lacks what the snapshot needs
   assert(error.message.includes("a segment is missing"), error.message);
 });
 
-Deno.test("ShardStore gives every log that arrives a directory of its own", async () => {
+Deno.test("ShardStore stages each received log in its own directory", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   const metadata = { index: 60, term: 2, configuration: others, neededIndex: 25 };
@@ -427,7 +428,7 @@ Deno.test("ShardStore gives every log that arrives a directory of its own", asyn
   assertEquals((await rig.stage(store, 90, 91)).name, "log-3");
 });
 
-Deno.test("StagedShard takes only what goes on where it ends", async () => {
+Deno.test("StagedShard accepts only entries that follow its last one", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   const metadata = { index: 60, term: 2, configuration: others, neededIndex: 25 };
@@ -445,7 +446,7 @@ Deno.test("StagedShard takes only what goes on where it ends", async () => {
   assertEquals(rig.names().filter((name) => name.startsWith("log-")), []);
 });
 
-Deno.test("a snapshot that is being written ends with the log that it is of", async () => {
+Deno.test("a snapshot in progress is abandoned when its log is replaced", async () => {
   const rig = new Rig();
   const store = await rig.filled();
   const writer = store.beginSnapshot({

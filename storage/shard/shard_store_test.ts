@@ -56,7 +56,7 @@ class Rig {
     return store;
   }
 
-  /** Opens, and returns in the middle of it: after so many waits for the disk. */
+  /** Starts opening the store and returns after `steps` disk waits. */
   async interruptedOpen(steps: number): Promise<boolean> {
     const options = { shard: 0, replica: 1, configuration: soloConfiguration };
     let made = false;
@@ -77,7 +77,7 @@ class Rig {
   }
 }
 
-Deno.test("a write that finds the disk full goes on where it stopped, when there is room", async () => {
+Deno.test("a write on a full disk resumes when space is freed", async () => {
   const rig = new Rig();
   const waits: (() => void)[] = [];
   const store = await rig.open({
@@ -106,7 +106,7 @@ Deno.test("a write that finds the disk full goes on where it stopped, when there
   assertEquals(rig.disk.counts.fullErrors > 1, true);
 });
 
-Deno.test("a sync that fails for want of room is not tried again", async () => {
+Deno.test("a sync that fails on a full disk is not retried", async () => {
   const rig = new Rig();
   const store = await rig.open({ whenFull: () => Promise.resolve() });
   await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, []));
@@ -116,7 +116,7 @@ Deno.test("a sync that fails for want of room is not tried again", async () => {
   await assertRejects(() => rig.clock.run(store.persist(undefined, [])), DiskFullError);
 });
 
-Deno.test("ShardStore.open() makes a new shard, and finds it again", async () => {
+Deno.test("ShardStore.open() creates a shard and reopens it", async () => {
   const rig = new Rig();
   const store = await rig.open();
   assertEquals(store.initialState(), {
@@ -132,7 +132,7 @@ Deno.test("ShardStore.open() makes a new shard, and finds it again", async () =>
   assertEquals(again.entries(1, 4, 1e9).map(plain), entriesFrom(1, 4));
 });
 
-Deno.test("ShardStore keeps the configuration that the shard was made with", async () => {
+Deno.test("ShardStore keeps the configuration that the shard was created with", async () => {
   const rig = new Rig();
   await rig.clock.run((await rig.open()).close());
   const other = { ...soloConfiguration, voters: [1, 2, 3] };
@@ -140,7 +140,7 @@ Deno.test("ShardStore keeps the configuration that the shard was made with", asy
   assertEquals(again.initialState().configuration, soloConfiguration);
 });
 
-Deno.test("ShardStore.persist() writes all that waits with one sync", async () => {
+Deno.test("ShardStore.persist() writes all pending calls with one sync", async () => {
   const rig = new Rig();
   const store = await rig.open();
   await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, [entryAt(1)]));
@@ -149,7 +149,7 @@ Deno.test("ShardStore.persist() writes all that waits with one sync", async () =
   const calls = [];
   for (let index = 2; index <= 6; index++) {
     calls.push(store.persist(undefined, [entryAt(index)]).then(() => void order.push(index)));
-    // The first goes out alone; the others come while it is being synced.
+    // The first call is written alone. The others arrive during its sync.
     if (index === 2) await runMicrotasks();
   }
   await rig.clock.run(Promise.all(calls));
@@ -158,7 +158,7 @@ Deno.test("ShardStore.persist() writes all that waits with one sync", async () =
   assertEquals(store.durableIndex, 6);
 });
 
-Deno.test("ShardStore.persist() lets frames go out, and writes before a shard that waits for the same goes on", async () => {
+Deno.test("ShardStore.persist() writes after frames are sent and before the shard resumes", async () => {
   const rig = new Rig();
   const store = await rig.made();
   await rig.clock.run(store.persist(undefined, [entryAt(1)]));
@@ -184,7 +184,7 @@ Deno.test("ShardStore.persist() makes term and vote durable before it writes ent
   assert(rig.disk.exists(segment));
 });
 
-Deno.test("ShardStore.persist() writes a commit index that comes alone", async () => {
+Deno.test("ShardStore.persist() writes a change of only the commit index", async () => {
   const rig = new Rig();
   const store = await rig.open();
   await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, [entryAt(1)]));
@@ -193,7 +193,7 @@ Deno.test("ShardStore.persist() writes a commit index that comes alone", async (
   assertEquals((await rig.open()).initialState().hardState.commit, 1);
 });
 
-Deno.test("ShardStore.persist() of nothing resolves with what is under way", async () => {
+Deno.test("ShardStore.persist() with nothing to write resolves with the write in progress", async () => {
   const rig = new Rig();
   const store = await rig.made();
   const order: string[] = [];
@@ -204,14 +204,14 @@ Deno.test("ShardStore.persist() of nothing resolves with what is under way", asy
   assertEquals(order, ["entry", "nothing"]);
 });
 
-Deno.test("ShardStore.persist() takes a term that falls, or is not yet known, for a bug", async () => {
+Deno.test("ShardStore.persist() treats a decreasing or unknown term as a bug", async () => {
   const store = await new Rig().made();
   assertThrows(() => store.persist(undefined, [entryAt(1, 2)]), InvariantError);
   assertThrows(() => store.persist({ term: 0, vote: 0, commit: 0 }, []), InvariantError);
   assertEquals(store.lastIndex(), 0);
 });
 
-Deno.test("ShardStore is dead after a failed sync, and says so to all that wait", async () => {
+Deno.test("ShardStore rejects pending and later writes after a failed sync", async () => {
   const rig = new Rig();
   const store = await rig.made();
   await rig.clock.run(store.persist(undefined, [entryAt(1)]));
@@ -232,7 +232,7 @@ Deno.test("ShardStore is dead after a failed sync, and says so to all that wait"
   assertEquals(store.durableIndex, 1);
 });
 
-Deno.test("ShardStore says that the disk is full", async () => {
+Deno.test("ShardStore reports a full disk", async () => {
   const rig = new Rig();
   const store = await rig.open({ reserveBytes: 0 });
   await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, [entryAt(1)]));
@@ -243,7 +243,7 @@ Deno.test("ShardStore says that the disk is full", async () => {
     "No space left",
   );
   assertStringIncludes((error as DiskFullError).message, `Cannot write ${segment}: `);
-  // The part that was written is torn off at the next start, once there is space again.
+  // Once there is space again, the next start truncates the partial write.
   rig.disk.capacityBytes = Infinity;
   rig.disk = rig.disk.kill();
   const again = await rig.open();
@@ -251,7 +251,7 @@ Deno.test("ShardStore says that the disk is full", async () => {
   assertEquals(again.tornTails.length, 1);
 });
 
-Deno.test("ShardStore.open() refuses a shard that has lost its files", async () => {
+Deno.test("ShardStore.open() rejects a shard that has lost its files", async () => {
   const rig = new Rig();
   const store = await rig.open({ segmentBytesMax: 200 });
   await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, entriesFrom(1, 10)));
@@ -274,7 +274,7 @@ Deno.test("ShardStore.open() refuses a shard that has lost its files", async () 
   assertEquals((await rig.open()).lastIndex(), 9);
 });
 
-Deno.test("ShardStore.open() goes on where a power cut interrupted the making of a shard", async () => {
+Deno.test("ShardStore.open() completes a shard whose creation was interrupted by a power cut", async () => {
   let unfinished = 0;
   for (let seed = 0; seed < 500; seed++) {
     const rig = new Rig();
@@ -289,7 +289,7 @@ Deno.test("ShardStore.open() goes on where a power cut interrupted the making of
   assert(unfinished > 2, `${unfinished}`);
 });
 
-Deno.test("ShardStore.open() makes sure of names that a killed process could not sync", async () => {
+Deno.test("ShardStore.open() syncs directory entries that a killed process left unsynced", async () => {
   for (let steps = 0; steps < 9; steps++) {
     const rig = new Rig();
     await rig.interruptedOpen(steps);
@@ -301,7 +301,7 @@ Deno.test("ShardStore.open() makes sure of names that a killed process could not
   }
 });
 
-Deno.test("ShardStore.open() writes once more what a failed sync left in the page cache", async () => {
+Deno.test("ShardStore.open() rewrites data that a failed sync left in the page cache", async () => {
   const rig = new Rig();
   const store = await rig.made();
   await rig.clock.run(store.persist(undefined, entriesFrom(1, 4)));
@@ -315,7 +315,7 @@ Deno.test("ShardStore.open() writes once more what a failed sync left in the pag
   assertEquals((await rig.open()).entries(1, 8, 1e9).map(plain), entriesFrom(1, 8));
 });
 
-Deno.test("ShardStore.open() says that the end of the log is gone", async () => {
+Deno.test("ShardStore.open() reports a missing log tail", async () => {
   const rig = new Rig();
   const store = await rig.open({ segmentBytesMax: 200 });
   await rig.clock.run(store.persist({ term: 1, vote: 1, commit: 0 }, entriesFrom(1, 10)));
@@ -325,7 +325,7 @@ Deno.test("ShardStore.open() says that the end of the log is gone", async () => 
   await assertRejects(() => rig.open(), CorruptFileError, "9 was committed: its end is missing");
 });
 
-Deno.test("ShardStore does not note as committed what is not yet durable", async () => {
+Deno.test("ShardStore does not store a commit index beyond the durable index", async () => {
   const rig = new Rig();
   const store = await rig.open();
   store.persist({ term: 1, vote: 1, commit: 2 }, entriesFrom(1, 3));
@@ -337,7 +337,7 @@ Deno.test("ShardStore does not note as committed what is not yet durable", async
   assertEquals(again.lastIndex(), 0);
 });
 
-Deno.test("ShardStore.persist() changes nothing when it finds damage where it has to cut", async () => {
+Deno.test("ShardStore.persist() changes nothing if it finds corruption at the truncation point", async () => {
   const rig = new Rig();
   const options = { segmentBytesMax: 200, readAheadBytes: 4096 };
   const store = await rig.open(options);
@@ -358,7 +358,7 @@ Deno.test("ShardStore.persist() changes nothing when it finds damage where it ha
   assertEquals(again.entries(4, 10, 1e9).map(plain), entriesFrom(4, 10));
 });
 
-Deno.test("ShardStore.changeIndexes() names the membership changes that were there at the start", async () => {
+Deno.test("ShardStore.changeIndexes() returns the membership changes found at startup", async () => {
   const rig = new Rig();
   const store = await rig.made();
   const change = { index: 2, term: 1, kind: 1, data: new Uint8Array(3) } as const;

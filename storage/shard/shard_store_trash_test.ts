@@ -22,7 +22,7 @@ const directory = "data/shard-0";
 const state = new Uint8Array(350).fill(7);
 const pause = () => Promise.resolve();
 
-/** A shard with entries 1 to 40, seven to a segment, and what it takes to give some of them back. */
+/** A shard with entries 1 to 40, seven per segment, and helpers to compact it. */
 class Rig {
   readonly clock;
   disk: SimulatedDisk;
@@ -60,7 +60,7 @@ class Rig {
     assert(await writer.finish(new IndexSet(), pause));
   }
 
-  /** Takes a snapshot, and gives back the space of what it stands for. */
+  /** Takes a snapshot and frees the space of the entries that it covers. */
   async giveBack(): Promise<void> {
     await this.snapshot(35);
     await this.store.compact(35);
@@ -79,7 +79,7 @@ class Rig {
     return this.disk.list(directory).map(({ name }) => name).filter((name) => name.endsWith(end));
   }
 
-  /** All is there that has to be, and no trash. */
+  /** Checks that all required data exists and no trash remains. */
   check(): void {
     const { store } = this;
     const first = store.firstIndex();
@@ -89,7 +89,7 @@ class Rig {
   }
 }
 
-/** Cuts the power right before a certain one of the calls that change something. */
+/** Cuts the power just before the given mutating call. */
 function cutPowerAt(rig: Rig, call: number, random: () => number): void {
   const { disk } = rig;
   let count = 0;
@@ -103,7 +103,7 @@ function cutPowerAt(rig: Rig, call: number, random: () => number): void {
   }
 }
 
-Deno.test("ShardStore.compact() takes away the oldest first, and resolves when their space is there", async () => {
+Deno.test("ShardStore.compact() deletes the oldest segments first and resolves when their space is freed", async () => {
   const rig = await new Rig().filled();
   const before = rig.names(".seg");
   await rig.clock.run(rig.snapshot(35));
@@ -123,7 +123,7 @@ Deno.test("ShardStore.compact() takes away the oldest first, and resolves when t
   assert(rig.disk.usedBytes < used - 5 * 400);
 });
 
-Deno.test("a store has all its entries, wherever the power was cut while space was given back", async () => {
+Deno.test("a store keeps all its entries after a power cut at any point of freeing space", async () => {
   const ends = new Set<string>();
   let cuts = 0;
   for (let call = 1, done = false; !done; call++) {
@@ -139,7 +139,7 @@ Deno.test("a store has all its entries, wherever the power was cut while space w
       assertEquals(findings.filter(({ kind }) => kind !== "remark"), [], `call ${call}`);
       await rig.open();
       rig.check();
-      // It goes on from there, and gives back what is left.
+      // The store keeps working and frees the rest.
       if (rig.store.storedSnapshot!.index < 35) await rig.clock.run(rig.snapshot(35));
       await rig.clock.run(rig.store.compact(35));
       assertEquals(rig.store.firstIndex(), 36);
@@ -149,7 +149,7 @@ Deno.test("a store has all its entries, wherever the power was cut while space w
   assert(cuts > 300 && ends.size > 20, `${cuts} cuts, ${ends.size} ends`);
 });
 
-/** Makes cutting take longer than anything else, so that it is under way when others are done. */
+/** Makes truncation the slowest operation, so that it is still running when others finish. */
 function slowDown({ disk }: Rig): void {
   const syncFile = disk.syncFile.bind(disk);
   disk.syncFile = (node, path) => {
@@ -161,7 +161,7 @@ function slowDown({ disk }: Rig): void {
   };
 }
 
-/** Something comes in between, after each number of steps that giving back space takes. */
+/** Runs `during` after each possible number of steps of freeing space. */
 async function interrupt(during: (rig: Rig) => Promise<void>): Promise<void> {
   let interrupted = 0;
   for (let steps = 0;; steps++) {
@@ -180,7 +180,7 @@ async function interrupt(during: (rig: Rig) => Promise<void>): Promise<void> {
   assert(interrupted > 15, `${interrupted}`);
 }
 
-Deno.test("a log from another node takes the place of one whose space is being given back", async () => {
+Deno.test("a log from another node can replace one whose space is being freed", async () => {
   await interrupt(async (rig) => {
     await rig.clock.run(rig.install());
     assertEquals(rig.names().filter((name) => /seg|snap|log-/.test(name)), ["log-1"]);
@@ -188,7 +188,7 @@ Deno.test("a log from another node takes the place of one whose space is being g
   });
 });
 
-Deno.test("ShardStore.close() waits for the step under way, and leaves the rest to the next start", async () => {
+Deno.test("ShardStore.close() waits for the current step and leaves the rest to the next start", async () => {
   let left = 0;
   await interrupt(async (rig) => {
     await rig.clock.run(rig.store.close());
@@ -201,18 +201,18 @@ Deno.test("ShardStore.close() waits for the step under way, and leaves the rest 
   assert(left > 15, `${left}`);
 });
 
-Deno.test("whoever gives back space hears that a sync of it has failed", async () => {
+Deno.test("a failed sync while freeing space is reported to the caller", async () => {
   const rig = await new Rig().filled();
   await rig.clock.run(rig.snapshot(35));
   const compacted = rig.store.compact(35);
-  // All have lost their names, so that the next sync is one of a step.
+  // All files are renamed, so the next sync belongs to a truncation step.
   while (rig.names(".seg").length > 1) await rig.clock.step();
   rig.disk.failSyncs();
   await assertRejects(() => rig.clock.run(compacted), StorageFailedError, "Cannot sync");
   await assertRejects(() => rig.store.compact(35), StorageFailedError);
 });
 
-Deno.test("whoever looks at a directory sees files as they were, while their space is given back", async () => {
+Deno.test("a view of a directory shows files unchanged while their space is being freed", async () => {
   const rig = await new Rig().filled();
   const summary = inspectShard(rig.disk, directory);
   const all = [...readShardRecords(rig.disk, directory)].length;
@@ -222,7 +222,7 @@ Deno.test("whoever looks at a directory sees files as they were, while their spa
   assertEquals([...readShardRecords(view, directory)].length, all);
 });
 
-Deno.test("ShardStore.giveBackSpares() leaves nothing that is not needed", async () => {
+Deno.test("ShardStore.giveBackSpares() leaves no obsolete files", async () => {
   const rig = await new Rig(2).filled();
   await rig.clock.run(rig.giveBack());
   assertEquals(rig.names(".seg.trash").length, 2);
