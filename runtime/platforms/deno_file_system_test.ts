@@ -40,7 +40,7 @@ withDirectory("denoFileSystem() reads and writes at positions", async (path) => 
 });
 
 withDirectory(
-  "denoFileSystem() makes files and directories that only their owner can read",
+  "denoFileSystem() creates files and directories that only their owner can read",
   (path) => {
     if (Deno.build.os === "windows") return Promise.resolve();
     files.makeDirectory(`${path}/data/shard`);
@@ -53,7 +53,7 @@ withDirectory(
   },
 );
 
-withDirectory("denoFileSystem() lets nobody take a file that is being read", (path) => {
+withDirectory("denoFileSystem() denies an exclusive lock on a file that is being read", (path) => {
   const open = () => files.open(`${path}/x`, { read: true, write: true, create: true });
   const [reader, other, taker] = [open(), open(), open()];
   assert(reader.share() && other.share());
@@ -68,7 +68,7 @@ withDirectory("denoFileSystem() lets nobody take a file that is being read", (pa
   return Promise.resolve();
 });
 
-withDirectory("denoFileSystem() makes, lists, renames and removes names", async (path) => {
+withDirectory("denoFileSystem() creates, lists, renames and removes entries", async (path) => {
   files.makeDirectory(`${path}/b/c`);
   files.makeDirectory(`${path}/b/c`);
   files.open(`${path}/z`, { write: true, create: true }).close();
@@ -93,7 +93,7 @@ withDirectory("denoFileSystem() throws errors with the system's code", (path) =>
 });
 
 Deno.test({
-  name: "denoFileSystem() says ENOSPC where a disk is full",
+  name: "denoFileSystem() reports ENOSPC on a full disk",
   ignore: Deno.build.os !== "linux",
   fn() {
     const file = files.open("/dev/full", { write: true });
@@ -103,7 +103,7 @@ Deno.test({
 });
 
 withDirectory(
-  "a data directory is one process's also when somebody removes its lock",
+  "a data directory stays locked even if its lock file is deleted",
   async (path) => {
     const options = { nodeId: 1, clusterId: "c", pid: Deno.pid, random: randomFrom(1) };
     const directory = await DataDirectory.open(files, path, options);

@@ -21,7 +21,7 @@ function linuxTest(name: string, body: (path: string) => void): void {
 const inodeOf = (path: string) => Deno.statSync(path).ino;
 
 linuxTest(
-  "tryLock() of the C library and that of Deno keep each other out, and never wait",
+  "tryLock() of libc and of Deno exclude each other and never block",
   (path) => {
     const inode = inodeOf(path);
     const release = tryLock(path, inode, true);
@@ -35,7 +35,7 @@ linuxTest(
   },
 );
 
-linuxTest("tryLock() does not take a file for another one that has its name now", (path) => {
+linuxTest("tryLock() does not lock a different file that now has the same path", (path) => {
   const inode = inodeOf(path);
   Deno.renameSync(path, `${path}.old`);
   assertEquals(tryLock(path, inode, true), undefined);
@@ -54,7 +54,7 @@ linuxTest("tryLock() locks directories, too", () => {
   Deno.removeSync(path);
 });
 
-linuxTest("roomOf() tells what Deno tells", (path) => {
+linuxTest("roomOf() agrees with Deno", (path) => {
   const { bfree, bavail, files, ffree } = statfsSync(path);
   const room = roomOf(path);
   // Other processes write to the disk meanwhile.
@@ -64,7 +64,7 @@ linuxTest("roomOf() tells what Deno tells", (path) => {
   assertEquals(room.files, files);
 });
 
-linuxTest("giveBackMemory() gives back what was freed between blocks that are in use", () => {
+linuxTest("giveBackMemory() releases freed memory between live blocks", () => {
   const blocks = Array.from({ length: 1_000 }, () => new Uint8Array(64 << 10).fill(1).buffer);
   // Allocated after the others, so that it keeps their memory in the process.
   const last = new Uint8Array(64 << 10).fill(1);

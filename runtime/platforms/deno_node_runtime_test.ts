@@ -22,8 +22,7 @@ function knock(port: number): void {
 }
 
 Deno.test({
-  name:
-    "who hangs up before the connection is taken delays nobody, and is not worth a line of the log",
+  name: "a client that disconnects before accept causes no delay and no log line",
   ignore: Deno.build.os !== "linux",
   async fn() {
     const { listen, clock } = denoNodeRuntime();

@@ -43,8 +43,8 @@ export interface ShardSummary {
 /**
  * Reads a whole shard and summarizes it.
  *
- * @throws {CorruptRecordError} when a record is damaged.
- * @throws {CorruptFileError} when a file is damaged or missing.
+ * @throws {CorruptRecordError} when a record is corrupt.
+ * @throws {CorruptFileError} when a file is corrupt or missing.
  */
 export function inspectShard(files: FileSystem, directory: string): ShardSummary {
   const hardState = readHardState(files, directory);
@@ -83,7 +83,7 @@ export interface FoundState {
 /**
  * Finds a shard's newest valid snapshot and its state.
  *
- * @throws {CorruptFileError} when the file that names the log is damaged.
+ * @throws {CorruptFileError} when the file that names the log is corrupt.
  */
 export function readShardSnapshot(files: FileSystem, directory: string): FoundState | undefined {
   const logDirectory = logDirectoryOf(files, directory);
@@ -104,7 +104,7 @@ export interface LocatedEntry {
  *
  * @throws {CorruptRecordError} at a corrupt record, except in the newest segment, where iteration
  *   just ends.
- * @throws {CorruptFileError} at a damaged header of any other segment.
+ * @throws {CorruptFileError} at a corrupt header of any other segment.
  */
 export function* readShardRecords(
   files: FileSystem,

@@ -39,7 +39,7 @@ export class CorruptRecordError extends Error {
   readonly path: string;
   /** Byte offset of the corrupt record in the file. */
   readonly offset: number;
-  /** The log index of the damaged record. */
+  /** The log index of the corrupt record. */
   readonly index: number;
   readonly reason: string;
 

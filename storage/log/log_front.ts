@@ -140,7 +140,7 @@ export class LogFront {
    * Rewrites all worthwhile segments up to `lastIndex`, a few at a time. `live` has the entries in
    * that range that are or will be needed.
    *
-   * @throws {CorruptRecordError} when a record that is needed is damaged or missing.
+   * @throws {CorruptRecordError} when a live record is corrupt or missing.
    * @throws {StorageFailedError} when the file system fails.
    */
   async rewrite(lastIndex: number, live: IndexSet, work: RewriteWork): Promise<void> {

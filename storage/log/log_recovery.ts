@@ -111,8 +111,8 @@ export class RecoveredLog {
 /**
  * Reads a log's segments without modifying them. Torn tails are reported for {@linkcode repairLog}.
  *
- * @throws {CorruptRecordError} when a record is damaged.
- * @throws {CorruptFileError} when a segment is missing, or its header is damaged.
+ * @throws {CorruptRecordError} when a record is corrupt.
+ * @throws {CorruptFileError} when a segment is missing, or its header is corrupt.
  */
 export function readLog(
   files: FileSystem,

@@ -67,8 +67,8 @@ export class SegmentedLog {
   /**
    * Opens the log in a directory and truncates a torn tail. Without segments, the log is empty.
    *
-   * @throws {CorruptRecordError} when a record is damaged.
-   * @throws {CorruptFileError} when a segment is missing or its header is damaged.
+   * @throws {CorruptRecordError} when a record is corrupt.
+   * @throws {CorruptFileError} when a segment is missing or its header is corrupt.
    * @throws {StorageFailedError} when the file system fails.
    */
   static async open(
@@ -202,7 +202,7 @@ export class SegmentedLog {
   /**
    * Executes a plan. Resolves when its entries are durable.
    *
-   * @throws {StorageFailedError} when the file system fails. The log must not be written any more.
+   * @throws {StorageFailedError} when the file system fails. The log must not be written again.
    */
   async perform(plan: Plan): Promise<void> {
     this.#underWay = plan;
@@ -215,7 +215,7 @@ export class SegmentedLog {
   /**
    * An entry. Its data are a view of bytes that never change.
    *
-   * @throws {CorruptRecordError} when it had to be read from its file and is damaged.
+   * @throws {CorruptRecordError} when it had to be read from its file and is corrupt.
    */
   entry(index: number): RecordEntry {
     return this.#contents.entry(index);
@@ -225,7 +225,7 @@ export class SegmentedLog {
    * An entry for a caller that copies from it at once: the next read may overwrite its data. This
    * saves an allocation per block (`loaded_blocks.ts`).
    *
-   * @throws {CorruptRecordError} when it had to be read from its file and is damaged.
+   * @throws {CorruptRecordError} when it had to be read from its file and is corrupt.
    */
   borrowEntry(index: number): RecordEntry {
     return this.#contents.borrowEntry(index);
@@ -235,7 +235,7 @@ export class SegmentedLog {
    * Entries `low <= index < high`, at least one, then as many as fit into `bytesMax` of data. Their
    * data are views of bytes that never change.
    *
-   * @throws {CorruptRecordError} when one had to be read from its file and is damaged.
+   * @throws {CorruptRecordError} when one had to be read from its file and is corrupt.
    */
   entries(low: number, high: number, bytesMax: number): RecordEntry[] {
     return this.#contents.entries(low, high, bytesMax);
@@ -245,7 +245,7 @@ export class SegmentedLog {
    * The records of these entries, at least one, then as many as fit into `bytesMax`, in a few spans.
    * They are views of bytes that never change.
    *
-   * @throws {CorruptRecordError} when one had to be read from its file and is damaged.
+   * @throws {CorruptRecordError} when one had to be read from its file and is corrupt.
    */
   records(low: number, high: number, bytesMax: number): Uint8Array[] {
     return this.#contents.records(low, high, bytesMax);
@@ -276,7 +276,7 @@ export class SegmentedLog {
     return this.#writer.release();
   }
 
-  /** Closes the file after a failure, or when it is not needed any more. */
+  /** Closes the file after a failure, or when it is no longer needed. */
   abandon(): void {
     this.#writer.close();
   }

@@ -62,7 +62,7 @@ export class Archive {
   /**
    * A live archived entry. Its data is a view of immutable bytes.
    *
-   * @throws {CorruptRecordError} when it is damaged, or missing.
+   * @throws {CorruptRecordError} when it is corrupt or missing.
    */
   entry(index: number): RecordEntry {
     if (this.#lastEntry?.index === index) return this.#lastEntry;

@@ -40,7 +40,7 @@ export interface Rewriting {
  * Copies the live records into a new, unpublished segment. Consumes only a prefix of `sources` if
  * that fills it. Returns `undefined` if the rewrite was stopped or the disk is full.
  *
- * @throws {CorruptRecordError} when a record that is needed is damaged or missing.
+ * @throws {CorruptRecordError} when a live record is corrupt or missing.
  * @throws {StorageFailedError} when the file system fails.
  */
 export async function rewriteSegments(

@@ -171,7 +171,7 @@ export class DataDirectory {
    * @throws {DataDirectoryMismatchError} when it belongs to another node or cluster.
    * @throws {ForeignDirectoryError} when it holds unrelated files.
    * @throws {UnsupportedFormatError} when a newer version wrote it.
-   * @throws {CorruptFileError} when its meta file is damaged or missing.
+   * @throws {CorruptFileError} when its meta file is corrupt or missing.
    * @throws {StorageFailedError} when the file system fails.
    */
   static async open(

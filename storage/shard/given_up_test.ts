@@ -67,7 +67,7 @@ class Rig {
 }
 
 for (const snapshotIndex of [0, 60]) {
-  const origin = snapshotIndex === 0 ? "from its first entry on" : "from a snapshot on";
+  const origin = snapshotIndex === 0 ? "built from the log" : "built from a snapshot";
   Deno.test(`a discarded replica ${origin} never reappears after a crash at any point`, async () => {
     let isKilled = true;
     for (let removals = 0; isKilled; removals++) {

@@ -144,7 +144,7 @@ export class HardStateFiles {
   /**
    * Writes both files.
    *
-   * @throws {StorageFailedError} when the file system fails. The files must not be written any more.
+   * @throws {StorageFailedError} when the file system fails. The files must not be written again.
    */
   async write(state: HardState): Promise<void> {
     this.#generation++;

@@ -123,8 +123,8 @@ export class ShardStore implements LogStorage {
   /**
    * Opens the shard in a directory, or creates it.
    *
-   * @throws {CorruptRecordError} when a record of the log is damaged.
-   * @throws {CorruptFileError} when a file is damaged or missing.
+   * @throws {CorruptRecordError} when a record of the log is corrupt.
+   * @throws {CorruptFileError} when a file is corrupt or missing.
    * @throws {StorageFailedError} when the file system fails.
    *
    * @example
@@ -388,7 +388,7 @@ export class ShardStore implements LogStorage {
    * own record. `lastIndex` is the last index that Raft can do without. Appends never wait for
    * this. Resolves when all segments have been examined and their space is freed.
    *
-   * @throws {CorruptRecordError} when a record that is needed is damaged or missing.
+   * @throws {CorruptRecordError} when a live record is corrupt or missing.
    * @throws {StorageFailedError} when the file system fails.
    */
   async rewriteSegments(lastIndex: number, work: RewriteWork): Promise<void> {
