@@ -6,6 +6,7 @@ import { ExitCode } from "../../cli/terminal/exit_codes.ts";
 import { connect, FlowMQError, type UserWithToken } from "../../mod.ts";
 import { Renewable } from "../../runtime/renewable.ts";
 import type { ServerTls } from "../../runtime/runtime.ts";
+import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -119,6 +120,11 @@ Deno.test("an SQS access key is restored from a backup, and is valid on every no
     await using node = await HttpNode.start({}, {}, 3);
     const restored = await flowmq(["restore", path, "-s", node.cluster.server(2)]);
     assertEquals(restored.code, ExitCode.ok, restored.stderr.join("\n"));
+    // Until the users have replicated to node 1, it treats the cluster as open and ignores the key.
+    await until(
+      "node 1 has the users",
+      async () => (await node.json("GET /v1/queues")).status === 401,
+    );
     assertEquals(await ask(node, boss, "ListQueues"), "ok");
   }));
 
