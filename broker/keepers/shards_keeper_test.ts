@@ -110,7 +110,7 @@ Deno.test("ShardsKeeper joins existing shards, and bootstraps only the new ones"
   rig.count = 1;
   rig.apply({ kind: "addShards", from: 2, to: 4 });
   assertEquals(await rig.pass(), ["join up to 2", "found up to 4"]);
-  // Another node leads, and completes the rest.
+  // Another node is the leader, and records that the new shards have been added.
   rig.apply({ kind: "shardsAdded", count: 4 });
   assertEquals(await rig.pass(), []);
   rig.count = 3;

@@ -29,7 +29,10 @@ export interface PortConnection {
   readonly stream: AcceptedStream;
   /** Why its client certificate is not accepted. The protocol reports that, and grants no access. */
   readonly refusal: string | undefined;
-  /** The user or host that the connection counts for, once it has logged in. */
+  /**
+   * The user (or host, in a cluster without users) whose connection limit this counts against.
+   * `undefined` until it authenticates.
+   */
   readonly owner: string | undefined;
   /** Set by the protocol while the connection is idle, on the monotonic clock: idle connections are evicted first. */
   waitingSinceMs: number | undefined;

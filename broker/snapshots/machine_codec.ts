@@ -58,8 +58,8 @@ export function* encodeMachine(parts: Iterable<SnapshotPart>): Generator<Uint8Ar
   const format = new Uint8Array(formatBytes);
   writeU32(format, 0, formatVersion);
   yield format;
-  // Nodes compare their states by these bytes, and version 0.1.0 writes all settings, including
-  // defaults.
+  // Default settings are omitted only above feature level 0: version 0.1.0 writes them all, and
+  // comparing replicas needs identical bytes.
   let omitsDefaults = false;
   for (const part of parts) {
     if (part.kind === "shard") omitsDefaults = (part.level ?? 0) > 0;

@@ -283,7 +283,8 @@ export class Session {
   }
 
   /**
-   * Finds a connection, opens or attaches the session, and waits until that fails. Always throws.
+   * Connects, opens or attaches the session, and keeps it attached. Never returns: throws when the
+   * attempt fails or the attachment ends.
    */
   async #attach(signal: AbortSignal): Promise<never> {
     const connection = await this.#cluster.acquire(this.shard, signal);

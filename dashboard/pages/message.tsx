@@ -26,7 +26,9 @@ import { may } from "../state/session.ts";
 import { reasonTitle } from "../words/errors.ts";
 import { ago, count, moment, span } from "../words/numbers.ts";
 
-/** For each history event: a color, the text before and after the actor, and an explanation. */
+/**
+ * For each history event: a color, the text before the client's name, and an optional explanation.
+ */
 const HAPPENINGS: {
   readonly [H in Happening["what"]]: readonly [mood: Mood, words: string, means?: string];
 } = {

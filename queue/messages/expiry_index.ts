@@ -127,7 +127,7 @@ export class ExpiryIndex {
     else if (this.#heap.size > this.#heapMax) this.#awaitAll();
   }
 
-  /** Drops the times of messages that are no longer needed. */
+  /** Drops the expiry times of the offset ranges that are no longer needed. */
   dropGaps(isNeeded: (start: number, end: number) => boolean, end: number): void {
     this.#ranges.dropGaps(isNeeded, end, 0);
     this.#awaitAll();

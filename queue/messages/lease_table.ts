@@ -65,7 +65,9 @@ export class LeaseTable {
   readonly #loose = new RankHeap();
   readonly #slotOf: (offset: number) => number;
 
-  /** `slotOf` returns the lease of a message, or `NO_SLOT`. */
+  /**
+   * `slotOf` maps a message's offset to the slot of its lease, or to `NO_SLOT` if it is not leased.
+   */
   constructor(slotOf: (offset: number) => number = () => NO_SLOT) {
     this.#slotOf = slotOf;
   }

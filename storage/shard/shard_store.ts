@@ -511,7 +511,10 @@ export class ShardStore implements LogStorage {
     this.#hardState = hardState;
   }
 
-  /** Returns the group that is written next, and starts the write loop if needed. */
+  /**
+   * Returns the writes that will share the next sync (group commit), and starts the write loop if
+   * needed.
+   */
   #joinGroup(): Group {
     this.#waiting ??= newGroup();
     this.#writing ??= this.#write();

@@ -58,7 +58,10 @@ const RECOVERY_MS = {
 
 /** The random stream of the operator. */
 const OPERATOR = 2;
-/** The random stream of mistaken recoveries. */
+/**
+ * The PRNG stream for the fault in which an operator runs `cluster recover` although no node is
+ * lost.
+ */
 const MISTAKEN_RECOVERY = 3;
 
 /** Runs one seed. Never rejects: violations are part of the result. */

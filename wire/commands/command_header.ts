@@ -39,7 +39,10 @@ export function commandPartitionId(command: Uint8Array): number {
   return readU32(command, 4);
 }
 
-/** When the leader proposed a command, in milliseconds since the epoch. */
+/**
+ * The log time at which the leader proposed a command, in milliseconds. It may differ from
+ * wall-clock time.
+ */
 export function commandTimestampMs(command: Uint8Array): number {
   return readU64(command, 8);
 }

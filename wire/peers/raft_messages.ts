@@ -1,5 +1,5 @@
 /**
- * Messages of Raft from one broker to another. The shard is in the frame's header.
+ * The encoding of Raft messages between nodes.
  *
  * ```text
  *  0 u8 kind | 1 u8 flag | 2 u8 × 6 reserved, 0
