@@ -1,5 +1,5 @@
 /**
- * The encoding of Raft messages between nodes.
+ * The encoding of Raft messages between nodes. The shard is in the frame's header.
  *
  * ```text
  *  0 u8 kind | 1 u8 flag | 2 u8 × 6 reserved, 0
@@ -15,7 +15,7 @@
  *   7 preVoteRequest                     lastIndex      lastTerm
  *   8 preVoteResponse    granted         commit         commitTerm
  *   9 installSnapshot                    index          term                   u32 length of a CBOR
- *                                                                 configuration, that, the snapshot
+ *                                                                 configuration, its bytes, snapshot
  *  10 timeoutNow
  * ```
  *
