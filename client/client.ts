@@ -5,6 +5,7 @@
  */
 
 import {
+  argumentTypeError,
   type ClusterMetadata,
   ErrorCode,
   type NodeStatus,
@@ -94,7 +95,7 @@ function settingsOf(options: CreateQueueOptions): GivenSettings {
   for (const tags of [options.tags, options.changeTags]) {
     // Fail here, because nodes reject the whole frame if it contains the key `__proto__`.
     if (typeof tags !== "object" || !Object.hasOwn(tags, "__proto__")) continue;
-    throw new TypeError("Cannot use __proto__ as a tag name: it is reserved");
+    throw argumentTypeError("Cannot use __proto__ as a tag name: it is reserved");
   }
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 }
@@ -188,7 +189,7 @@ export class Client implements AsyncDisposable {
   ): Queue<Value, unknown extends Value ? MessageBody : Value>;
   queue(name: string, options?: QueueOptions<unknown>): Queue<unknown, MessageBody> {
     if (typeof name !== "string") {
-      throw new TypeError(
+      throw argumentTypeError(
         `Cannot use a queue name that is not a string: current type is ${typeof name}`,
       );
     }

@@ -246,6 +246,17 @@ Deno.test("only the runtimes and the command line use Deno, clocks and randomnes
   assertEquals(offences, []);
 });
 
+Deno.test("the client reports invalid arguments with wire/format/argument_errors.ts", () => {
+  const paths = ["client", "wire"].flatMap(sources)
+    .filter((path) => /new (Type|Range)Error\(/.test(Deno.readTextFileSync(root + path)));
+  // Any other `TypeError` or `RangeError` counts as a bug, for which the HTTP API returns 500.
+  assertEquals(paths.sort(), [
+    "client/consume/received_message.ts",
+    "client/consume/reply.ts",
+    "wire/format/argument_errors.ts",
+  ]);
+});
+
 Deno.test("the import check finds the expected imports", () => {
   const [first, second] = importsOf(
     'import { a, type B } from "./x.ts";\nexport type { C } from "../y.ts";',

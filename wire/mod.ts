@@ -8,6 +8,7 @@
  */
 
 export * from "./commands/arrival_codec.ts";
+export * from "./format/argument_errors.ts";
 export * from "./format/bytes.ts";
 export * from "./format/cbor.ts";
 export * from "./messages/client_messages.ts";

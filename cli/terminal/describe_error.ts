@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ErrorCode } from "../../wire/mod.ts";
+import { ErrorCode, isArgumentError } from "../../wire/mod.ts";
 import {
   FlowMQError,
   MessageTooLargeError,
@@ -195,14 +195,8 @@ function describeSystemError(error: Error): ErrorDescription | undefined {
  * errors are bugs.
  */
 function describeArgumentError(error: Error): ErrorDescription | undefined {
-  if (!(error instanceof RangeError || error instanceof TypeError)) return undefined;
-  // Match only the client's verbs, to exclude V8's errors such as "Cannot read properties of
-  // undefined".
-  return /^Cannot (consume|create a|make|open|publish|redrive) |: invalid argument: /.test(
-      error.message,
-    )
-    ? { line: lowerFirst(error.message), exitCode: ExitCode.usage }
-    : undefined;
+  if (!isArgumentError(error)) return undefined;
+  return { line: lowerFirst(error.message), exitCode: ExitCode.usage };
 }
 
 /**

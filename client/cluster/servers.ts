@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import { DEFAULT_PORT, parseAddress } from "../../runtime/address.ts";
 import type { Address } from "../../runtime/runtime.ts";
 
@@ -28,7 +29,7 @@ export function parseServer(text: string): Server {
   } catch {
     // The error below shows the expected format.
   }
-  throw new TypeError(
+  throw argumentTypeError(
     `Invalid server address "${text}": expected HOST:PORT, such as 127.0.0.1:7400`,
   );
 }
@@ -38,7 +39,7 @@ function parseUrl(text: string): Server {
   const url = URL.canParse(address) ? new URL(address) : undefined;
   // The URL may contain a secret, so the error does not show it.
   if (url === undefined || url.username + url.password + url.search + url.hash !== "") {
-    throw new TypeError(
+    throw argumentTypeError(
       "Invalid server URL: expected the form http://127.0.0.1:7401, without credentials, " +
         "query or fragment. Pass a token in the token option",
     );
@@ -59,14 +60,16 @@ export function parseServers(servers: string | readonly string[]): Server[] {
   const texts = typeof servers === "string" ? servers.split(",") : servers;
   if (!Array.isArray(texts) || texts.some((text) => typeof text !== "string")) {
     // The value may be an options object with a token, so the error does not show it.
-    throw new TypeError(
+    throw argumentTypeError(
       "Cannot connect: the first argument must be an address or an array of addresses, " +
         'as in connect("127.0.0.1:7400", options)',
     );
   }
   const addresses = texts.filter((text) => text.trim() !== "").map(parseServer);
   if (addresses.length === 0) {
-    throw new TypeError(`Cannot connect without a server address: current value is "${servers}"`);
+    throw argumentTypeError(
+      `Cannot connect without a server address: current value is "${servers}"`,
+    );
   }
   return addresses;
 }

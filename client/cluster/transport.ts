@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { normalizeCertificates } from "../../runtime/pem.ts";
 import { denoUnrefRuntime } from "../../runtime/platforms/deno_client_runtime.ts";
@@ -25,10 +26,10 @@ export async function runtimeFor(
 ): Promise<ClientRuntime> {
   const [protocol, ...others] = new Set(servers.map(({ url }) => url?.protocol));
   if (others.length > 0) {
-    throw new TypeError("Cannot use a mix of http://, https:// and plain server addresses");
+    throw argumentTypeError("Cannot use a mix of http://, https:// and plain server addresses");
   }
   if (protocol === "http:" && tls !== false) {
-    throw new TypeError("Cannot use the tls option with an http:// address: use https://");
+    throw argumentTypeError("Cannot use the tls option with an http:// address: use https://");
   }
   const isHttp = protocol !== undefined;
   const urls = new Map(servers.map((server) => [formatAddress(server), server.url]));
@@ -38,7 +39,7 @@ export async function runtimeFor(
   };
   if (isHttp && runtime === undefined && !hasTcpSockets()) {
     if (typeof tls === "object") {
-      throw new TypeError(
+      throw argumentTypeError(
         "Cannot use custom certificates in this runtime: it trusts only the system's CAs",
       );
     }
@@ -68,7 +69,7 @@ function webSocketDialer(dialer: Dialer, urlAt: (address: Address) => URL): Dial
 
 function tlsDialerOf({ tlsDialer }: ClientRuntime, tls: ConnectOptions["tls"]): Dialer {
   if (tlsDialer === undefined) {
-    throw new TypeError("Cannot use the tls option with a runtime that has no tlsDialer");
+    throw argumentTypeError("Cannot use the tls option with a runtime that has no tlsDialer");
   }
   const { caCerts, ...own } = typeof tls === "object" ? tls : {};
   const trusted = caCerts === undefined ? {} : { caCerts: caCerts.map(normalizeCertificates) };
@@ -96,7 +97,7 @@ async function platformRuntime(servers: readonly Server[]): Promise<ClientRuntim
   } catch (error) {
     const { hostname } = servers[0]!;
     const example = `http://${hostname}:7401`;
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot connect over TCP in this runtime: use a node's HTTP port, such as ${example}`,
       { cause: error },
     );

@@ -9,6 +9,7 @@
  */
 
 import {
+  argumentTypeError,
   type ClientRequest,
   decodeFrame,
   decodeRequest,
@@ -24,6 +25,6 @@ export function checkRequest(what: string, request: ClientRequest): void {
   } catch (error) {
     if (!(error instanceof MalformedFrameError)) throw error;
     const problem = error.message.replace(/^Cannot read /, "");
-    throw new TypeError(`Cannot ${what}: invalid argument: ${problem}`, { cause: error });
+    throw argumentTypeError(`Cannot ${what}: invalid argument: ${problem}`, { cause: error });
   }
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import { forwardAborts } from "../../runtime/abort_signals.ts";
 import { isAbortSignal } from "../../runtime/realms.ts";
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
@@ -12,7 +13,7 @@ import type { Clock, TimerId } from "../../runtime/runtime.ts";
 export function signalOf(signal: AbortSignal | null | undefined): AbortSignal | undefined {
   if (signal === undefined || signal === null) return undefined;
   if (isAbortSignal(signal)) return signal;
-  throw new TypeError(
+  throw argumentTypeError(
     "Cannot use a signal that is not an AbortSignal: for an AbortController, pass its `signal`",
   );
 }

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import { editDistance } from "../../text/edit_distance.ts";
 import { warnOnce } from "./warnings.ts";
 
@@ -55,7 +56,7 @@ export function checkOptionNames<T>(
 ): void {
   if (typeof options !== "object") {
     const problem = `options that are not an object: current type is ${typeof options}`;
-    if (strict.length > 0) throw new TypeError(`Cannot ${what} with ${problem}`);
+    if (strict.length > 0) throw argumentTypeError(`Cannot ${what} with ${problem}`);
     return warnOnce(`${what} with no object`, `ignores ${problem} (in a call to ${what})`);
   }
   let unknownNames: string[] | undefined;
@@ -63,7 +64,7 @@ export function checkOptionNames<T>(
     if (isKnownOrAbsent(name, options, known)) continue;
     const suggestion = closestOption(name, known);
     if (suggestion !== undefined && strict.includes(suggestion)) {
-      throw new TypeError(
+      throw argumentTypeError(
         `Cannot ${what} with unknown option ${JSON.stringify(name)}: did you mean ${suggestion}?`,
       );
     }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentRangeError, argumentTypeError } from "../../wire/mod.ts";
 import { showValue } from "../../runtime/realms.ts";
 import type { ClientRuntime, TlsSettings } from "../../runtime/runtime.ts";
 import { COMMAND_BOUNDS } from "../../wire/format/limits.ts";
@@ -160,19 +161,19 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
   checkOptionNames("connect", options, connectOptionNames, ["tls", "token"]);
   const name = options.name ?? "flowmq-client";
   if (typeof name !== "string") {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot use a client name that is not a string: current type is ${typeof name}`,
     );
   }
   if (name.length > COMMAND_BOUNDS.clientNameLengthMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot use a client name over ${COMMAND_BOUNDS.clientNameLengthMax} characters: ` +
         `current length is ${name.length}`,
     );
   }
   const { token } = options;
   if (token !== undefined && (typeof token !== "string" || token.trim() === "")) {
-    throw new TypeError("Cannot authenticate: the token must be a non-empty string");
+    throw argumentTypeError("Cannot authenticate: the token must be a non-empty string");
   }
   return {
     name: name.toWellFormed(),
@@ -199,7 +200,7 @@ export function resolveOptions(options: ConnectOptions): ClientSettings {
  */
 export function positive(name: string, value: number): number {
   if (!Number.isSafeInteger(value) || value < 1) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot use ${name}: it must be a positive integer, but is ${showValue(value)}`,
     );
   }
@@ -218,7 +219,7 @@ export function wholeMs<T extends number | undefined>(ms: T): T {
 
 function inRange(name: string, value: number, min: number, max: number): number {
   if (!Number.isSafeInteger(value) || value < min || value > max) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot use ${name}: it must be an integer from ${min} to ${max}, but is ${showValue(value)}`,
     );
   }

@@ -5,7 +5,12 @@
  */
 
 import { showValue } from "../../runtime/realms.ts";
-import { prefetchMax, QUEUE_SETTINGS } from "../../wire/mod.ts";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  prefetchMax,
+  QUEUE_SETTINGS,
+} from "../../wire/mod.ts";
 import { signalOf } from "../common/deadline.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits, wholeMs } from "../common/options.ts";
@@ -74,19 +79,19 @@ export function checkConsumeOptions(options: ConsumeOptions) {
   const { partitions, drain = false, create = false } = options;
   const signal = signalOf(options.signal);
   if (!Number.isSafeInteger(prefetch) || prefetch < 1 || prefetch > prefetchMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot consume messages: prefetch must be an integer from 1 to ${prefetchMax}, ` +
         `but is ${showValue(prefetch)}`,
     );
   }
   for (const [name, value] of Object.entries({ drain, create })) {
     if (typeof value === "boolean") continue;
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot consume messages: ${name} must be true or false, but is ${showValue(value)}`,
     );
   }
   if (!Number.isSafeInteger(extendForMs) || extendForMs < 0) {
-    throw new RangeError(
+    throw argumentRangeError(
       "Cannot consume messages: extendForMs must be a non-negative integer, " +
         `but is ${showValue(extendForMs)}`,
     );
@@ -96,13 +101,13 @@ export function checkConsumeOptions(options: ConsumeOptions) {
     leaseMs !== undefined &&
     (!Number.isSafeInteger(leaseMs) || leaseMs < min || leaseMs > max)
   ) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot consume messages: leaseMs must be an integer from ${min} to ${max}, ` +
         `but is ${showValue(options.leaseMs)}`,
     );
   }
   if (partitions !== undefined && !arePartitionNumbers(partitions)) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot consume from partitions ${JSON.stringify(partitions)}: ` +
         "expected a non-empty array of distinct partition numbers",
     );

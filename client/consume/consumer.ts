@@ -5,7 +5,7 @@
  */
 
 import { showValue } from "../../runtime/realms.ts";
-import type { QueueInfo } from "../../wire/mod.ts";
+import { argumentRangeError, type QueueInfo } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import { sleep, withTimeout } from "../../runtime/waiting.ts";
 import {
@@ -217,7 +217,7 @@ export class Consumer<Value = unknown>
    */
   batches(countMax: number): AsyncGenerator<ConsumerBatch<Value>, undefined, undefined> {
     if (!Number.isSafeInteger(countMax) || countMax < 1) {
-      throw new RangeError(
+      throw argumentRangeError(
         `Cannot consume batches: the size must be a positive integer, but is ${
           showValue(countMax)
         }`,

@@ -5,7 +5,7 @@
  */
 
 import { warnOnce } from "../common/warnings.ts";
-import { SettleOperation } from "../../wire/mod.ts";
+import { argumentTypeError, SettleOperation } from "../../wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
@@ -218,7 +218,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     let { publish = [] } = options;
     if (!Array.isArray(publish)) {
       return Promise.reject(
-        new TypeError(
+        argumentTypeError(
           "Cannot publish with an ack: the publish option must be an array of messages",
         ),
       );

@@ -6,6 +6,7 @@
  */
 
 import {
+  argumentRangeError,
   COMMAND_BOUNDS,
   isReplyQueue,
   partitionOfKey,
@@ -41,7 +42,7 @@ export async function prepareMessages(
 ): Promise<PreparedMessages> {
   const countMax = COMMAND_BOUNDS.settlePublishCountMax;
   if (outgoing.length > countMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish more than ${countMax} messages with an ack: ` +
         `current count is ${outgoing.length}`,
     );
@@ -53,7 +54,7 @@ export async function prepareMessages(
   });
   for (const { body, key, headers, options } of checked) messages.add(body, key, headers, options);
   if (messages.bytes > clientLimits.batchBytesMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish more than ${clientLimits.batchBytesMax} bytes with an ack: ` +
         `current size is ${messages.bytes}`,
     );

@@ -5,6 +5,7 @@
  */
 
 import {
+  argumentTypeError,
   type Departure,
   ErrorCode,
   type FoundMessage,
@@ -89,7 +90,7 @@ export interface MessagePrecondition {
 export function messagePlace(id: string): MessagePlace {
   const place = parseMessageId(id);
   if (place !== undefined) return place;
-  throw new TypeError(
+  throw argumentTypeError(
     `Cannot find message ${JSON.stringify(id)}: invalid id, expected QUEUE/PARTITION/OFFSET`,
   );
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { requestEachShard } from "../cluster/partitions.ts";
 import type { WaitOptions } from "../common/options.ts";
@@ -42,7 +43,7 @@ export async function purgeQueue(
 export function checkNoSelection(options: object): void {
   const given = Object.entries(options).filter(([, value]) => value !== undefined);
   if (given.some(([name]) => /^(?:ids?|key|reason|limit|0)$/.test(name))) {
-    throw new TypeError(
+    throw argumentTypeError(
       "Cannot purge a selection: a purge deletes all messages. Use removeMessage() for single ones",
     );
   }

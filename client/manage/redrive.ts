@@ -7,6 +7,7 @@
 import type { RedriveDetails, RedriveInfo, RedriveState } from "../../queue/format/redrive.ts";
 import type { DeathReason } from "../../queue/format/transfer.ts";
 import {
+  argumentTypeError,
   belongsTo,
   DEATH_REASONS,
   ErrorCode,
@@ -418,20 +419,20 @@ function checkSelection(options: RedriveOptions): void {
   const { limit = Infinity, ids = [], reason } = options;
   // An array in place of the options would count as no selection, and so move everything.
   if (Array.isArray(options) || ids === null || typeof ids === "string") {
-    throw new TypeError(
+    throw argumentTypeError(
       'Cannot redrive: pass the ids as { ids: ["QUEUE/PARTITION/OFFSET"] }',
     );
   }
   if (limit !== Infinity) positive("limit", limit);
   if (reason !== undefined && !DEATH_REASONS.includes(reason)) {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot redrive with reason ${JSON.stringify(reason)}: ` +
         `expected one of ${DEATH_REASONS.join(", ")}`,
     );
   }
   for (const id of ids) {
     if (parseMessageId(id) !== undefined) continue;
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot redrive ${JSON.stringify(id)}: invalid id, expected QUEUE/PARTITION/OFFSET`,
     );
   }

@@ -6,7 +6,7 @@
 
 import { COMMAND_BOUNDS } from "../../queue/format/limits.ts";
 import type { SkipCause } from "../../queue/format/redrive.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { argumentTypeError, ErrorCode } from "../../wire/mod.ts";
 import {
   FlowMQError,
   hasCode,
@@ -111,7 +111,7 @@ function errorOf(id: string, skip: SkipCause): Error {
   const { cause, queue = "", bytes = 0, maxMessages = 0, maxBytes = 0 } = skip;
   switch (cause) {
     case "noOrigin":
-      return new TypeError(
+      return argumentTypeError(
         `Cannot redrive ${id}: its source queue is unknown. Specify a target queue`,
       );
     case "leased":

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import { isDate, showValue } from "../../runtime/realms.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
@@ -44,7 +45,7 @@ export async function replayQueue(
   checkOptionNames("replay", { since, ...options }, replayOptionNames);
   const requestedMs = isDate(since) ? since.getTime() : since;
   if (!Number.isFinite(requestedMs)) {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot replay messages: since must be a Date or a number, but is ${showValue(since)}`,
     );
   }

@@ -10,6 +10,7 @@
 
 import type { Clock } from "../../runtime/runtime.ts";
 import {
+  argumentTypeError,
   checkHeaders,
   type MessageHeaders,
   type ScheduleTiming,
@@ -137,7 +138,7 @@ export function checkSchedule(
   encodeProperties(options, clock);
   uniqueTimeOf({ unique, uniqueUntil });
   if ((cron === undefined) === (everyMs === undefined)) {
-    throw new TypeError("Cannot create a schedule: specify exactly one of cron and everyMs");
+    throw argumentTypeError("Cannot create a schedule: specify exactly one of cron and everyMs");
   }
   const { priority = 0 } = options;
   const ttlMs = wholeMs(options.ttlMs);
@@ -177,7 +178,7 @@ export function requiresLevel2(
 function unsupportedOptionError(options: MessageProperties): TypeError | undefined {
   for (const [name, instead] of Object.entries(unsupportedOptions)) {
     if (options[name as keyof typeof unsupportedOptions] === undefined) continue;
-    return new TypeError(`Cannot add a schedule with option ${name}: ${instead}`);
+    return argumentTypeError(`Cannot add a schedule with option ${name}: ${instead}`);
   }
   return undefined;
 }

@@ -5,6 +5,8 @@
  */
 
 import {
+  argumentRangeError,
+  argumentTypeError,
   ErrorCode,
   type ReplyTo,
   type RequestKind,
@@ -122,7 +124,7 @@ export class Schedules<Body = string | Uint8Array> {
    */
   async ensure(id: string, schedule: EnsureScheduleOptions<Body>): Promise<AddedSchedule> {
     if (typeof schedule !== "object" || schedule === null) {
-      throw new TypeError(
+      throw argumentTypeError(
         "Cannot create a schedule: pass an id and then the options, " +
           'as in ensure("daily", { cron: "0 6 * * *" })',
       );
@@ -161,7 +163,7 @@ export class Schedules<Body = string | Uint8Array> {
       `${replace ? "declare" : "add"} schedule ${JSON.stringify(id)}`,
       (partitionId, partitions) => {
         if (!isRoutable && partitions > 1) {
-          throw new RangeError(
+          throw argumentRangeError(
             `Cannot create a schedule with a key on a queue with ${partitions} partitions: ` +
               "this requires FlowMQ 0.4.0 on all nodes",
           );

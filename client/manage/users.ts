@@ -6,7 +6,13 @@
 
 import type { UserRecord } from "../../queue/format/users.ts";
 import type { ClientRuntime } from "../../runtime/runtime.ts";
-import { ErrorCode, hashToken, type RequestOf } from "../../wire/mod.ts";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  ErrorCode,
+  hashToken,
+  type RequestOf,
+} from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { awaitRemoval, FlowMQError, hasCode } from "../common/errors.ts";
 import { checkOptionNames, type OptionNames } from "../common/option_names.ts";
@@ -165,7 +171,7 @@ export class Users {
       return;
     }
     if (typeof id !== "string") {
-      throw new TypeError(
+      throw argumentTypeError(
         `Cannot revoke a token of user ${name}: its hash must be a string, but is ${id}`,
       );
     }
@@ -266,7 +272,7 @@ const EXPIRY_MS_MIN = 100_000_000_000;
 function expiryMsOf(endsAt: Date | number): number {
   const ms = Math.round(Number(endsAt));
   if (ms >= EXPIRY_MS_MIN) return ms;
-  throw new RangeError(
+  throw argumentRangeError(
     `Cannot create a token with endsAt ${endsAt}: ` +
       "it must be a Date or milliseconds since the epoch",
   );

@@ -5,6 +5,8 @@
  */
 
 import {
+  argumentRangeError,
+  argumentTypeError,
   type DedupWindowOptions,
   encodeHeaders,
   keyBytesMax,
@@ -57,10 +59,12 @@ export function checkMessage(
   else if (plain !== undefined) headers = encodeHeaders(withoutRequestHeaders(plain));
   const body = encodeBody(given);
   if (key !== undefined && typeof key !== "string") {
-    throw new TypeError(`Cannot publish a key that is not a string: current type is ${typeof key}`);
+    throw argumentTypeError(
+      `Cannot publish a key that is not a string: current type is ${typeof key}`,
+    );
   }
   if (key !== undefined && key.length * 3 > keyBytesMax && utf8Length(key) > keyBytesMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish a key over ${keyBytesMax} bytes: current length is ${utf8Length(key)}`,
     );
   }
@@ -85,7 +89,7 @@ function withRequestNote(headers: MessageHeaders, note: ReplyAddress): MessageHe
 export function assertNoDedupWindow(message: CheckedMessage, context: string): CheckedMessage {
   if (message.time === undefined) return message;
   const option = message.time.uniqueForMs === undefined ? "uniqueUntil" : "uniqueForMs";
-  throw new TypeError(
+  throw argumentTypeError(
     `Cannot publish ${context} using ${option}: only Queue.publish() and publishBatch() support it`,
   );
 }

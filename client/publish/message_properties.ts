@@ -5,6 +5,8 @@
  */
 
 import {
+  argumentRangeError,
+  argumentTypeError,
   type DedupWindowOptions,
   encodeMessageOptions,
   type MessageHeaders,
@@ -110,7 +112,7 @@ export function encodeProperties(
   const delayMs = wholeMs(properties.delayMs);
   const ttlMs = wholeMs(properties.ttlMs);
   if (delayMs !== undefined && at !== undefined) {
-    throw new TypeError("Cannot publish with both delayMs and at: specify only one");
+    throw argumentTypeError("Cannot publish with both delayMs and at: specify only one");
   }
   const dueMs = at === undefined ? atMs : timeOf(at, clock.now());
   const options = encodeMessageOptions({
@@ -121,7 +123,7 @@ export function encodeProperties(
     ...(unique === undefined ? {} : { unique }),
   });
   if (delayMs !== undefined && ttlMs !== undefined && ttlMs <= delayMs) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish a message that expires before it is due: delayMs is ${delayMs}, ` +
         `ttlMs is ${ttlMs}`,
     );
@@ -142,15 +144,15 @@ export function uniqueTimeOf(
   if (uniqueUntil !== undefined) {
     if (uniqueUntil !== "delivery") {
       const given = JSON.stringify(uniqueUntil);
-      throw new TypeError(`Cannot publish with uniqueUntil ${given}: it must be "delivery"`);
+      throw argumentTypeError(`Cannot publish with uniqueUntil ${given}: it must be "delivery"`);
     }
     if (unique === undefined) {
-      throw new TypeError(
+      throw argumentTypeError(
         "Cannot publish with uniqueUntil: it requires a deduplication key (unique)",
       );
     }
     if (uniqueForMs !== undefined || uniqueDigest !== undefined) {
-      throw new TypeError(
+      throw argumentTypeError(
         "Cannot publish with both uniqueUntil and uniqueForMs: specify only one",
       );
     }
@@ -158,28 +160,28 @@ export function uniqueTimeOf(
   }
   if (uniqueForMs === undefined && uniqueDigest === undefined) return undefined;
   if (unique === undefined) {
-    throw new TypeError(
+    throw argumentTypeError(
       "Cannot publish with uniqueForMs: it requires a deduplication key (unique)",
     );
   }
   if (uniqueForMs === undefined) {
-    throw new TypeError("Cannot publish with uniqueDigest: it requires uniqueForMs");
+    throw argumentTypeError("Cannot publish with uniqueDigest: it requires uniqueForMs");
   }
   if (!(uniqueForMs >= 1 && uniqueForMs <= uniqueForMsMax)) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish a message: uniqueForMs must be from 1 to ${uniqueForMsMax}, ` +
         `but is ${showValue(forMs)}`,
     );
   }
   if (uniqueDigest === undefined) return { uniqueForMs };
   if (typeof uniqueDigest !== "string") {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot publish a uniqueDigest that is not a string: current type is ${typeof uniqueDigest}`,
     );
   }
   const bytes = utf8Length(uniqueDigest);
   if (bytes > uniqueDigestBytesMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish a message with a uniqueDigest over ${uniqueDigestBytesMax} bytes: ` +
         `current length is ${bytes}`,
     );
@@ -191,17 +193,17 @@ export function uniqueTimeOf(
 function timeOf(at: Date | number, nowMs: number): number {
   const ms = isDate(at) ? at.getTime() : at;
   if (typeof ms !== "number") {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot publish at a time that is neither a Date nor a number: current type is ${typeof ms}`,
     );
   }
   if (Number.isNaN(ms)) {
-    throw new RangeError("Cannot publish at an invalid time: `at` is NaN or an invalid Date");
+    throw argumentRangeError("Cannot publish at an invalid time: `at` is NaN or an invalid Date");
   }
   // The upper bound catches a time in microseconds, which would delay the message by fifty thousand
   // years.
   if (ms > nowMs + messageTimeMsMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish at ${ms}: the time must be in milliseconds since the epoch, ` +
         "and at most ten years from now",
     );
@@ -209,7 +211,7 @@ function timeOf(at: Date | number, nowMs: number): number {
   // Reject a future time in seconds. As milliseconds it is in January 1970, so the message would be
   // delivered immediately.
   if (ms * 1_000 > nowMs && ms * 1_000 <= nowMs + messageTimeMsMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish at ${ms}: the value looks like seconds. In milliseconds since the epoch, ` +
         `${new Date(ms * 1_000).toISOString()} is ${ms * 1_000}`,
     );

@@ -10,7 +10,7 @@
  */
 
 import { showValue } from "../../runtime/realms.ts";
-import { ErrorCode } from "../../wire/mod.ts";
+import { argumentRangeError, ErrorCode } from "../../wire/mod.ts";
 import type { Batch } from "./batch.ts";
 import { assertNoDedupWindow, type CheckedMessage, checkMessage } from "./checked_message.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
@@ -233,7 +233,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
     if (Number.isSafeInteger(sequence) && sequence >= 0 && sequence < this.#nextSequence) {
       return false;
     }
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish a message: sequence must be the next number, ${this.#nextSequence}, ` +
         `but is ${showValue(sequence)}`,
     );

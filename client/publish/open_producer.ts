@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentRangeError, argumentTypeError } from "../../wire/mod.ts";
 import { untilAborted } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
@@ -27,12 +28,12 @@ export async function openProducer<Body>(
   schema: MessageSchema<unknown> | undefined,
 ): Promise<NamedProducer<Body>> {
   if (typeof name !== "string" || !name.isWellFormed()) {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot open a producer whose name is not a well-formed string: current value is ${name}`,
     );
   }
   if (name.length === 0 || name.length > clientLimits.producerNameLengthMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot open a producer: its name must have 1 to ${clientLimits.producerNameLengthMax} ` +
         `characters, but has ${name.length}`,
     );
@@ -49,7 +50,7 @@ export async function openProducer<Body>(
     : await core.queues.find(queue, wait);
   const partition = partitions.find((one) => one.number === number);
   if (partition === undefined) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish to partition ${number} of queue ${JSON.stringify(queue)}: ` +
         `its partition count is ${partitions.length}`,
     );

@@ -17,6 +17,7 @@
  */
 
 import {
+  argumentTypeError,
   ErrorCode,
   partitionOfKey,
   PublishArena,
@@ -171,7 +172,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     options: PublishOptions,
   ): Promise<Receipt[]> {
     if (!Array.isArray(messages)) {
-      return Promise.reject(new TypeError("Cannot publish a batch that is not an array"));
+      return Promise.reject(argumentTypeError("Cannot publish a batch that is not an array"));
     }
     if (messages.length === 0) return Promise.resolve([]);
     return new Promise((resolve, reject) => {

@@ -8,6 +8,8 @@
  */
 
 import {
+  argumentRangeError,
+  argumentTypeError,
   COMMAND_BOUNDS,
   encodeSettle,
   ErrorCode,
@@ -128,7 +130,7 @@ export class LeaseSettler {
     );
     const signal = signalOf(options.signal);
     if (!Array.isArray(settles)) {
-      throw new TypeError("Cannot settle messages: the argument must be an array");
+      throw argumentTypeError("Cannot settle messages: the argument must be an array");
     }
     const checkedSettles = settles.map(checkSettle);
     const partitions = await this.#partitionsOf(checkedSettles, { ...options, timeoutMs });
@@ -265,14 +267,14 @@ function checkSettle(settle: LeaseSettle): CheckedSettle {
   const place = parseLeaseId(leaseId);
   if (place === undefined) {
     const given = JSON.stringify(leaseId);
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot settle ${given}: it is not a valid lease id. ` +
         'Use the leaseId of a received message, such as "12.4051.1"',
     );
   }
   const operation = operations.get(name);
   if (operation === undefined) {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot settle a message with operation ${JSON.stringify(name)}: ` +
         "expected ack, nack, reject, extend or release",
     );
@@ -304,9 +306,9 @@ function checkDuration(
 ): { readonly [option: string]: number } {
   const ms = wholeMs(given);
   if (ms === undefined || ms === null) return {};
-  if (!isPossible) throw new TypeError(`Cannot ${operation} a message with ${option}`);
+  if (!isPossible) throw argumentTypeError(`Cannot ${operation} a message with ${option}`);
   if (Number.isSafeInteger(ms) && ms >= min && ms <= max) return { [option]: ms };
-  throw new RangeError(
+  throw argumentRangeError(
     `Cannot ${operation} a message with ${option} ${given}: ` +
       `it must be a number from ${min} to ${max}`,
   );

@@ -11,7 +11,14 @@
  * @module
  */
 
-import { COMMAND_BOUNDS, ErrorCode, type PartitionInfo, type QueueInfo } from "../../wire/mod.ts";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  COMMAND_BOUNDS,
+  ErrorCode,
+  type PartitionInfo,
+  type QueueInfo,
+} from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { signalOf } from "../common/deadline.ts";
 import { hasCode } from "../common/errors.ts";
@@ -174,12 +181,12 @@ export class Receiver {
 function flagOf(name: "shared" | "keyRuns", value: boolean | undefined): ClaimOptions["manner"] {
   if (value === undefined || value === false) return {};
   if (value === true) return { [name]: true };
-  throw new TypeError(`Cannot receive with ${name} ${value}: it must be true or false`);
+  throw argumentTypeError(`Cannot receive with ${name} ${value}: it must be true or false`);
 }
 
 function checkInteger(name: string, value: number, min: number, max: number): number {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
-  throw new RangeError(
+  throw argumentRangeError(
     `Cannot receive with ${name} ${value}: it must be an integer from ${min} to ${max}`,
   );
 }

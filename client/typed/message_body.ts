@@ -4,6 +4,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import { isBytes, isDate, typeNameOf } from "../../runtime/realms.ts";
 import { mayInspect, warnOnce } from "../common/warnings.ts";
 
@@ -42,7 +43,7 @@ export function toJson(value: unknown): string {
     text = JSON.stringify(value);
   } catch (error) {
     const { message } = error as Error;
-    throw new TypeError(`Cannot publish a body that is not JSON-serializable: ${message}`, {
+    throw argumentTypeError(`Cannot publish a body that is not JSON-serializable: ${message}`, {
       cause: error,
     });
   }
@@ -50,7 +51,7 @@ export function toJson(value: unknown): string {
     const name = typeNameOf(value);
     if (text === undefined || name !== "Object") {
       const type = typeof value === "object" ? name : typeof value;
-      throw new TypeError(
+      throw argumentTypeError(
         `Cannot publish a body that is not JSON-serializable: its type is ${type}${hintFor(name)}`,
       );
     }

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { ErrorCode } from "../../wire/mod.ts";
+import { argumentTypeError, ErrorCode } from "../../wire/mod.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { toJson } from "./message_body.ts";
@@ -47,7 +47,7 @@ export class MessageSchema<Value> {
   constructor(queue: string, schema: StandardSchema<unknown, Value>) {
     const standard = schema?.["~standard"];
     if (typeof standard?.validate !== "function") {
-      throw new TypeError(
+      throw argumentTypeError(
         "Cannot use a schema that does not implement Standard Schema (zod 3.24+, valibot 1.0+, " +
           `arktype 2.0+): current type is ${schema === null ? "null" : typeof schema}`,
       );

@@ -4,7 +4,12 @@
  * @module
  */
 
-import { prefetchMax, QUEUE_SETTINGS } from "../../wire/mod.ts";
+import {
+  argumentRangeError,
+  argumentTypeError,
+  prefetchMax,
+  QUEUE_SETTINGS,
+} from "../../wire/mod.ts";
 import { showValue } from "../../runtime/realms.ts";
 import type { Delivery } from "../consume/delivery.ts";
 import { signalOf } from "../common/deadline.ts";
@@ -119,14 +124,14 @@ export function checkWorkOptions(options: WorkOptions) {
     onFailure,
   } = options;
   if (!Number.isSafeInteger(concurrency) || concurrency < 1 || concurrency > prefetchMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot start a worker: concurrency must be an integer from 1 to ${prefetchMax}, ` +
         `but is ${showValue(concurrency)}`,
     );
   }
   const { maxJobs = Infinity } = options;
   if (maxJobs !== Infinity && !(Number.isSafeInteger(maxJobs) && maxJobs >= 1)) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot start a worker: maxJobs must be a positive integer, but is ${showValue(maxJobs)}`,
     );
   }
@@ -135,19 +140,19 @@ export function checkWorkOptions(options: WorkOptions) {
   if (
     leaseMs !== undefined && !(Number.isSafeInteger(leaseMs) && leaseMs >= min && leaseMs <= max)
   ) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot start a worker: leaseMs must be an integer from ${min} to ${max}, ` +
         `but is ${showValue(options.leaseMs)}`,
     );
   }
   for (const [name, value] of Object.entries({ drain, create })) {
     if (typeof value === "boolean") continue;
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot start a worker: ${name} must be true or false, but is ${showValue(value)}`,
     );
   }
   if (onFailure !== undefined && typeof onFailure !== "function") {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot start a worker: onFailure must be a function, but its type is ${typeof onFailure}`,
     );
   }

@@ -18,6 +18,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import { soon } from "../../runtime/soon.ts";
 import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../runtime/waiting.ts";
@@ -47,13 +48,13 @@ export async function work<Value>(
   schema?: MessageSchema<Value>,
 ): Promise<WorkReport> {
   if (typeof handler !== "function") {
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot start a worker: the handler must be a function, but its type is ${typeof handler}`,
     );
   }
   // Calling a generator function does not run its body, so every job would be acked unprocessed.
   if (/GeneratorFunction/.test(Object.prototype.toString.call(handler))) {
-    throw new TypeError(
+    throw argumentTypeError(
       "Cannot start a worker with a generator function as the handler: use an async function",
     );
   }

@@ -8,6 +8,7 @@
 import { Compile, type Validator } from "npm:typebox@1.4.7/schema";
 import { invalidateQueue } from "../../client/client.ts";
 import type { Client, WaitOptions } from "../../client/mod.ts";
+import { isArgumentError } from "../../wire/format/argument_errors.ts";
 import type { HttpHost, HttpRequest } from "../common/host.ts";
 import {
   annotate,
@@ -189,9 +190,7 @@ export function operation<
       try {
         response = await answer(call as Call<Path, ValuesOf<Q>, B>);
       } catch (error) {
-        if (error instanceof TypeError || error instanceof RangeError) {
-          error.message = useQueryNames(error.message, query);
-        }
+        if (isArgumentError(error)) error.message = useQueryNames(error.message, query);
         throw error;
       } finally {
         if (own !== undefined && "queue" in path) invalidateQueue(shared, path["queue"]!);

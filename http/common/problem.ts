@@ -7,6 +7,7 @@
 import type { Logger } from "../../broker/mod.ts";
 import { FlowMQError } from "../../client/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
+import { isArgumentError } from "../../wire/format/argument_errors.ts";
 import { ErrorCode, type ErrorName, errorName } from "../../wire/format/error_codes.ts";
 import { type HttpRequest, pathOf } from "./host.ts";
 import type { Problem } from "./shapes.ts";
@@ -80,10 +81,6 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   sessionConflict: 503,
 };
 
-/** Matches the client's validation errors, as opposed to built-in JavaScript errors. */
-const VALIDATION_ERROR =
-  /^Cannot (publish|use|make|create a|find|redrive|receive|settle|ack|nack|reject|extend|move|add a schedule) |: invalid argument: /;
-
 /** The `Retry-After` value for 429 and 503, in seconds. */
 const RETRY_AFTER_S = 1;
 
@@ -124,10 +121,7 @@ export function describeProblem(error: unknown, request: HttpRequest, log: Logge
 
 function knownProblem(error: unknown): Problem | undefined {
   if (error instanceof RequestError) return requestProblem(error);
-  const isValueError = error instanceof TypeError || error instanceof RangeError;
-  if (isValueError && VALIDATION_ERROR.test(error.message)) {
-    return problem(400, "invalidArgument", error.message);
-  }
+  if (isArgumentError(error)) return problem(400, "invalidArgument", error.message);
   if (!(error instanceof FlowMQError)) return undefined;
   const name = errorName(error.code) ?? "internal";
   const status = STATUS[name];

@@ -13,6 +13,7 @@
  * @module
  */
 
+import { argumentRangeError, argumentTypeError } from "../format/argument_errors.ts";
 import { showValue } from "../../runtime/realms.ts";
 import {
   decodeUtf8,
@@ -78,7 +79,7 @@ export function encodeMessageOptions(options: MessageOptions): Uint8Array | unde
   checkOption("priority", priority, 0, priorityMax);
   const uniqueBytes = unique === undefined ? 0 : checkUnique(unique);
   if (options.delayMs !== undefined && options.atMs !== undefined) {
-    throw new TypeError("Cannot publish a message with both a delay and a delivery time");
+    throw argumentTypeError("Cannot publish a message with both a delay and a delivery time");
   }
   const fields = (delayMs > 0 ? Field.delay : 0) | (atMs > 0 ? Field.at : 0) |
     (ttlMs > 0 ? Field.ttl : 0) | (priority > 0 ? Field.priority : 0) |
@@ -102,7 +103,7 @@ export function encodeMessageOptions(options: MessageOptions): Uint8Array | unde
 
 function checkOption(name: string, value: number, min: number, max: number): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return;
-  throw new RangeError(
+  throw argumentRangeError(
     `Cannot publish a message: ${name} must be an integer from ${min} to ${max}: ` +
       `current value is ${showValue(value)}`,
   );
@@ -110,14 +111,14 @@ function checkOption(name: string, value: number, min: number, max: number): voi
 
 function checkUnique(unique: string): number {
   if (typeof unique !== "string") {
-    throw new TypeError(
+    throw argumentTypeError(
       "Cannot publish a message: the deduplication key must be a string: " +
         `current type is ${typeof unique}`,
     );
   }
   const bytes = utf8Length(unique);
   if (bytes === 0 || bytes > uniqueBytesMax) {
-    throw new RangeError(
+    throw argumentRangeError(
       `Cannot publish a message: the deduplication key must be 1 to ${uniqueBytesMax} bytes: ` +
         `current length is ${bytes}`,
     );

@@ -10,6 +10,7 @@
  * @module
  */
 
+import { argumentTypeError } from "../format/argument_errors.ts";
 import type { MessageDetails } from "../../queue/format/commands.ts";
 import { decodeUtf8, isUtf8, readU16, readU32, utf8Length } from "../format/bytes.ts";
 import { checkTextMap, decodeCborMap, encodeCbor } from "../format/cbor.ts";
@@ -63,7 +64,7 @@ export function encodeHeaders(headers: MessageHeaders): Uint8Array {
 export function checkHeaders(headers: MessageHeaders): MessageHeaders {
   if (typeof headers !== "object" || headers === null || Symbol.iterator in headers) {
     const found = Object.prototype.toString.call(headers);
-    throw new TypeError(
+    throw argumentTypeError(
       `Cannot publish a message: headers must be a plain object: current value is ${found}`,
     );
   }
@@ -72,12 +73,12 @@ export function checkHeaders(headers: MessageHeaders): MessageHeaders {
     if (typeof value !== "string") {
       isNormalized = false;
       if (value === undefined) continue;
-      throw new TypeError(
+      throw argumentTypeError(
         `Cannot publish a message: header ${name} must be a string: current type is ${typeof value}`,
       );
     }
     if (name === "__proto__") {
-      throw new TypeError(
+      throw argumentTypeError(
         "Cannot publish a message: the header name __proto__ is reserved",
       );
     }

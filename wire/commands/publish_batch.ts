@@ -20,6 +20,7 @@
  * @module
  */
 
+import { argumentRangeError } from "../format/argument_errors.ts";
 import { COMMANDS } from "../../queue/format/command_table.ts";
 import type { MessageDetails, PublishDetails } from "../../queue/format/commands.ts";
 import {
@@ -168,7 +169,7 @@ export class PublishBatch {
       flags |= RecordFlag.key;
       const keyBytes = encodeUtf8Into(key, chunk, at + 2);
       if (keyBytes > keyBytesMax) {
-        throw new RangeError(
+        throw argumentRangeError(
           `Cannot publish a key over ${keyBytesMax} bytes: current length is ${keyBytes}`,
         );
       }
