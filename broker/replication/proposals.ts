@@ -43,6 +43,16 @@ export class Proposals {
     return this.#waiting.length === 0;
   }
 
+  /** The number of proposals that are waiting to enter the log. */
+  get count(): number {
+    return this.#waiting.length;
+  }
+
+  /** Their total size. */
+  get bytes(): number {
+    return this.#waitingBytes;
+  }
+
   /** Whether Raft is rejecting proposals because too much is uncommitted. */
   get isCongested(): boolean {
     return this.#isCongested;

@@ -5,7 +5,7 @@
  *
  * Events (requests, peer messages, ticks, completed syncs) only schedule the loop, which runs after
  * the current callback returns. Everything from one socket read thus becomes one batch of entries,
- * one write and one message per follower, without a timer or linger.
+ * one write and one message per follower, without a linger.
  *
  * Each turn of the loop processes the Raft core's output in a safe order (thesis, section 10.2.1):
  *
@@ -19,6 +19,7 @@
  * Related modules:
  *
  * - `proposals.ts`: commands that are not yet applied;
+ * - `commit_delay.ts`: lets the requests of two clients share a sync;
  * - `ready_writer.ts`: steps 1, 2 and 4;
  * - `shard_peers.ts` and `shard_clients.ts`: traffic with other replicas and with clients;
  * - `raft_clock.ts`, `log_time.ts` and `deadlines.ts`: time for Raft and for the state machine;
@@ -56,6 +57,7 @@ import { afterSends, soon } from "../../runtime/soon.ts";
 import { asError } from "../../runtime/thrown.ts";
 import { AccessGate } from "../clients/access_gate.ts";
 import { ClusterFacts } from "./cluster_facts.ts";
+import { CommitDelay } from "./commit_delay.ts";
 import type { RaftTimings, ShardLimits } from "../common/config.ts";
 import { Deadlines } from "./deadlines.ts";
 import { FlowMeter } from "./flow_meter.ts";
@@ -125,6 +127,7 @@ export class Shard implements RunningShard {
   readonly #time: LogTime;
   readonly #deadlines: Deadlines;
   readonly #proposals = new Proposals();
+  readonly #commitDelay: CommitDelay;
   readonly #reads = new PendingReads();
   #scheduled = false;
   /**
@@ -171,6 +174,7 @@ export class Shard implements RunningShard {
     this.flow = new FlowMeter(clock, host.clusterClock);
     this.peers = new ShardPeers(this, this.#raft, host, limits.snapshotChunkBytes);
     this.writer = new ReadyWriter(this, this.#raft, host, limits, fail);
+    this.#commitDelay = new CommitDelay(clock, this.writer.times, () => this.wake());
     this.clients = new ShardClients(this, host);
     this.access = new AccessGate(this, store.lastIndex());
     this.authorizer = new Authorizer(this, host.clusterClock, host.peerLogin);
@@ -476,9 +480,7 @@ export class Shard implements RunningShard {
       let entries = this.#applyAll(this.#committed);
       this.#committed = NO_ENTRIES;
       this.#proposals.beginTurn();
-      if (!this.#proposals.isEmpty && this.#knowsTime()) {
-        this.#proposals.proposeTo(this.#raft, this.nowMs);
-      }
+      const isDelayed = !this.#proposals.isEmpty && this.#knowsTime() && !this.#propose();
       let endMs: number | undefined;
       while (this.#raft.hasReady()) {
         const ready = this.#raft.ready();
@@ -494,7 +496,9 @@ export class Shard implements RunningShard {
         endMs ??= nowMs + APPLY_MS_MAX;
         if (nowMs > endMs) break;
       }
-      if (!this.#proposals.isEmpty && !this.congested && this.#knowsTime()) this.wake();
+      if (!isDelayed && !this.#proposals.isEmpty && !this.congested && this.#knowsTime()) {
+        this.wake();
+      }
       this.access.check();
       this.#reads.serve(this.#raft.appliedIndex);
       // A node that is catching up has a lot to apply, so yield to other work in between.
@@ -525,6 +529,14 @@ export class Shard implements RunningShard {
       this.#fail(error);
     }
   };
+
+  /** Passes the waiting proposals to Raft. Returns `false` if they are delayed to share a sync. */
+  #propose(): boolean {
+    const unapplied = this.store.lastIndex() - this.#raft.appliedIndex;
+    if (this.#leading && this.#commitDelay.delays(this.#proposals, unapplied)) return false;
+    this.#proposals.proposeTo(this.#raft, this.nowMs);
+    return true;
+  }
 
   /** Applies entries in a separate turn, right after the sends and the disk write have started. */
   #applyLater(entries: readonly Entry[]): void {
@@ -639,6 +651,7 @@ export class Shard implements RunningShard {
   }
 
   #failPending(): void {
+    this.#commitDelay.cancel();
     this.#proposals.failAll(this.#leader);
     this.#reads.failAll();
   }

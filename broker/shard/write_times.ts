@@ -14,6 +14,8 @@ export interface WriteCounts extends LatencyCounts {
 
 /** Measures the writes of one shard, which complete in order. */
 export class WriteTimes {
+  /** The latency of the last write that did not wait for an earlier one. */
+  lastMs = 0;
   readonly #clock: Clock;
   readonly #histogram = new LatencyHistogram();
   #waiting = 0;
@@ -34,6 +36,7 @@ export class WriteTimes {
   end(begunMs: number): void {
     const nowMs = this.#clock.monotonic();
     this.#histogram.observe(nowMs - begunMs);
+    if (begunMs === this.#movedMs) this.lastMs = nowMs - begunMs;
     this.#waiting--;
     this.#movedMs = nowMs;
   }

@@ -22,6 +22,7 @@ Deno.test("WriteTimes records write latencies, and how long the disk has stalled
   const { boundsMs, counts, totalMs, stalledMs } = times.report;
   assertEquals([totalMs, stalledMs], [5_005, 0]);
   assertEquals(counts[boundsMs.indexOf(4)], 1);
+  assertEquals(times.lastMs, 3);
   assertEquals(counts.at(-1), 1);
   assertEquals(counts.reduce((sum, count) => sum + count), 2);
 });

@@ -1,0 +1,107 @@
+/**
+ * Adaptive group commit: delays a proposal so that it shares a sync with the next one.
+ *
+ * Two clients that each await one request, such as a producer and a worker, take turns on the disk:
+ * each request arrives during the other's sync, and waits for two. If they share a sync once, both
+ * responses go out together, and the next two requests arrive almost together. The first then needs
+ * to wait only briefly.
+ *
+ * The delay applies only after a streak of such pairs, so never to a single client or under heavy
+ * load. It is suspended, with exponential backoff, if it adds more latency than it saves.
+ *
+ * @module
+ */
+
+import type { Clock, TimerId } from "../../runtime/runtime.ts";
+
+/** The streak of pairs that enables the delay, and the limit of its backoff. */
+const STREAK_MIN = 8;
+const STREAK_MAX = 8_192;
+
+/** The initial credit pays for aligning the clients. The limit lets it run out when a load changes. */
+const CREDIT_INITIAL = 4;
+const CREDIT_MAX = 32;
+
+/** The time of a larger write depends on its size, so sharing a sync saves little. */
+const BYTES_MAX = 16 * 1024;
+
+const DELAY_MS_MAX = 10;
+
+/** The proposals that are not in the log yet. */
+export interface WaitingProposals {
+  readonly count: number;
+  readonly bytes: number;
+}
+
+export class CommitDelay {
+  readonly #clock: Clock;
+  readonly #writes: { readonly lastMs: number };
+  readonly #expire: () => void;
+  /** How often in a row a second proposal arrived before the first was applied. */
+  #streak = 0;
+  #streakNeeded = STREAK_MIN;
+  #wasAlone = false;
+  /** The latency that delays have saved, minus the latency that they have added, in writes. */
+  #credit = CREDIT_INITIAL;
+  /** Set while a proposal is delayed. */
+  #timer: TimerId | undefined;
+  #sinceMs = 0;
+
+  /** @param wake Called when a delay has timed out. */
+  constructor(clock: Clock, writes: { readonly lastMs: number }, wake: () => void) {
+    this.#clock = clock;
+    this.#writes = writes;
+    this.#expire = () => {
+      this.#end(false);
+      wake();
+    };
+  }
+
+  /**
+   * Whether the waiting proposals should stay out of the log for now. If not, the caller must
+   * propose them.
+   *
+   * @param unapplied The number of log entries that are not applied yet.
+   */
+  delays({ count, bytes }: WaitingProposals, unapplied: number): boolean {
+    if (this.#timer !== undefined) {
+      if (count === 1) return true;
+      this.#end(true);
+    }
+    const inFlight = count + unapplied;
+    if (inFlight > 2 || bytes > BYTES_MAX) this.#streak = 0;
+    if (count === 1 && this.#streak >= this.#streakNeeded && this.#writes.lastMs > 0) {
+      // If the other client's request is still being written, its next one comes a write later.
+      const delayMs = Math.ceil(this.#writes.lastMs * (unapplied > 0 ? 2 : 0.5));
+      this.#timer = this.#clock.setTimeout(this.#expire, Math.min(delayMs, DELAY_MS_MAX));
+      this.#sinceMs = this.#clock.monotonic();
+      return true;
+    }
+    if (inFlight === 2) this.#streak++;
+    else if (this.#wasAlone) this.#streak = 0;
+    this.#wasAlone = inFlight === 1;
+    return false;
+  }
+
+  /** Call when the waiting proposals have been rejected. */
+  cancel(): void {
+    if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#streak = 0;
+  }
+
+  #end(isPaired: boolean): void {
+    this.#clock.clearTimeout(this.#timer!);
+    this.#timer = undefined;
+    const waited = (this.#clock.monotonic() - this.#sinceMs) / this.#writes.lastMs;
+    // The first proposal lost the delay. The second would have waited for the rest of a write.
+    const saved = isPaired ? Math.max(0, 1 - waited) : 0;
+    this.#credit = Math.min(this.#credit + saved - waited, CREDIT_MAX);
+    if (!isPaired || this.#credit < 0) this.#streak = 0;
+    if (this.#credit === CREDIT_MAX) this.#streakNeeded = STREAK_MIN;
+    if (this.#credit < 0) {
+      this.#credit = CREDIT_INITIAL;
+      this.#streakNeeded = Math.min(4 * this.#streakNeeded, STREAK_MAX);
+    }
+  }
+}

@@ -1,0 +1,90 @@
+import { assert, assertEquals } from "@std/assert";
+import { CommitDelay } from "./commit_delay.ts";
+
+/** A shard whose writes take 4 ms, on a manual clock. */
+class Leader {
+  nowMs = 0;
+  timer: { readonly callback: () => void; readonly ms: number } | undefined;
+  wakes = 0;
+  readonly delay = new CommitDelay(
+    {
+      now: () => this.nowMs,
+      monotonic: () => this.nowMs,
+      setTimeout: (callback, ms) => (this.timer = { callback, ms }, 0),
+      clearTimeout: () => this.timer = undefined,
+    },
+    { lastMs: 4 },
+    () => this.wakes++,
+  );
+
+  delays(count: number, unapplied: number, bytes = 100): boolean {
+    return this.delay.delays({ count, bytes }, unapplied);
+  }
+
+  /** Two proposals arrive `gapMs` apart. Returns whether the first was delayed. */
+  pair(gapMs: number): boolean {
+    const isDelayed = this.delays(1, 0);
+    if (isDelayed && gapMs > this.timer!.ms) {
+      this.nowMs += this.timer!.ms;
+      this.timer!.callback();
+      assert(!this.delays(1, 0));
+    }
+    if (this.timer === undefined) {
+      assert(!this.delays(1, 1));
+      return isDelayed;
+    }
+    this.nowMs += gapMs;
+    assert(!this.delays(2, 0));
+    assertEquals(this.timer, undefined);
+    return true;
+  }
+
+  /** The number of delayed pairs. */
+  pairs(count: number, gapMs: number): number {
+    return Array.from({ length: count }, () => this.pair(gapMs)).filter(Boolean).length;
+  }
+}
+
+Deno.test("CommitDelay never delays a single client, heavy load or large proposals", () => {
+  const loads = [[1, 0, 100], [1, 2, 100], [3, 0, 100], [1, 1, 20_000]] as const;
+  for (const [count, unapplied, bytes] of loads) {
+    const leader = new Leader();
+    for (let i = 0; i < 100; i++) assert(!leader.delays(count, unapplied, bytes));
+  }
+});
+
+Deno.test("CommitDelay ignores pairs that are only occasional", () => {
+  const leader = new Leader();
+  for (let i = 0; i < 100; i++) assert(!leader.delays(1, 0) && !leader.pair(1));
+});
+
+Deno.test("CommitDelay lets two clients share each sync after a streak of pairs", () => {
+  assertEquals(new Leader().pairs(100, 1), 92);
+});
+
+Deno.test("CommitDelay times out once when the second client stops", () => {
+  const leader = new Leader();
+  leader.pairs(100, 1);
+  assert(leader.delays(1, 0));
+  assert(leader.delays(1, 0), "another turn of the loop does not end the delay");
+  assertEquals(leader.timer!.ms, 2);
+  leader.timer!.callback();
+  assertEquals(leader.wakes, 1);
+  for (let i = 0; i < 100; i++) assert(!leader.delays(1, 0));
+});
+
+Deno.test("CommitDelay backs off while delays do not pay, and resumes when they do", () => {
+  const leader = new Leader();
+  assert(leader.pairs(20_000, 3) < 60);
+  leader.pairs(10_000, 1);
+  assertEquals(leader.pairs(100, 1), 100);
+});
+
+Deno.test("CommitDelay.cancel() clears the timer", () => {
+  const leader = new Leader();
+  leader.pairs(100, 1);
+  assert(leader.delays(1, 0));
+  leader.delay.cancel();
+  assertEquals(leader.timer, undefined);
+  assert(!leader.delays(1, 0));
+});
