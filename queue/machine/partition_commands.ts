@@ -35,11 +35,13 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
   ) {
     return refused("invalidArgument", "A publish command has a number out of range");
   }
+  const partition = tables.partition(partitionId);
   // The id of a deleted partition is never reused, so a retry gets the same rejection without a
   // record in the producer window.
-  if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
-  if (tables.departures.has(partitionId)) return tables.absentRejection(partitionId);
-  const partition = tables.partition(partitionId);
+  if (partition === undefined) {
+    if (tables.tombstones.has(partitionId)) return partitionNotFound(partitionId);
+    if (tables.departures.has(partitionId)) return tables.absentRejection(partitionId);
+  }
   let window = tables.publishers.window(sessionId, partitionId);
   if (window === undefined) {
     // A missing partition rejects every batch, so its window may start at any sequence.

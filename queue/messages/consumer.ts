@@ -57,7 +57,7 @@ export class Consumer {
   /** Its lease duration; 0 uses the queue's setting. */
   leaseMs = 0;
   lane: LeaseLane | undefined = undefined;
-  /** Its leases, in the order granted. */
+  /** Its leases, in the order granted, except a lone one. Only `LeaseTable` reads this. */
   readonly leases = new SlotList();
 
   /**

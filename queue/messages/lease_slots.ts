@@ -89,6 +89,12 @@ export class LeaseSlots {
     this.#free = slot;
   }
 
+  /** Frees all slots, so that slot 0 is allocated next. They must be in no list. */
+  reset(): void {
+    this.#free = NO_SLOT;
+    for (let slot = this.capacity - 1; slot >= 0; slot--) this.free(slot);
+  }
+
   /** Appends a slot to a list. */
   link(list: SlotList, chain: Chain, slot: number): void {
     const links = this.#links;

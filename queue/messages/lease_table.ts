@@ -11,6 +11,10 @@
  * message in that mode (`outcomes.ts`). Each has its own duration, so these leases are in a heap
  * instead of a lane.
  *
+ * A **lone** lease, a consumer's lease in a table without slots, is stored in the table itself and
+ * is in no list. It moves to a slot when it changes or a second lease follows. A partition with one
+ * message at a time therefore touches few objects.
+ *
  * @module
  */
 
@@ -36,6 +40,9 @@ const CAPACITY_KEPT = 65_536;
  * this margin.
  */
 const STALE_MIN = 4_096;
+
+/** The slot of a lone lease, before and after it is stored. */
+const LONE_SLOT = 0;
 
 /** The captured consumer leases. The message table has their other fields. */
 export type LeasesState = Pick<LeaseSnapshot, "offset" | "deadlineMs" | "holder">;
@@ -64,6 +71,10 @@ export interface LeaseLookup {
 export class LeaseTable {
   #slots = NO_SLOTS;
   #size = 0;
+  /** Set while there is a lone lease. */
+  #loneHolder: Consumer | undefined;
+  #loneOffset = 0;
+  #loneDeadlineMs = 0;
   /** The lanes in use, shortest first. */
   #lanes = NO_LANES;
   #sessionlessHolder: Consumer | undefined;
@@ -95,6 +106,7 @@ export class LeaseTable {
   /** The lease that expires first; `NO_SLOT` if there is none. */
   get first(): number {
     if (this.#size === 0) return NO_SLOT;
+    if (this.#loneHolder !== undefined) return LONE_SLOT;
     let first = NO_SLOT;
     for (const { leases } of this.#lanes) {
       if (leases.first === NO_SLOT) continue;
@@ -117,20 +129,25 @@ export class LeaseTable {
   }
 
   offsetAt(slot: number): number {
-    return this.#slots.offsetAt(slot);
+    return this.#loneHolder === undefined ? this.#slots.offsetAt(slot) : this.#loneOffset;
   }
 
   holderAt(slot: number): Consumer {
-    return this.#slots.holderAt(slot)!;
+    return this.#loneHolder ?? this.#slots.holderAt(slot)!;
   }
 
   deadlineAt(slot: number): number {
-    return this.#slots.deadlineAt(slot);
+    return this.#loneHolder === undefined ? this.#slots.deadlineAt(slot) : this.#loneDeadlineMs;
   }
 
   /** The duration of a lease, from its start or last extension. */
   durationAt(slot: number): number {
     return this.holderAt(slot).lane?.leaseMs ?? this.#slots.durationAt(slot);
+  }
+
+  /** The lease that a consumer was granted first; `NO_SLOT` if it holds none. */
+  oldestOf(consumer: Consumer): number {
+    return consumer === this.#loneHolder ? LONE_SLOT : consumer.leases.first;
   }
 
   /** The offsets that a consumer holds, sorted so that every replica gets the same order. */
@@ -140,6 +157,7 @@ export class LeaseTable {
 
   /** Yields all leased offsets, unordered. */
   *offsets(): Generator<number> {
+    if (this.#loneHolder !== undefined) return yield this.#loneOffset;
     for (const { leases } of this.#lanes) {
       for (const slot of this.#slots.slotsIn(leases, Chain.lane)) yield this.offsetAt(slot);
     }
@@ -150,6 +168,7 @@ export class LeaseTable {
   setDuration(consumer: Consumer, leaseMs: number, nowMs: number): void {
     const { lane } = consumer;
     if (lane?.leaseMs === leaseMs) return;
+    this.#storeLone();
     const slots = this.#slotsOf(consumer);
     for (const slot of slots) this.#slots.unlink(lane!.leases, Chain.lane, slot);
     if (lane !== undefined) this.#leaveLane(lane);
@@ -169,35 +188,41 @@ export class LeaseTable {
    * lane. `sessionlessMs` is the duration of a sessionless lease.
    */
   lease(offset: number, consumer: Consumer, deadlineMs: number, sessionlessMs = 0): number {
-    if (this.#slots === NO_SLOTS) this.#slots = spareSlots.take() ?? new LeaseSlots();
-    const slot = this.#slots.allocate(offset, consumer);
-    this.#slots.link(consumer.leases, Chain.holder, slot);
     consumer.held++;
-    this.#size++;
-    if (consumer.lane === undefined) this.#setSessionless(slot, deadlineMs, sessionlessMs);
-    else this.#append(slot, deadlineMs);
-    return slot;
+    if (this.#size++ === 0 && this.#slots === NO_SLOTS && consumer.lane !== undefined) {
+      this.#loneHolder = consumer;
+      this.#loneOffset = offset;
+      this.#loneDeadlineMs = deadlineMs;
+      return LONE_SLOT;
+    }
+    this.#storeLone();
+    return this.#store(offset, consumer, deadlineMs, sessionlessMs);
   }
 
   release(slot: number): void {
-    const consumer = this.#slots.holderAt(slot);
+    const consumer = this.#loneHolder ?? this.#slots.holderAt(slot);
     invariant(consumer !== undefined, "Only a leased message is released");
-    const { lane } = consumer;
-    if (lane !== undefined) this.#slots.unlink(lane.leases, Chain.lane, slot);
-    this.#slots.unlink(consumer.leases, Chain.holder, slot);
     consumer.held--;
     this.#size--;
     if (consumer.poisonCandidate === this.offsetAt(slot)) {
       consumer.poisonCandidate = NO_POISON_CANDIDATE;
       consumer.isCandidatePending = false;
     }
+    if (this.#loneHolder !== undefined) {
+      this.#loneHolder = undefined;
+      return;
+    }
+    const { lane } = consumer;
+    if (lane !== undefined) this.#slots.unlink(lane.leases, Chain.lane, slot);
+    this.#slots.unlink(consumer.leases, Chain.holder, slot);
     this.#slots.free(slot);
     if (lane === undefined) this.#compactSessionless();
     if (this.#size === 0) this.#releaseSlots();
   }
 
   /** Restarts a lease. A sessionless lease may get a new duration. */
-  extend(slot: number, nowMs: number, sessionlessMs = this.#slots.durationAt(slot)): void {
+  extend(slot: number, nowMs: number, sessionlessMs = this.durationAt(slot)): void {
+    this.#storeLone();
     const { lane } = this.holderAt(slot);
     if (lane === undefined) {
       this.#setSessionless(slot, nowMs + sessionlessMs, sessionlessMs);
@@ -210,6 +235,7 @@ export class LeaseTable {
 
   /** Restarts all consumer leases, keeping their order. */
   extendAll(nowMs: number): void {
+    this.#storeLone();
     for (const { leaseMs, leases } of this.#lanes) {
       for (const slot of this.#slots.slotsIn(leases, Chain.lane)) {
         this.#slots.setDeadline(slot, nowMs + leaseMs);
@@ -224,6 +250,11 @@ export class LeaseTable {
     const offset = new Float64Array(size);
     const deadlineMs = new Float64Array(size);
     const holder = new Uint32Array(size);
+    if (this.#loneHolder !== undefined) {
+      offset[0] = this.#loneOffset;
+      deadlineMs[0] = this.#loneDeadlineMs;
+      holder[0] = this.#loneHolder.place;
+    }
     let at = 0;
     for (const { leases } of this.#lanes) {
       for (
@@ -259,7 +290,7 @@ export class LeaseTable {
       const slots = this.#slotsOf(consumer);
       invariant(slots.length === consumer.held, "A consumer's lease count matches its list");
       invariant(
-        slots.every((slot) => this.#slots.holderAt(slot) === consumer),
+        slots.every((slot) => this.holderAt(slot) === consumer),
         "A lease in a consumer's list belongs to that consumer",
       );
       held += slots.length;
@@ -284,7 +315,9 @@ export class LeaseTable {
       }
       invariant(leases.last === previous, "The tail of a lane is its last lease");
     }
-    invariant(leased === this.#size, "A leased message is in one lane");
+    const lone = this.#loneHolder === undefined ? 0 : 1;
+    invariant(leased + lone === this.#size, "A leased message is in one lane");
+    invariant(lone === 0 || this.#slots === NO_SLOTS, "A table with a lone lease has no slots");
     invariant(
       this.#slots.freeCount + leased === this.#slots.capacity,
       "Every slot is used or free",
@@ -353,13 +386,33 @@ export class LeaseTable {
   }
 
   /** The slots of a consumer's leases, sorted by offset. */
-  #slotsOf({ leases }: Consumer): number[] {
-    const slots = [...this.#slots.slotsIn(leases, Chain.holder)];
+  #slotsOf(consumer: Consumer): number[] {
+    if (consumer === this.#loneHolder) return [LONE_SLOT];
+    const slots = [...this.#slots.slotsIn(consumer.leases, Chain.holder)];
     // They were usually leased in that order.
     const isSorted = slots.every((slot, at) =>
       at === 0 || this.offsetAt(slots[at - 1]!) < this.offsetAt(slot)
     );
     return isSorted ? slots : slots.sort((a, b) => this.offsetAt(a) - this.offsetAt(b));
+  }
+
+  /** Moves the lone lease, if there is one, to its slot. */
+  #storeLone(): void {
+    const holder = this.#loneHolder;
+    if (holder === undefined) return;
+    this.#loneHolder = undefined;
+    const slot = this.#store(this.#loneOffset, holder, this.#loneDeadlineMs, 0);
+    invariant(slot === LONE_SLOT, "A lone lease keeps its slot");
+  }
+
+  /** Puts a lease into a free slot and its lists, and returns the slot. */
+  #store(offset: number, consumer: Consumer, deadlineMs: number, sessionlessMs: number): number {
+    if (this.#slots === NO_SLOTS) this.#slots = spareSlots.take() ?? new LeaseSlots();
+    const slot = this.#slots.allocate(offset, consumer);
+    this.#slots.link(consumer.leases, Chain.holder, slot);
+    if (consumer.lane === undefined) this.#setSessionless(slot, deadlineMs, sessionlessMs);
+    else this.#append(slot, deadlineMs);
+    return slot;
   }
 
   #enterLane(leaseMs: number): LeaseLane {
@@ -390,8 +443,10 @@ export class LeaseTable {
   /** Called when the last lease has ended. */
   #releaseSlots(): void {
     const { capacity } = this.#slots;
-    if (capacity <= CAPACITY_POOLED) spareSlots.put(this.#slots);
-    else if (capacity <= CAPACITY_KEPT) return;
+    if (capacity <= CAPACITY_POOLED) {
+      this.#slots.reset();
+      spareSlots.put(this.#slots);
+    } else if (capacity <= CAPACITY_KEPT) return;
     this.#slots = NO_SLOTS;
   }
 }

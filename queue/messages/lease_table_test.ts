@@ -125,6 +125,7 @@ Deno.test("LeaseTable matches a model of plain lists", () => {
         const own = leased.filter(({ holder }) => holder === consumer).map(({ offset }) => offset);
         assertEquals(table.heldBy(consumer), own.sort((a, b) => a - b));
         assertEquals(consumer.held, own.length);
+        assertEquals(table.oldestOf(consumer) === NO_SLOT, own.length === 0);
       }
     }),
     { numRuns: 200 },

@@ -14,6 +14,9 @@
  * Both a lone straggler and a million consecutive messages therefore use little memory per message.
  * Heaps and lists of messages store only offsets, and duplicate nothing from this table.
  *
+ * A **lone** row, a first delivery added to an empty table, needs no page until it changes or a
+ * second row follows. It is stored in the lookup cache.
+ *
  * @module
  */
 
@@ -107,12 +110,19 @@ function makeRows(number: number, generation: number, old: Rows | undefined): Ro
 /** An empty placeholder page. */
 const EMPTY_PAGE = makeRows(-1, 0, undefined);
 
+/** A read-only page whose row 0 stands for any lone row. No lookup selects it. */
+const LONE_PAGE = makeRows(-1, 0, undefined);
+LONE_PAGE.start = NaN;
+LONE_PAGE.words[0] = MessageState.leased;
+
 export class MessageTable {
   #pages = new Pages(makeRows);
   /** Caches the page, offset and row of the last lookup. */
   #page = EMPTY_PAGE;
   #offset = NO_OFFSET;
   #row = -1;
+  /** The lease slot of the lone row. */
+  #loneSlot = 0;
   /**
    * The first offset of the most recently created page. That page is never shrunk, because rows are
    * constantly added and removed there.
@@ -187,7 +197,8 @@ export class MessageTable {
 
   /** Adds a formerly fresh message as leased, with its lease slot. */
   addLeased(offset: number, slot: number): void {
-    this.#write(this.#add(offset, MessageState.leased), Column.place, slot);
+    if (this.#size === 0 && this.#newest < 0) this.#setLone(offset, slot);
+    else this.#write(this.#add(offset, MessageState.leased), Column.place, slot);
   }
 
   /** Records when a message became ready. The next {@linkcode set} clears it. */
@@ -207,6 +218,7 @@ export class MessageTable {
   delete(offset: number): void {
     const row = this.#find(offset);
     if (row < 0) return;
+    if (this.#page === LONE_PAGE) return this.#deleteLone();
     this.#ownPage(offset);
     const page = this.#page;
     page.words[row] = 0;
@@ -234,6 +246,7 @@ export class MessageTable {
     const copy = new MessageTable();
     copy.#pages = this.#pages.capture();
     copy.#size = this.#size;
+    if (this.#page === LONE_PAGE) copy.#setLone(this.#offset, this.#loneSlot);
     return copy;
   }
 
@@ -242,6 +255,11 @@ export class MessageTable {
    * not change meanwhile.
    */
   *offsets(from = 0, end = Infinity, state?: MessageState): Generator<number> {
+    if (this.#page === LONE_PAGE) {
+      const isWanted = state === undefined || state === MessageState.leased;
+      if (isWanted && this.#offset >= from && this.#offset < end) yield this.#offset;
+      return;
+    }
     const pages = this.#pages;
     let number = pages.next(Math.floor(from / PAGE_LENGTH));
     for (; number * PAGE_LENGTH < end; number = pages.next(number + 1)) {
@@ -264,7 +282,8 @@ export class MessageTable {
   }
 
   checkInvariants(): void {
-    let size = 0;
+    let size = this.#page === LONE_PAGE ? 1 : 0;
+    invariant(size === 0 || this.#pages.size === 0, "A table with a lone row has no pages");
     for (const [, page] of this.#pages) {
       let own = 0;
       for (const [row, word] of page.words.entries()) {
@@ -281,6 +300,27 @@ export class MessageTable {
       size += own;
     }
     invariant(size === this.#size, "The table's size matches its pages");
+  }
+
+  #setLone(offset: number, slot: number): void {
+    this.#page = LONE_PAGE;
+    this.#offset = offset;
+    this.#row = 0;
+    this.#loneSlot = slot;
+    this.#size = 1;
+  }
+
+  #deleteLone(): void {
+    this.#page = EMPTY_PAGE;
+    this.#offset = NO_OFFSET;
+    this.#size = 0;
+  }
+
+  /** Moves the lone row into a page. */
+  #storeLone(): void {
+    const offset = this.#offset;
+    this.#deleteLone();
+    this.#write(this.#add(offset, MessageState.leased), Column.place, this.#loneSlot);
   }
 
   /** Returns the row of a message in `#page`, or -1. */
@@ -302,6 +342,7 @@ export class MessageTable {
 
   /** Returns a writable row for a message in `#page`, adding one if needed. */
   #own(offset: number): number {
+    if (this.#page === LONE_PAGE) this.#storeLone();
     const row = this.#find(offset);
     if (row < 0) return this.#add(offset, 0);
     this.#ownPage(offset);
@@ -310,6 +351,7 @@ export class MessageTable {
 
   /** Adds a row in `#page` for a message that has none. */
   #add(offset: number, bits: number): number {
+    if (this.#page === LONE_PAGE) this.#storeLone();
     this.#ownPage(offset);
     const page = this.#page;
     const { length } = page.words;
@@ -368,7 +410,7 @@ export class MessageTable {
    * floating-point numbers.
    */
   get #slot(): number {
-    return this.#read(Column.place) | 0;
+    return this.#page === LONE_PAGE ? this.#loneSlot : this.#read(Column.place) | 0;
   }
 
   #write(row: number, column: Column, number: number): void {

@@ -44,7 +44,7 @@ function assertHas(table: MessageTable, plain: ReadonlyMap<number, Plain>): void
 
 Deno.test("MessageTable and its captures match a map of plain objects", () => {
   const step = fc.record({
-    kind: fc.constantFrom("add", "add", "add", "change", "delete", "delete", "capture"),
+    kind: fc.constantFrom("add", "add", "add", "lease", "change", "delete", "delete", "capture"),
     pick: fc.nat(1_000),
     state: fc.constantFrom(ready, leased, delayed),
     deliveryCount: fc.constantFrom(0, 0, 1, 70_000),
@@ -65,6 +65,9 @@ Deno.test("MessageTable and its captures match a map of plain objects", () => {
         const offset = kind === "add" ? next : known;
         if (kind === "capture") {
           captures.push({ table: table.capture(), plain: new Map(plain) });
+        } else if (kind === "lease") {
+          table.addLeased(next, number);
+          plain.set(next++, { ...NOTHING, state: leased, lease: number });
         } else if (offset !== undefined && kind === "delete") {
           table.delete(offset);
           plain.delete(offset);
@@ -120,9 +123,12 @@ Deno.test("MessageTable frees the memory of a stream of messages, except for tho
 Deno.test("A page that one MessageTable returns to the pool does not change its captures", () => {
   const [first, second] = [new MessageTable(), new MessageTable()];
   first.addLeased(5, 2);
+  first.addLeased(6, 0);
   const capture = first.capture();
   first.delete(5);
+  first.delete(6);
   second.addLeased(4_096 + 5, 3);
+  second.addLeased(4_096 + 6, 0);
   assertEquals([capture.leaseOf(5), first.leaseOf(5), second.leaseOf(5)], [2, NO_SLOT, NO_SLOT]);
   assertEquals([second.leaseOf(4_096 + 5), first.leaseOf(4_096 + 5)], [3, NO_SLOT]);
   for (const table of [capture, first, second]) table.checkInvariants();

@@ -272,11 +272,10 @@ export class PartitionView {
   }
 
   #info(consumer: Consumer): ConsumerInfo {
-    const { sessionId, consumerId, prefetch, held, receiving, leases } = consumer;
+    const { sessionId, consumerId, prefetch, held, receiving } = consumer;
     const { clientName } = this.#tables.sessions.get(sessionId)!;
-    const heldSinceMs = leases.first === NO_SLOT
-      ? undefined
-      : this.#leaseView(leases.first).sinceMs;
+    const oldest = this.#tables.messages.leases.oldestOf(consumer);
+    const heldSinceMs = oldest === NO_SLOT ? undefined : this.#leaseView(oldest).sinceMs;
     return { sessionId, clientName, consumerId, prefetch, held, heldSinceMs, receiving };
   }
 
