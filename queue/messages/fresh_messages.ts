@@ -11,12 +11,21 @@
 import { invariant } from "../structures/invariant.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 
+// Shared, because most of the many partitions never pass a message.
+const NONE_PASSED = new OffsetSet();
+
 export class FreshMessages {
   /** The next published message gets this offset. */
   nextOffset = 0;
   /** The lowest fresh offset, or `nextOffset` if there is none. */
   firstOffset = 0;
-  readonly passed = new OffsetSet();
+  /** Add offsets only through `ownPassed`. */
+  passed = NONE_PASSED;
+
+  get ownPassed(): OffsetSet {
+    if (this.passed === NONE_PASSED) this.passed = new OffsetSet();
+    return this.passed;
+  }
 
   get size(): number {
     return this.nextOffset - this.firstOffset - this.passed.size;
@@ -39,12 +48,12 @@ export class FreshMessages {
   /** Marks a message as no longer fresh. */
   pass(offset: number): void {
     if (offset === this.firstOffset) this.firstOffset = this.passed.deleteRun(offset + 1);
-    else this.passed.add(offset);
+    else this.ownPassed.add(offset);
   }
 
   clear(): void {
     this.firstOffset = this.nextOffset;
-    this.passed.clear();
+    this.passed = NONE_PASSED;
   }
 
   checkInvariants(): void {

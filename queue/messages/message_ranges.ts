@@ -28,12 +28,38 @@ export type IsNeeded = (start: number, end: number) => boolean;
 /** The capture of every partition without rows. */
 export const NO_ROWS: RangesState = { batches: NO_RANGES, expiries: NO_RANGES, sizes: NO_RANGES };
 
+// Shared, because most of the many partitions have no TTL and no byte limit.
+const NO_EXPIRIES = new ExpiryIndex();
+const NO_SIZES = new HeldBytes();
+
+/** The methods that change an empty `ExpiryIndex`, and a `HeldBytes` that is not tracking. */
+type ExpiryWrite = "append" | "changeTtl" | "restore" | "restoreLastExpired";
+type HeldWrite = "begin" | "restore" | "restoreBytes";
+
 export class MessageRanges {
   /** The log locations of the messages. */
   readonly batches = new BatchIndex();
-  readonly expiries = new ExpiryIndex();
+  #expiries = NO_EXPIRIES;
+  #held = NO_SIZES;
+
+  get expiries(): Omit<ExpiryIndex, ExpiryWrite> {
+    return this.#expiries;
+  }
+
+  get ownExpiries(): ExpiryIndex {
+    if (this.#expiries === NO_EXPIRIES) this.#expiries = new ExpiryIndex();
+    return this.#expiries;
+  }
+
   /** The size of the live messages, if the queue has a byte limit. */
-  readonly held = new HeldBytes();
+  get held(): Omit<HeldBytes, HeldWrite> {
+    return this.#held;
+  }
+
+  get ownHeld(): HeldBytes {
+    if (this.#held === NO_SIZES) this.#held = new HeldBytes();
+    return this.#held;
+  }
 
   isExpired(offset: number, nowMs: number): boolean {
     return this.expiries.at(offset) <= nowMs;
@@ -81,9 +107,9 @@ export class MessageRanges {
       case "batches":
         return this.batches.restoreRun(part);
       case "expiries":
-        return this.expiries.restore({ firstOffset: part.firstOffset, value: part.expiresAtMs });
+        return this.ownExpiries.restore({ firstOffset: part.firstOffset, value: part.expiresAtMs });
       case "sizes":
-        return this.held.restore({ firstOffset: part.firstOffset, value: part.bytes });
+        return this.ownHeld.restore({ firstOffset: part.firstOffset, value: part.bytes });
     }
   }
 

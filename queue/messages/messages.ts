@@ -97,8 +97,9 @@ export type MessagesSnapshot =
 
 const NO_DETAILS: MessageDetails = {};
 
-// Shared, because most of the many partitions never delay a message.
+// Shared, because most of the many partitions never delay or requeue a message.
 const NO_DELAYED = new DelayedMessages(new MessageTable());
+const NO_LINES = new ReadyLists();
 
 /** The capture of every partition without messages or key state. */
 export const NO_MESSAGES: MessagesState = {
@@ -120,8 +121,8 @@ export class Messages {
   /** The state of each non-fresh message. */
   readonly #table = new MessageTable();
   readonly leases = new LeaseTable(this.#table);
-  /** The ready non-fresh messages, except those in `#keyed`. */
-  readonly #lines = new ReadyLists();
+  /** The ready non-fresh messages, except those in `#keyed`. Add only through `#ownLines`. */
+  #lines = NO_LINES;
   /** Add messages only through `#ownDelayed`. */
   #delayed = NO_DELAYED;
   /**
@@ -327,7 +328,8 @@ export class Messages {
 
   /** Sets the expiry of the newest messages from a TTL; 0 for never. */
   expireAfter(firstOffset: number, ttlMs: number, nowMs: number): void {
-    this.#ranges.expiries.append(firstOffset, ttlMs > 0 ? nowMs + ttlMs : 0);
+    if (ttlMs <= 0 && this.#ranges.expiries.size === 0) return;
+    this.#ranges.ownExpiries.append(firstOffset, ttlMs > 0 ? nowMs + ttlMs : 0);
   }
 
   /**
@@ -356,7 +358,7 @@ export class Messages {
         ? Math.min(ttlMs, settings.ttlMs)
         : ttlMs || settings.ttlMs;
       if (ttlMs > 0 && settings.retroactiveTtl) {
-        this.#ranges.expiries.append(offset, nowMs + effectiveTtlMs, true);
+        this.#ranges.ownExpiries.append(offset, nowMs + effectiveTtlMs, true);
       } else this.expireAfter(offset, effectiveTtlMs, nowMs);
       const dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
       const hasKey = this.#usesKeys && key !== undefined;
@@ -417,7 +419,7 @@ export class Messages {
   ): void {
     this.#leave(offset);
     this.#table.set(offset, MessageState.ready, deliveryCount, priority);
-    if (this.#table.hashOf(offset) === NO_KEY) this.#lines.add(offset, priority);
+    if (this.#table.hashOf(offset) === NO_KEY) this.#ownLines.add(offset, priority);
     else this.#keyed!.enter(offset);
   }
 
@@ -476,7 +478,7 @@ export class Messages {
   /** Applies a change of the queue's TTL to existing messages. */
   changeTtl(change: SettingChange, nowMs: number): void {
     const nextLive = (from: number): number => this.offsets(from).next().value ?? Infinity;
-    this.#ranges.expiries.changeTtl(change, nowMs, this.nextOffset, nextLive);
+    this.#ranges.ownExpiries.changeTtl(change, nowMs, this.nextOffset, nextLive);
   }
 
   /** Applies a change of the queue's delay to the messages that wait for their first delivery. */
@@ -565,16 +567,19 @@ export class Messages {
     this.#fresh.nextOffset = part.nextOffset;
     this.#fresh.firstOffset = this.lowOffset = part.freshOffset;
     this.#bytesPublished = part.bytesPublished;
-    this.#ranges.held.restoreBytes(part.bytesHeld ?? 0);
-    this.#lines.passedOver = part.passedOver ?? 0;
-    this.#ranges.expiries.restoreLastExpired(part.expiredToMs ?? 0, part.expiredToOffset ?? 0);
+    const { bytesHeld, passedOver, expiredToMs, expiredToOffset = 0 } = part;
+    if (bytesHeld !== undefined) this.#ranges.ownHeld.restoreBytes(bytesHeld);
+    if (passedOver !== undefined) this.#ownLines.passedOver = passedOver;
+    if (expiredToMs !== undefined) {
+      this.#ranges.ownExpiries.restoreLastExpired(expiredToMs, expiredToOffset);
+    }
   }
 
   /** Restores another snapshot part. Parts must come in capture order. */
   restorePart(part: MessagesSnapshot): void {
     switch (part.kind) {
       case "passed":
-        return this.#fresh.passed.restore(part);
+        return this.#fresh.ownPassed.restore(part);
       case "keyed":
         this.#keyed ??= new KeyedMessages(this.#table);
         for (const [at, hash] of part.hash.entries()) {
@@ -586,7 +591,7 @@ export class Messages {
       case "returned":
         for (const at of part.offset.keys()) {
           const offset = this.#restoreRow(part, at, MessageState.ready);
-          this.#lines.add(offset, this.#table.priorityOf(offset));
+          this.#ownLines.add(offset, this.#table.priorityOf(offset));
         }
         return;
       case "delayed":
@@ -657,6 +662,11 @@ export class Messages {
   get #ownDelayed(): DelayedMessages {
     if (this.#delayed === NO_DELAYED) this.#delayed = new DelayedMessages(this.#table);
     return this.#delayed;
+  }
+
+  get #ownLines(): ReadyLists {
+    if (this.#lines === NO_LINES) this.#lines = new ReadyLists();
+    return this.#lines;
   }
 
   /** The number of ready messages that are not in `#keyed`. */

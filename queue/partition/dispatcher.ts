@@ -33,6 +33,7 @@ import { PartitionRate, type RatePart } from "./partition_limits.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { ReceivedMessage } from "../format/replies.ts";
 import type { Retention } from "./retention.ts";
+import type { QueueSettings } from "../format/settings.ts";
 import type { Tally } from "./tally.ts";
 
 /** The partition whose messages are delivered. */
@@ -65,12 +66,14 @@ type DispatcherPart = Pick<PartitionPart, "redelivered" | "delivered"> & RatePar
  */
 const INSTANT_LEASE_MS = 1;
 
+// Shared, because most of the many partitions have no rate limit.
+const NO_RATE = new PartitionRate();
+
 export class Dispatcher {
   /** The total number of deliveries, including redeliveries. */
   delivered = 0;
   redelivered = 0;
-  /** The partition's share of the queue's rate limit. */
-  readonly rate = new PartitionRate();
+  #rate = NO_RATE;
   readonly #partition: Owner;
   readonly #ranges: MessageRanges;
   readonly #messages: Messages;
@@ -85,6 +88,17 @@ export class Dispatcher {
     this.#consumers = tables.consumers;
     this.#outcomes = tables.outcomes;
     this.#retention = tables.retention;
+  }
+
+  /** The partition's share of the queue's rate limit. */
+  get rate(): Omit<PartitionRate, "set" | "restore"> {
+    return this.#rate;
+  }
+
+  /** See {@linkcode PartitionRate.set}. */
+  setRate(settings: QueueSettings, partitions: number, number: number, level: number): void {
+    if (settings.ratePerSecond === 0 && this.#rate === NO_RATE) return;
+    this.#ownRate.set(settings, partitions, number, level);
   }
 
   /**
@@ -169,7 +183,7 @@ export class Dispatcher {
   restore(part: PartitionPart): void {
     this.redelivered = part.redelivered;
     this.delivered = part.delivered ?? part.freshOffset + part.redelivered;
-    this.rate.restore(part);
+    if (part.rateFullAtMs !== undefined) this.#ownRate.restore(part);
   }
 
   /** Releases a poison candidate that is leased but not yet delivered. */
@@ -195,6 +209,11 @@ export class Dispatcher {
         this.rate.restsUntilMs < Infinity,
       "No message is deliverable while a consumer has credit",
     );
+  }
+
+  get #ownRate(): PartitionRate {
+    if (this.#rate === NO_RATE) this.#rate = new PartitionRate();
+    return this.#rate;
   }
 
   /**

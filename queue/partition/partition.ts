@@ -53,6 +53,13 @@ export type QueueState = Pick<
   "settings" | "paused" | "revision" | "growingFrom" | "movingTo" | "feedPartitions"
 >;
 
+// Shared, because most of the many partitions never see a deduplication key.
+const NO_DEDUPLICATOR = new Deduplicator(
+  new MessageRanges(),
+  new Messages(new MessageRanges()),
+  NO_SHARD.dedupBudget,
+);
+
 export class Partition {
   #identity: PartitionIdentity;
   /** Owned by `ShardTables`: set while a dispatch is pending. */
@@ -72,9 +79,11 @@ export class Partition {
   readonly #shard: PartitionShard;
   /** Whether its queue is a dead-letter queue. */
   isDeadLetterPartition = false;
-  readonly #dedup: Deduplicator;
+  /** Add keys only through `#ownDedup`. */
+  #dedup = NO_DEDUPLICATOR;
   readonly #retention: Retention;
-  readonly #limits = new PartitionLimits(this.#messages, this.#ranges.held);
+  /** Set once its queue has had a size limit. */
+  #limits: PartitionLimits | undefined;
   #growth: PartitionGrowth | undefined;
 
   constructor(identity: PartitionIdentity, shard: PartitionShard = NO_SHARD) {
@@ -85,7 +94,6 @@ export class Partition {
     const outcomes = new Outcomes(this, { ranges, messages, retention }, shard.outbox);
     this.#retention = retention;
     this.#outcomes = outcomes;
-    this.#dedup = new Deduplicator(ranges, messages, shard.dedupBudget);
     this.dispatcher = new Dispatcher(this, { ranges, messages, consumers, outcomes, retention });
     this.#updateGrowth();
     this.#applySettings();
@@ -147,7 +155,7 @@ export class Partition {
   }
 
   get isFull(): boolean {
-    return this.#limits.isFull;
+    return this.#limits?.isFull ?? false;
   }
 
   /** The oldest log entry that it needs, if any. */
@@ -195,7 +203,7 @@ export class Partition {
       const { number: partition } = this.#identity;
       const batch = { partition, firstOffset, index: entryIndex, term, nowMs };
       const isDuplicate = (offset: number, unique: string, options: MessageDetails) =>
-        this.#recordDuplicate(this.#dedup.duplicateOf(offset, unique, options, batch));
+        this.#recordDuplicate(this.#ownDedup.duplicateOf(offset, unique, options, batch));
       messages.applyDetails(firstOffset, details, settings, nowMs, this.#shard, isDuplicate);
     } else messages.expireAfter(firstOffset, settings.ttlMs, nowMs);
     const { history, copies } = this.#retention;
@@ -204,7 +212,7 @@ export class Partition {
       this.#outcomes.copy(copies, firstOffset, entryIndex, labels);
       this.freeEnded();
     }
-    if (this.#limits.isOverfull) this.#dropOldest();
+    if (this.#limits?.isOverfull) this.#dropOldest();
     // A deduplicated message may have had the lowest offset.
     else if (this.repeats !== undefined) this.freeEnded();
     return firstOffset;
@@ -227,7 +235,7 @@ export class Partition {
     this.#applySettings();
     this.#applyRetroactively(identity.settings, nowMs);
     // The update that starts a move must not drop messages. The next publish drops the excess.
-    if (this.#limits.isOverfull && state.movingTo === undefined) this.#dropOldest();
+    if (this.#limits?.isOverfull && state.movingTo === undefined) this.#dropOldest();
   }
 
   /** Removes all unleased messages, or with `leased` all messages, and returns their number. */
@@ -517,7 +525,7 @@ export class Partition {
 
   /** Returns a restorer for the remaining parts of its snapshot. */
   restorer(sessions: RestoredSessions): PartitionRestorer {
-    return new PartitionRestorer(this.#tables, sessions);
+    return new PartitionRestorer({ ...this.#tables, uniques: this.#ownDedup }, sessions);
   }
 
   checkInvariants(): void {
@@ -547,6 +555,13 @@ export class Partition {
     return true;
   }
 
+  get #ownDedup(): Deduplicator {
+    if (this.#dedup === NO_DEDUPLICATOR) {
+      this.#dedup = new Deduplicator(this.#ranges, this.#messages, this.#shard.dedupBudget);
+    }
+    return this.#dedup;
+  }
+
   /** The tables that views and snapshots use. */
   get #tables(): PartitionTables {
     return {
@@ -566,7 +581,7 @@ export class Partition {
   #updateGrowth(): void {
     const isGrowing = this.#identity.growingFrom !== undefined;
     this.#growth = isGrowing
-      ? new PartitionGrowth(this, this.#messages, this.#dedup, this.#shard)
+      ? new PartitionGrowth(this, this.#messages, this.#ownDedup, this.#shard)
       : undefined;
     this.#messages.hold(this.#growth?.isNew ?? false);
   }
@@ -608,16 +623,19 @@ export class Partition {
     const { queueName, settings, growingFrom = settings.partitions } = this.#identity;
     this.isDeadLetterPartition = isDeadLetterQueue(queueName, settings);
     this.#messages.setKeyLimits(settings, this.#shard.level);
+    if (settings.maxMessages > 0 || settings.maxBytes > 0) {
+      this.#limits ??= new PartitionLimits(this.#messages, this.#ranges.ownHeld);
+    }
     // An old partition of a growing queue keeps its previous capacity and rate limit.
-    this.#limits.set(settings, growingFrom);
-    this.dispatcher.rate.set(settings, growingFrom, this.#identity.number, this.#shard.level);
+    this.#limits?.set(settings, growingFrom);
+    this.dispatcher.setRate(settings, growingFrom, this.#identity.number, this.#shard.level);
     this.#retention.applySettings();
   }
 
   /** Drops the oldest ready messages until the partition is within its limits. */
   #dropOldest(): void {
     const messages = this.#messages;
-    while (messages.ready > 0 && this.#limits.isOverfull) {
+    while (messages.ready > 0 && this.#limits?.isOverfull) {
       this.#outcomes.end(messages.oldestReady, "dropped");
     }
     this.freeEnded();
