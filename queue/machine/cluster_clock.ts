@@ -54,6 +54,8 @@ export function raiseLevel(tables: ShardTables, level: number): Reply {
   if (becomesStrict) {
     for (const partition of tables.partitions.busy) {
       partition.applyFeatureLevel();
+      // The new rate may throttle it or end its throttling, which changes its next deadline.
+      tables.touch(partition);
     }
   }
   return OK;

@@ -204,6 +204,14 @@ Deno.test("rates become strict with feature level 3, unless the queue has a burs
   assertEquals(bench.received(9), "4 5");
 });
 
+Deno.test("a queue that feature level 3 throttles gets a deadline for its next delivery", () => {
+  const bench = new Bench({ ratePerSecond: 30 });
+  bench.consume(1);
+  assertEquals(bench.publish({}, {}), "0");
+  bench.apply({ kind: "raiseLevel", level: 3 });
+  assert(bench.machine.nextDeadlineMs()! < bench.nowMs + 1_000);
+});
+
 Deno.test("below level 3, a queue delivers a burst of one second's worth, and at least one message", () => {
   const bench = new Bench({ ratePerSecond: 3 });
   bench.consume(9);
