@@ -17,8 +17,6 @@ import {
 import {
   type FoundMessage,
   type LeaseReport,
-  type MessageBounds,
-  messageBoundsIn,
   type PeekedPage,
   type PeekedRecord,
   type PeekQuery,
@@ -30,6 +28,7 @@ import { departureOf, PAGE_BYTES_SOFT, PAGE_COUNT_MAX, READ_BYTES_MAX } from "./
 import { consumerReport } from "./inspect.ts";
 import { publishedAtMs } from "../time/published_at.ts";
 import type { Shard } from "../shard/shard.ts";
+import { MessageReader } from "../common/message_reader.ts";
 import { Slices } from "../common/slices.ts";
 
 /**
@@ -62,6 +61,10 @@ const RECEIVERS: LeaseReport["consumer"] = { ...RECEIVER, clientName: "shared re
 export interface Caller {
   /** Whether the client has disconnected. */
   readonly closed: boolean;
+}
+
+interface ReadMessage extends Pick<PeekedRecord, "term" | "publishedAtMs" | "record"> {
+  readonly view: MessageView;
 }
 
 /** Thrown if the partition is deleted or moved between two steps of a peek. */
@@ -104,7 +107,8 @@ export function findMessage(
     const departure = departureOf(shard, partitionId, offset);
     return { nowMs, state: "gone", nextOffset, ...(departure === undefined ? {} : { departure }) };
   }
-  const message = new EntryReader(shard).show(found, partitionId);
+  const reader = new EntryReader(shard);
+  const message = reader.show(reader.read(found), partitionId);
   return { nowMs, state: found.state, nextOffset, message };
 }
 
@@ -157,11 +161,11 @@ class Peek {
   /** Adds a message if it matches the query. Returns whether to continue. */
   #take(view: MessageView, partitionId: number): "go on" | "stop" {
     const { key, fromMs = 0, toMs = Infinity } = this.#query;
-    const publishedAtMs = this.#reader.publishedAtMs(view);
-    if (publishedAtMs >= toMs) return "stop";
-    if (publishedAtMs < fromMs) return "go on";
-    if (key !== undefined && this.#reader.keyOf(view) !== key) return "go on";
-    const shown = this.#reader.show(view, partitionId);
+    const message = this.#reader.read(view);
+    if (message.publishedAtMs >= toMs) return "stop";
+    if (message.publishedAtMs < fromMs) return "go on";
+    if (key !== undefined && keyOf(message.record) !== key) return "go on";
+    const shown = this.#reader.show(message, partitionId);
     this.#messages.push(shown);
     this.#bytes += shown.record.length;
     return "go on";
@@ -193,7 +197,7 @@ class Peek {
       const seen: MessagePage = this.#scan({ fromOffset: next, messagesMax: 1 });
       const [view] = seen.messages;
       if (view !== undefined) {
-        const publishedAtMs = this.#reader.publishedAtMs(view);
+        const { publishedAtMs } = this.#reader.read(view);
         await this.#slices.step();
         return view.offset < end ? { offset: view.offset, publishedAtMs } : undefined;
       }
@@ -220,42 +224,43 @@ class Peek {
  * after which its entry may be compacted.
  */
 class EntryReader {
-  /** Bytes of all entries that were read. */
+  /** Approximate number of bytes read. */
   bytesRead = 0;
   readonly #shard: Shard;
+  /** The index of the last message's entry. */
   #index = 0;
-  #term = 0;
-  #data: Uint8Array = new Uint8Array(0);
 
   constructor(shard: Shard) {
     this.#shard = shard;
   }
 
-  publishedAtMs({ entryIndex, position }: MessageView): number {
-    this.#read(entryIndex);
-    return publishedAtMs(this.#shard, this.#data, position);
+  /** The result is valid only until the next read from the log. */
+  read(view: MessageView): ReadMessage {
+    const { entryIndex, position } = view;
+    // A `MessageReader` must not be kept, because deliveries read the log between two steps.
+    const reader = new MessageReader(this.#shard.store);
+    const data = reader.read(entryIndex, position);
+    if (entryIndex !== this.#index) this.bytesRead += data.length;
+    this.#index = entryIndex;
+    return {
+      view,
+      term: reader.term,
+      publishedAtMs: publishedAtMs(this.#shard, data, position),
+      record: data.subarray(reader.bounds.start, reader.bounds.end),
+    };
   }
 
-  keyOf({ entryIndex, position }: MessageView): string | undefined {
-    this.#read(entryIndex);
-    const { start } = this.#boundsOf(position);
-    const hasKey = (this.#data[start]! & RecordFlag.key) !== 0;
-    return hasKey ? readMessageDetails(this.#data, start).key : undefined;
-  }
-
-  show(view: MessageView, partitionId: number): PeekedRecord {
-    const { offset, state, deliveryCount, entryIndex, position, lease, dueAtMs, block } = view;
-    this.#read(entryIndex);
-    const { start, end } = this.#boundsOf(position);
-    const uniqueTime = this.#uniqueTimeOf(view, partitionId);
+  show({ view, term, publishedAtMs, record }: ReadMessage, partitionId: number): PeekedRecord {
+    const { offset, state, deliveryCount, entryIndex, lease, dueAtMs, block } = view;
+    const uniqueTime = this.#uniqueTimeOf(record, offset, partitionId);
     const expiresAtMs = this.#shard.machine.partition(partitionId)!.expiryOf(offset);
     return {
       offset,
       state,
       deliveryCount,
-      term: this.#term,
+      term,
       index: entryIndex,
-      publishedAtMs: publishedAtMs(this.#shard, this.#data, position),
+      publishedAtMs,
       ...(lease === undefined ? {} : { lease: this.#reportOf(lease, partitionId) }),
       ...(dueAtMs === undefined ? {} : { dueAtMs }),
       ...(block === undefined ? {} : {
@@ -265,17 +270,17 @@ class EntryReader {
       }),
       ...(expiresAtMs === Infinity ? {} : { expiresAtMs }),
       ...(uniqueTime === undefined ? {} : { uniqueTime }),
-      record: this.#data.subarray(start, end),
+      record: new Uint8Array(record),
     };
   }
 
   #uniqueTimeOf(
-    { offset, position }: MessageView,
+    record: Uint8Array,
+    offset: number,
     partitionId: number,
   ): PeekedRecord["uniqueTime"] {
-    const { start } = this.#boundsOf(position);
-    if ((this.#data[start]! & RecordFlag.options) === 0) return undefined;
-    const { unique } = readMessageDetails(this.#data, start);
+    if ((record[0]! & RecordFlag.options) === 0) return undefined;
+    const { unique } = readMessageDetails(record, 0);
     if (unique === undefined) return undefined;
     const time = this.#shard.machine.partition(partitionId)!.dedupScopeOf(offset, unique);
     return { counts: time !== undefined, ...time };
@@ -290,19 +295,8 @@ class EntryReader {
     if (lease.sessionId > 0) return consumerReport(this.#shard, partitionId, lease)!;
     return lease.consumerId === SHARED_CONSUMER_ID ? RECEIVERS : RECEIVER;
   }
+}
 
-  #boundsOf(position: number): MessageBounds {
-    const bounds = { start: 0, end: 0 };
-    messageBoundsIn(this.#data, position, bounds);
-    return bounds;
-  }
-
-  #read(index: number): void {
-    if (index === this.#index) return;
-    const { data, term } = this.#shard.store.entry(index);
-    this.#index = index;
-    this.#term = term;
-    this.#data = data;
-    this.bytesRead += data.length;
-  }
+function keyOf(record: Uint8Array): string | undefined {
+  return (record[0]! & RecordFlag.key) === 0 ? undefined : readMessageDetails(record, 0).key;
 }

@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { denoClock } from "../../runtime/platforms/deno_client_runtime.ts";
 import { type Command, queueSettings, ShardMachine } from "../../queue/mod.ts";
+import type { Entry } from "../../raft/mod.ts";
 import { encodePublishCommand } from "../../wire/mod.ts";
 import { type Caller, peek } from "./peek.ts";
 import type { Shard } from "../shard/shard.ts";
@@ -26,11 +27,12 @@ function shardWith(batches: number): { shard: Shard; read: number[] } {
   const messages = Array.from({ length: BATCH }, () => ({ body: new Uint8Array(1), key: "some" }));
   const data = encodePublishCommand({ ...publisher, baseSequence: 0 }, messages);
   const read: number[] = [];
-  const entry = (index: number) => {
-    read.push(index);
+  const borrowEntry = (index: number) => {
+    // The log caches the last entry's block.
+    if (read.at(-1) !== index) read.push(index);
     return { index, term: 1, data };
   };
-  return { shard: { machine, store: { entry } } as unknown as Shard, read };
+  return { shard: { machine, store: { borrowEntry } } as unknown as Shard, read };
 }
 
 Deno.test("peek() reads each entry once, and only those that it returns", async () => {
@@ -39,6 +41,15 @@ Deno.test("peek() reads each entry once, and only those that it returns", async 
   const page = await peek(shard, query, denoClock, { closed: false });
   assertEquals([page!.messages.length, page!.nextOffset], [3 * BATCH, 4 * BATCH]);
   assertEquals(read, [4, 5, 6]);
+});
+
+Deno.test("peek() copies messages, because later reads overwrite a borrowed entry", async () => {
+  const { shard } = shardWith(1);
+  const query = { partitionId: 5, fromOffset: 0, count: 1 };
+  const { record } = (await peek(shard, query, denoClock, { closed: false }))!.messages[0]!;
+  const before = record.slice();
+  (shard.store.borrowEntry(3) as Entry).data.fill(0);
+  assertEquals(record, before);
 });
 
 Deno.test("peek() stops when the client disconnects", async () => {

@@ -1,6 +1,8 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { Queue } from "../../mod.ts";
 import { TestCluster } from "../../tests/cluster/test_cluster.ts";
+import { until } from "../../tests/waiting.ts";
+import { replyQueueOf } from "../../wire/mod.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
@@ -140,6 +142,39 @@ Deno.test("flowmq log dump prints a queue's messages with their states", async (
     const { stdout } = await flowmq(["log", "dump", directory]);
     assertMatch(stdout, /^ +59 {2}ready +\d+ {2}mail\/0 +k2 +letter 59 x+$/m);
     assertMatch(stdout, /^ +0 {2}ready +\d+ {2}files\/0 +- +\(2 bytes\)$/m);
+  });
+});
+
+Deno.test("flowmq log dump prints each reply once, before and after a snapshot", async () => {
+  const queue = replyQueueOf("0".repeat(32));
+  const sent: [body: string, index: number][] = [];
+  const work = async (cluster: TestCluster) => {
+    await using client = await cluster.connect();
+    await client.createQueue(queue);
+    const jobs = client.queue("jobs");
+    await jobs.publishBatch(Array.from({ length: 20 }, () => ({ body: "job" })));
+    for await (const delivery of jobs.consume({ prefetch: 1 })) {
+      const bodies = ["a", "b"].map((name) => `${name}${delivery.offset}`.padEnd(500));
+      const { index } = await delivery.ack({ publish: bodies.map((body) => ({ queue, body })) });
+      for (const body of bodies) sent.push([body, index]);
+      if (sent.length === 40) break;
+    }
+    // A reply with a key goes through the outbox.
+    await jobs.publish("job");
+    for await (const delivery of jobs.consume()) {
+      await delivery.ack({ publish: [{ queue, body: "last", key: "k" }] });
+      break;
+    }
+    const count = async () => (await Array.fromAsync(client.queue(queue).peek())).length;
+    await until("it is stored", async () => await count() === 41);
+  };
+  await withData(work, async (directory) => {
+    const { objects: [{ snapshot }] } = await jsonOf("log", "inspect", directory);
+    assert(snapshot.index > sent[0]![1] && snapshot.index < sent.at(-1)![1]);
+    const { objects } = await jsonOf("log", "dump", directory, "--queue", queue);
+    assertEquals(objects.map(({ offset }) => offset), [...Array(41).keys()]);
+    assertEquals(objects.slice(0, 40).map(({ body, index }) => [body, index]), sent);
+    assert(objects.every(({ state }) => state === "ready"));
   });
 });
 

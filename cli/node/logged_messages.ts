@@ -7,11 +7,9 @@
 import { LogReplay, type ReplayedEntry } from "../../broker/snapshots/log_replay.ts";
 import {
   batchesIn,
-  type FireScheduleCommand,
   type LiveState,
-  type PublishCommand,
+  type SettleAndPublishCommand,
   type ShardMachine,
-  type TransferCommand,
 } from "../../queue/mod.ts";
 import type { FileSystem } from "../../runtime/file_system.ts";
 import {
@@ -19,7 +17,7 @@ import {
   decodeMessage,
   type Message,
   type MessageBounds,
-  messageBounds,
+  messageBoundsIn,
   publishCount,
 } from "../../wire/mod.ts";
 
@@ -52,8 +50,11 @@ export interface LoggedMessage extends Message {
   readonly byte: number;
 }
 
-/** A command that adds messages to a partition. */
-type PublishingCommand = PublishCommand | FireScheduleCommand | TransferCommand;
+/** The messages that an entry carries for a partition. */
+interface Addition extends Placement {
+  readonly partitionId: number;
+  readonly count: number;
+}
 
 interface PartitionName {
   readonly queue: string;
@@ -104,14 +105,12 @@ export class LoggedMessages {
         const { partitionId, queueName, partitionNumber } = command;
         this.#names.set(partitionId, { queue: queueName, partition: partitionNumber });
       }
-      if (
-        command?.kind !== "publish" && command?.kind !== "transfer" &&
-        command?.kind !== "fireSchedule"
-      ) continue;
-      const name = this.#names.get(command.partitionId);
-      if (queue !== undefined && name?.queue !== queue) continue;
-      const place = placementOf(replayed, command, before);
-      yield* messagesOf(replayed, command, name, place, end);
+      const added = additionOf(replayed, replay.machine, before);
+      if (added === undefined) continue;
+      const name = this.#names.get(added.partitionId);
+      if (queue === undefined || name?.queue === queue) {
+        yield* messagesOf(replayed, added, name, end);
+      }
     }
   }
 
@@ -127,9 +126,57 @@ export class LoggedMessages {
   }
 }
 
+/** `machine` is the state after the entry, or the snapshot if that covers the entry. */
+function additionOf(
+  replayed: ReplayedEntry,
+  machine: ShardMachine,
+  before: SnapshotBatches,
+): Addition | undefined {
+  const { command, entry } = replayed;
+  switch (command?.kind) {
+    case "publish":
+    case "transfer":
+    case "fireSchedule": {
+      const { partitionId } = command;
+      const count = publishCount(entry.data);
+      return { partitionId, count, ...placementOf(replayed, partitionId, before) };
+    }
+    case "settleAndPublish":
+      return directRepliesOf(replayed, command, machine, before);
+    default:
+      return undefined;
+  }
+}
+
+/**
+ * Finds the replies that an ack stored directly in their queue. Other messages of an ack go through
+ * the outbox, and are listed with their transfers.
+ */
+function directRepliesOf(
+  { entry, reply }: ReplayedEntry,
+  { targets, replies }: SettleAndPublishCommand,
+  machine: ShardMachine,
+  before: SnapshotBatches,
+): Addition | undefined {
+  const place = replies &&
+    machine.catalog?.find(targets[0]!.queue)?.partitions.find(({ number }) => number === 0);
+  const partition = place && machine.partition(place.id);
+  if (partition === undefined) return undefined;
+  const batch = { partitionId: partition.identity.id, count: targets.length };
+  if (reply === undefined) {
+    const placement = before.placementOf(batch.partitionId, entry.index);
+    return placement === gone ? undefined : { ...batch, ...placement };
+  }
+  const { nextOffset } = partition.stats();
+  if (nextOffset === 0 || partition.find(nextOffset - 1)?.entryIndex !== entry.index) {
+    return undefined;
+  }
+  return { ...batch, firstOffset: nextOffset - batch.count, fate: "stored" };
+}
+
 function placementOf(
   { entry, reply }: ReplayedEntry,
-  { partitionId }: PublishingCommand,
+  partitionId: number,
   before: SnapshotBatches,
 ): Placement {
   if (reply === undefined) return before.placementOf(partitionId, entry.index);
@@ -144,9 +191,8 @@ function placementOf(
 
 function* messagesOf(
   { entry, path, offset: byte }: ReplayedEntry,
-  { partitionId }: PublishingCommand,
+  { partitionId, count, firstOffset, fate }: Addition,
   name: PartitionName | undefined,
-  { firstOffset, fate }: Placement,
   end: ShardMachine,
 ): Generator<LoggedMessage, void> {
   const { index, term, data } = entry;
@@ -154,8 +200,8 @@ function* messagesOf(
   const stored = (offset: number) =>
     queue === undefined ? "gone" : queue.stateOf(offset) ?? "acked";
   const bounds: MessageBounds = { start: 0, end: 0 };
-  for (let position = 0; position < publishCount(data); position++) {
-    messageBounds(data, position, bounds);
+  for (let position = 0; position < count; position++) {
+    messageBoundsIn(data, position, bounds);
     const offset = firstOffset === undefined ? null : firstOffset + position;
     yield {
       ...decodeMessage(data, bounds.start, bounds.end),
