@@ -51,7 +51,7 @@ export class LogContents {
     this.#terms = terms;
     this.#recent = new RecentBlocks(options.recentBytesMax);
     this.#loaded = new LoadedBlocks(options.loadedBytesMax, options.readAheadBytes);
-    this.#pages = new PageChecksums(files, options.loadedBytesMax);
+    this.#pages = new PageChecksums(files, options.loadedBytesMax, options.pageBytes);
   }
 
   /** The index of the first entry or, if the log is empty, of the next one to be appended. */

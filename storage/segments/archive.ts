@@ -38,7 +38,7 @@ export class Archive {
     this.#files = files;
     this.#segments = [...segments];
     this.#loaded = new LoadedBlocks(options.loadedBytesMax, options.readAheadBytes);
-    this.#pages = new PageChecksums(files, options.loadedBytesMax);
+    this.#pages = new PageChecksums(files, options.loadedBytesMax, options.pageBytes);
   }
 
   /** The segments, the oldest first. */

@@ -67,6 +67,12 @@ export interface SegmentedLogOptions {
    */
   readonly readAheadBytes?: number;
   /**
+   * The unit of out-of-order reads, which has its own checksum in memory (`page_checksums.ts`).
+   *
+   * @default {2048}
+   */
+  readonly pageBytes?: number;
+  /**
    * The size of each encoding buffer.
    *
    * @default {262144}
@@ -122,6 +128,7 @@ export function resolveLogOptions(options: SegmentedLogOptions): Required<Segmen
     recentBytesMax: 32 * 1024 * 1024,
     loadedBytesMax: 8 * 1024 * 1024,
     readAheadBytes: 1024 * 1024,
+    pageBytes: 2 * 1024,
     bufferBytes: 256 * 1024,
     reserveBytes: 256 * 1024,
     sparesMax: 2,
@@ -141,5 +148,6 @@ export function resolveLogOptions(options: SegmentedLogOptions): Required<Segmen
         `current value is ${complete.readAheadBytes}`,
     );
   }
+  if (complete.pageBytes === 0) throw new RangeError("Cannot open a log: pageBytes is 0");
   return { ...complete, whenFull, journal };
 }

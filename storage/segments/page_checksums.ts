@@ -3,7 +3,7 @@
  *
  * A record has one checksum and may hold thousands of messages, so verifying one message normally
  * takes a read of the whole block. When a block has to be read for the second time, a checksum of
- * each of its 2 KiB pages is therefore computed from the verified bytes and kept in memory. Later
+ * each of its pages is therefore computed from the verified bytes and kept in memory. Later
  * reads fetch and verify only the pages that they need. This takes about 1 % of the block's size.
  *
  * Sequential readers are unaffected: their first pass computes no page checksums, and consecutive
@@ -29,10 +29,8 @@ import type { LoadedBlock } from "./loaded_blocks.ts";
 import { borrowFile } from "./open_segments.ts";
 import { RecordIndex } from "./record_index.ts";
 
-const pageBytes = 2_048;
-
-/** A record starts less than this far after an indexed one. */
-const placeIntervalBytes = 4_096;
+/** A record starts less than this many pages after an indexed one. */
+const placeIntervalPages = 2;
 
 /** After this many consecutive entry lookups in one block, loading it is cheaper. */
 const consecutiveMax = 8;
@@ -41,7 +39,7 @@ const consecutiveMax = 8;
 const costs = { read: 64, pages: 600, page: 16 } as const;
 
 /** The read buffer of all logs of a thread. Longer reads allocate their own. */
-const sharedBuffer = new Uint8Array(16 * pageBytes);
+const sharedBuffer = new Uint8Array(32 * 1024);
 
 /** An entry whose data is read from its file on demand. */
 export class PagedEntry {
@@ -78,6 +76,7 @@ type PagedSegment = LoadedBlock["segment"];
 export class PageChecksums {
   readonly #files: FileSystem;
   readonly #costMax: number;
+  readonly #pageBytes: number;
   /**
    * By the first index of a range of a segment's `RecordIndex`, oldest first. The value is
    * `undefined` for a range that was read only once.
@@ -87,9 +86,10 @@ export class PageChecksums {
   #lastRange = 0;
   #consecutive = 0;
 
-  constructor(files: FileSystem, costMax: number) {
+  constructor(files: FileSystem, costMax: number, pageBytes: number) {
     this.#files = files;
     this.#costMax = costMax;
+    this.#pageBytes = pageBytes;
   }
 
   get cost(): number {
@@ -113,7 +113,8 @@ export class PageChecksums {
     const block = load();
     const entry = block.entry(index);
     const end = Math.min(block.endPosition, segment.places.after(index) ?? Infinity);
-    this.#remember(range, this.#ranges.has(range) ? new Pages(block, end) : undefined);
+    const isRepeat = this.#ranges.has(range);
+    this.#remember(range, isRepeat ? new Pages(block, end, this.#pageBytes) : undefined);
     return entry;
   }
 
@@ -141,16 +142,23 @@ class Pages {
   /** The file offsets of the part. Pages are counted from `start`. */
   readonly start: number;
   readonly end: number;
+  readonly pageBytes: number;
   readonly checksums: Uint32Array;
-  readonly #places = new RecordIndex(placeIntervalBytes);
+  readonly #places: RecordIndex;
   readonly #firstIndex: number;
   readonly #lastIndex: number;
 
   /** Covers a block up to the file offset `end`, where a record ends or starts. */
-  constructor({ segment, buffer, position, firstIndex }: LoadedBlock, end: number) {
+  constructor(
+    { segment, buffer, position, firstIndex }: LoadedBlock,
+    end: number,
+    pageBytes: number,
+  ) {
     this.segment = segment;
     this.start = position;
     this.end = end;
+    this.pageBytes = pageBytes;
+    this.#places = new RecordIndex(placeIntervalPages * pageBytes);
     const length = end - position;
     this.checksums = new Uint32Array(Math.ceil(length / pageBytes));
     for (let at = 0; at < length; at += pageBytes) {
@@ -178,7 +186,8 @@ class Pages {
   entry(files: FileSystem, index: number): PagedEntry | undefined {
     const reader = new PageReader(files, this, index);
     const { nextIndex, position } = this.#places.before(index);
-    const reach = (nextIndex === index ? 0 : placeIntervalBytes) + recordHeaderBytes;
+    const reach = (nextIndex === index ? 0 : placeIntervalPages * this.pageBytes) +
+      recordHeaderBytes;
     const bytes = reader.read(position, Math.min(position + reach, this.end));
     for (let at = 0; at + recordHeaderBytes <= bytes.length;) {
       const length = readU32(bytes, at + 4);
@@ -216,7 +225,7 @@ class PageReader {
 
   #load(start: number, end: number): void {
     const pages = this.#pages;
-    const { segment, segment: { path } } = pages;
+    const { pageBytes, segment, segment: { path } } = pages;
     let page = Math.floor((start - pages.start) / pageBytes);
     const from = pages.start + page * pageBytes;
     const length = Math.min(Math.ceil((end - from) / pageBytes) * pageBytes, pages.end - from);

@@ -299,4 +299,24 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     foundBy: "damage",
     why: "clusters find it too, but need dozens of seeds: bit rot rarely hits the middle of a log",
   },
+  {
+    name: "keeps-page-checksums-of-a-replaced-suffix",
+    breaks: "a paged read returns the current entry",
+    edits: [{
+      file: "storage/log/log_contents.ts",
+      find: "    this.#pages.forget(segment?.firstIndex ?? 0, Infinity);\n",
+      replace: "",
+    }],
+    foundBy: "cluster",
+  },
+  {
+    name: "keeps-page-checksums-of-a-rewritten-segment",
+    breaks: "a paged read uses the current file of an archived entry",
+    edits: [{
+      file: "storage/segments/archive.ts",
+      find: "    this.#pages.forget(first, last);\n",
+      replace: "",
+    }],
+    foundBy: "cluster",
+  },
 ];

@@ -27,9 +27,10 @@ import { isJournal } from "../../storage/log/journal_recovery.ts";
 import type { Logger } from "../../broker/common/logger.ts";
 import { hashToken } from "../../wire/mod.ts";
 import { type DiskCounts, SimulatedDisk } from "./world/disk.ts";
-import { pickDurableByte } from "./world/disk_rot.ts";
+import { type DiskLocation, isDurable, pickDurableByte } from "./world/disk_rot.ts";
 import { BoundsChecker } from "./checkers/bounds_checker.ts";
 import { Network } from "./world/network.ts";
+import { PagedReadChecker } from "./checkers/paged_read_checker.ts";
 import { QueueChecker } from "./checkers/queue_checker.ts";
 import { RaftChecker } from "./checkers/raft_checker.ts";
 import { Random } from "./world/random.ts";
@@ -53,6 +54,8 @@ export interface ClusterSettings {
   readonly diskReserveBytes?: number;
   /** Whether clients and nodes must authenticate. @default {false} */
   readonly isSecured?: boolean;
+  /** Whether a checker reads every replica's log out of order. @default {false} */
+  readonly probesLogs?: boolean;
 }
 
 /** The token of the first admin in a secured cluster. */
@@ -70,6 +73,8 @@ const DATA_DIRECTORY = "data";
 
 /** Selects the random number stream for nodes that are added later. */
 const LATER_NODES = 1;
+/** Selects the random number stream for the reads of `PagedReadChecker`. */
+const LOG_PROBES = 4;
 
 /** A simulated machine with its disk and its broker process. */
 export class SimulatedNode {
@@ -100,6 +105,8 @@ export class SimulatedNode {
   #process: Process | undefined;
   #running: RunningNode | undefined;
   disk: SimulatedDisk;
+  /** Whether a bit is due to rot in the next page that its broker reads. */
+  rotsNextPage = false;
 
   constructor(cluster: SimulatedCluster, id: number, random: Random) {
     const { world, network } = cluster;
@@ -371,6 +378,16 @@ export class SimulatedNode {
     return `${place.path} at ${place.offset}`;
   }
 
+  /** Flips a bit in a page that the broker has just read, if one is due. Returns whether it did. */
+  rotPage(place: DiskLocation): boolean {
+    if (!this.rotsNextPage || !isDurable(this.disk, DATA_DIRECTORY, place)) return false;
+    this.rotsNextPage = false;
+    this.isForgetful = true;
+    this.#cluster.world.note(`a bit rots on node ${this.id}: ${place.path} at ${place.offset}`);
+    this.disk.flipBit(place.path, place.offset, 0);
+    return true;
+  }
+
   /** Stops the broker gracefully. */
   stop(): void {
     const process = this.#process;
@@ -444,6 +461,7 @@ export class SimulatedCluster {
   readonly queueChecker: QueueChecker;
   readonly boundsChecker: BoundsChecker;
   readonly timeChecker: TimeChecker;
+  readonly #pagedReadChecker: PagedReadChecker;
   /** Whether a mistaken recovery has happened. */
   wasSplit = false;
   /** The random source for nodes that are added later. */
@@ -460,6 +478,8 @@ export class SimulatedCluster {
     this.queueChecker = new QueueChecker(world, SHARDS_MAX);
     this.boundsChecker = new BoundsChecker(world, settings);
     this.timeChecker = new TimeChecker(world, settings.nodes);
+    const probes = settings.probesLogs ? new Random(world.seed, LOG_PROBES) : undefined;
+    this.#pagedReadChecker = new PagedReadChecker(world, probes);
   }
 
   /** Adds a machine, whose node joins the cluster when it starts. */
@@ -485,10 +505,12 @@ export class SimulatedCluster {
   /** Returns an observer that reports a node's actions to the checkers, from its next start on. */
   observer(node: number): ShardObserver {
     const { raftChecker, queueChecker, boundsChecker, timeChecker, world, nodes } = this;
+    const pagedReadChecker = this.#pagedReadChecker;
     const trace = world.raftTrace && new RaftTrace(() => world.nowMs, world.raftTrace);
     return {
       opened(shard: Shard) {
         trace?.opened(shard);
+        pagedReadChecker.opened(nodes[node - 1]!, shard);
         raftChecker.opened(node, shard, nodes[node - 1]!);
         queueChecker.stepped(node, shard, raftChecker.appliedBy(node, shard.id));
       },
@@ -501,10 +523,12 @@ export class SimulatedCluster {
         raftChecker.ready(node, shard, ready);
         boundsChecker.ready(node, shard, ready);
         timeChecker.ready(node, shard, ready);
+        pagedReadChecker.ready(nodes[node - 1]!, shard, ready);
       },
       durable(shard: Shard, ready) {
         trace?.durable(shard, ready);
         raftChecker.durable(node, shard, ready);
+        pagedReadChecker.durable(nodes[node - 1]!, shard);
       },
       snapshotTaken: (shard: Shard, index) => raftChecker.snapshotTaken(node, shard, index),
       compacted: (shard: Shard, firstIndex) => raftChecker.compacted(node, shard, firstIndex),

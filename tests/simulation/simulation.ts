@@ -63,6 +63,8 @@ const OPERATOR = 2;
  * lost.
  */
 const MISTAKEN_RECOVERY = 3;
+/** Selects the random number stream for tiny log caches. */
+const TINY_CACHES = 5;
 
 /** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -115,7 +117,8 @@ export async function reportSeed(seed: number, options?: RunOptions): Promise<Se
 
 async function play(world: World, options: RunOptions): Promise<void> {
   const { random, timeline } = world;
-  const cluster = new SimulatedCluster(world, drawCluster(random.fork()), random.fork());
+  const settings = drawTinyCaches(world, drawCluster(random.fork()));
+  const cluster = new SimulatedCluster(world, settings, random.fork());
   const faultsMs = options.faultsMs ??
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
   const plan = drawWorkload(random.fork(), faultsMs);
@@ -135,7 +138,10 @@ async function play(world: World, options: RunOptions): Promise<void> {
   nemesis.start();
   operator?.start();
   mistake?.start();
+  // Random bit rot almost never hits a page that is read again.
+  for (const node of nemesis.unreliable) node.rotsNextPage = "pageBytes" in settings.storage;
   await timeline.pass(faultsMs);
+  for (const node of nemesis.unreliable) node.rotsNextPage = false;
   operator?.stop();
   mistake?.repair();
 
@@ -310,6 +316,23 @@ function drawCluster(random: Random): ClusterSettings {
   const shards = Math.max(settings.shards, shardsLater);
   const threads = random.chance(0.4) ? random.integer(1, shards) : 1;
   return { ...settings, raft: { ...settings.raft, quiesceTicks: restTicks }, threads, shardsLater };
+}
+
+/**
+ * Gives some runs caches of only one or two blocks, and small pages, so that most messages are read
+ * in pages (`storage/segments/page_checksums.ts`).
+ */
+function drawTinyCaches({ seed }: World, settings: ClusterSettings): ClusterSettings {
+  const random = new Random(seed, TINY_CACHES);
+  if (settings.storage.segmentBytesMax === undefined || random.chance(0.5)) return settings;
+  const storage = {
+    ...settings.storage,
+    recentBytesMax: random.pick([0, 0, 1 << 10]),
+    loadedBytesMax: Math.round(random.magnitude(4 << 10, 24 << 10)),
+    readAheadBytes: 4 << 10,
+    pageBytes: Math.round(random.magnitude(64, 2 << 10)),
+  };
+  return { ...settings, storage, probesLogs: random.chance(0.7) };
 }
 
 function drawLimits(random: Random): ClusterSettings["limits"] {

@@ -21,16 +21,18 @@ Deno.test("tracing does not change a run", async () => {
 });
 
 Deno.test("simulated clusters keep their invariants under random faults", async (t) => {
-  let acks = 0;
+  let [acks, pagedReads] = [0, 0];
   for (const seed of [11, 12, 13, 14, 15, 16, 17, 18]) {
     await t.step(`seed ${seed}`, async () => {
       const { violation, counters } = await runSeed(seed, { faultsMs });
       assertEquals(violation, undefined);
       acks += counters.get("client: acks confirmed");
+      pagedReads += counters.get("paged reads by the broker: all");
     });
   }
   // A single seed may be so harsh that nothing gets through during its faults, but not all seeds.
   assert(acks > 1_000, `${acks} acks were confirmed`);
+  assert(pagedReads > 0, "no message was read in pages");
 });
 
 Deno.test("simulated clusters keep their invariants during membership changes", async (t) => {

@@ -85,6 +85,8 @@ export class SimulatedDisk implements FileSystem {
   syncMsMax: number;
   /** Probability of a short write. */
   shortWriteChance: number;
+  /** The latest read through a file handle. */
+  lastRead: { path: string; position: number; isRecycled: boolean } | undefined;
 
   /** @param state The contents that survived from a previous disk. See {@linkcode crash}. */
   constructor(options: SimulatedDiskOptions, state: DiskState = new DiskState()) {
@@ -213,7 +215,9 @@ export class SimulatedDisk implements FileSystem {
       this.#state.usedBytes -= replaced.size;
     }
     source.directory.change({ kind: "rename", from: source.name, to: target.name });
-    if (from.endsWith(".trash")) this.#state.counts.filesReused++;
+    if (!from.endsWith(".trash")) return;
+    this.#state.counts.filesReused++;
+    this.#file(to).isRecycled = true;
   }
 
   remove(path: string): void {
@@ -422,6 +426,7 @@ class SimulatedFile implements FileHandle {
 
   readSync(buffer: Uint8Array, position: number): number {
     this.#check(this.#options.read);
+    this.#disk.lastRead = { path: this.#path, position, isRecycled: this.#node.isRecycled };
     return this.#disk.read(this.#node, buffer, position);
   }
 

@@ -38,15 +38,8 @@ export function pickDurableByte(
   copy: "a" | "b",
   random: Random,
 ): DiskLocation | undefined {
-  // Skip a node that has never been a member: it has no confirmed data to corrupt.
-  if (!disk.exists(joinPath(directory, "shard-0", "configuration"))) return undefined;
-  const sizes = new Map<string, number>([
-    [joinPath(directory, "meta"), disk.readFile(joinPath(directory, "meta")).length],
-  ]);
-  for (const { name } of disk.list(directory)) {
-    if (/^shard-\d+$/.test(name)) addShard(sizes, disk, joinPath(directory, name), copy);
-    if (isJournal(name)) sizes.set(joinPath(directory, name), 0);
-  }
+  const sizes = durableSizes(disk, directory, copy);
+  if (sizes.size === 0) return undefined;
   const [path, bytes] = random.pick([...sizes]);
   if (isJournal(path.slice(directory.length + 1))) {
     return pickInJournal(disk, directory, path, random);
@@ -55,6 +48,31 @@ export function pickDurableByte(
     return { path, offset: random.below(SLOT_BYTES) + random.pick([0, SLOT_DISTANCE]) };
   }
   return { path, offset: random.below(bytes) };
+}
+
+/** Whether a byte of a segment may rot. */
+export function isDurable(
+  disk: SimulatedDisk,
+  directory: string,
+  { path, offset }: DiskLocation,
+): boolean {
+  return offset < (durableSizes(disk, directory, "a").get(path) ?? 0);
+}
+
+function durableSizes(
+  disk: SimulatedDisk,
+  directory: string,
+  copy: "a" | "b",
+): Map<string, number> {
+  const sizes = new Map<string, number>();
+  // Skip a node that has never been a member: it has no confirmed data to corrupt.
+  if (!disk.exists(joinPath(directory, "shard-0", "configuration"))) return sizes;
+  sizes.set(joinPath(directory, "meta"), disk.readFile(joinPath(directory, "meta")).length);
+  for (const { name } of disk.list(directory)) {
+    if (/^shard-\d+$/.test(name)) addShard(sizes, disk, joinPath(directory, name), copy);
+    if (isJournal(name)) sizes.set(joinPath(directory, name), 0);
+  }
+  return sizes;
 }
 
 function pickInJournal(

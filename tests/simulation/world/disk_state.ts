@@ -51,6 +51,8 @@ export class FileNode {
   bytes = new Uint8Array(0);
   size = 0;
   changes: Change[] = [];
+  /** Whether it was taken from the trash, so that it may have stale bytes. */
+  isRecycled = false;
   lockedBy: object | undefined;
   readonly sharedBy = new Set<object>();
 
