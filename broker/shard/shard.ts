@@ -583,6 +583,8 @@ export class Shard implements RunningShard {
     }
     this.#raft.applied(entries.at(-1)!.index);
     this.#snapshots.applied(entries.length, bytes);
+    // A follower does not read entries again. Cached, they would be promoted to old space.
+    if (!this.#leading) this.store.evictDurable();
     return entries.length;
   }
 

@@ -22,9 +22,15 @@ const heapMiBMin = 96;
  */
 const heapGrowthPercent = 50;
 
+/**
+ * The size of each half of the young generation. V8's default of 32 MiB saves no measurable CPU
+ * time, but 8 MiB doubles the time spent on young collections with many queues.
+ */
+const semiSpaceMiBMax = 16;
+
 /** V8 reads these flags only at process start, so `deno task start` repeats them. */
-export const v8Flags: string =
-  `--v8-flags=--initial-old-space-size=${heapMiBMin},--heap-growing-percent=${heapGrowthPercent}`;
+export const v8Flags: string = `--v8-flags=--initial-old-space-size=${heapMiBMin},` +
+  `--heap-growing-percent=${heapGrowthPercent},--max-semi-space-size=${semiSpaceMiBMax}`;
 
 /** The size of the block to free. It must stay below 32 MiB, or the C library ignores it. */
 const keptBytesMax = 24 << 20;

@@ -212,9 +212,9 @@ export class LogContents {
     });
   }
 
-  /** Evicts durable entries that exceed the memory limit. */
-  evict(durableIndex: number): void {
-    this.#recent.evict(durableIndex);
+  /** Evicts durable entries that exceed the memory limit, or `bytesMax` if given. */
+  evict(durableIndex: number, bytesMax?: number): void {
+    this.#recent.evict(durableIndex, bytesMax);
   }
 
   /** The block that contains an index, from memory or disk. Its bytes never change. */

@@ -162,6 +162,11 @@ export class SegmentedLog {
     this.#contents.evict(this.#durableIndex);
   }
 
+  /** Evicts the durable entries from the cache of recent entries, except for the newest block. */
+  evictDurable(): void {
+    this.#contents.evict(this.#durableIndex, 0);
+  }
+
   /** The current segments, oldest first. */
   get segments(): ArchivedSegment[] {
     return this.#contents.segments;

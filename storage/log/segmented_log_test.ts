@@ -158,6 +158,16 @@ Deno.test("SegmentedLog keeps non-durable entries in memory regardless of the li
   assert(log.memoryBytes < 1_000);
 });
 
+Deno.test("SegmentedLog.evictDurable() keeps the entries that are not durable", async () => {
+  const rig = new Rig();
+  const log = await rig.open({ bufferBytes: 100 });
+  await rig.append(log, entriesFrom(1, 50, 1, 500));
+  log.append(entriesFrom(50, 55, 1, 500));
+  log.evictDurable();
+  assert(log.memoryBytes < 4_000, `${log.memoryBytes}`);
+  assertEquals(allOf(log), entriesFrom(1, 55, 1, 500));
+});
+
 Deno.test("SegmentedLog continues sequential reads from the previous position", async () => {
   const rig = new Rig();
   await rig.written([entriesFrom(1, 2_001, 1, 500)]);

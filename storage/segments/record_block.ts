@@ -188,9 +188,9 @@ export class RecentBlocks {
    * Evicts the oldest blocks until the memory limit is met. Keeps the newest block, and any that is
    * not durable.
    */
-  evict(durableIndex: number): void {
+  evict(durableIndex: number, costMax = this.#costMax): void {
     let count = 0;
-    while (this.#cost > this.#costMax && count < this.#blocks.length - 1) {
+    while (this.#cost > costMax && count < this.#blocks.length - 1) {
       const oldest = this.#blocks[count]!;
       if (oldest.lastIndex > durableIndex) break;
       this.#cost -= oldest.cost;

@@ -324,6 +324,11 @@ export class ShardStore implements LogStorage {
     return this.#current.compactor.borrowEntry(index);
   }
 
+  /** See {@linkcode SegmentedLog.evictDurable}. */
+  evictDurable(): void {
+    this.#current.log.evictDurable();
+  }
+
   /** See {@linkcode SegmentedLog.entries}. */
   entries(low: number, high: number, bytesMax: number): Entry[] {
     return this.#current.log.entries(low, high, bytesMax);
