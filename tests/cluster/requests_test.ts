@@ -82,6 +82,39 @@ Deno.test("a reply is stored together with its ack, and can be peeked", async ()
   }
 });
 
+Deno.test("replies stored with their ack can be replayed, dead-lettered and moved", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using client = await cluster.connect();
+  const [jobs, replies] = [client.queue("jobs"), client.queue(replyQueueOf("0".repeat(32)))];
+  await client.createQueue(replies.name, { historyMs: 60_000 });
+  await jobs.publish("job");
+  for (const queue of [jobs, replies]) await queue.move({ shards: [0] });
+  const peek = () => Array.fromAsync(replies.peek());
+  for await (const delivery of jobs.consume()) {
+    const publish = ["acked", "rejected", "moved"].map((body) => ({ queue: replies.name, body }));
+    const { index } = await delivery.ack({ publish });
+    assertEquals((await peek()).map((one) => one.index), [index, index, index]);
+    break;
+  }
+  const { publishedAtMs } = (await peek())[2]!;
+  for await (const delivery of replies.consume({ prefetch: 1 })) {
+    if (delivery.text() === "acked") await delivery.ack();
+    else if (delivery.text() === "rejected") await delivery.reject("no good");
+    else break;
+  }
+  await replies.replay({ since: 0 });
+  const deadLetters = () => Array.fromAsync(client.queue(`${replies.name}.dead`).peek());
+  await until("the reply is replayed", async () => (await peek()).length === 2);
+  await until("the reply is dead-lettered", async () => {
+    return (await deadLetters().catch(() => [])).length === 1;
+  });
+  assertEquals((await deadLetters())[0]!.text(), "rejected");
+  await replies.move({ shards: [1] });
+  const moved = await peek();
+  assertEquals(moved.map((one) => one.text()), ["moved", "acked"]);
+  assertEquals(moved[0]!.publishedAtMs, publishedAtMs);
+});
+
 Deno.test("an aborted request does not reach a worker", async () => {
   await using cluster = await TestCluster.start(1);
   await using client = await cluster.connect();
