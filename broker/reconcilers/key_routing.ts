@@ -56,17 +56,15 @@ export class KeyRouting {
       let scan = this.#scans.get(lane);
       if (scan?.partitions !== partitions) this.#scans.set(lane, scan = { partitions, nextId: 0 });
       if (scan.nextId > lastId) continue;
-      for (const transfer of lane.transfers.values()) {
-        if (transfer.id < scan.nextId) continue;
+      for (const transfer of transfersIn(lane, scan.nextId, lastId)) {
         scan.nextId = transfer.id;
-        if (transfer.id > lastId) break;
         if (++reads > READS_MAX + target.partition) return undefined;
         if (nextPartition(transfer) < partitions) {
           lastId = transfer.id - 1;
           break;
         }
-        scan.nextId++;
       }
+      scan.nextId = lastId + 1;
     }
     return lastId;
   }
@@ -96,5 +94,24 @@ export class KeyRouting {
       const { key } = readMessageDetails(entry.data, bounds.start);
       return key === undefined ? Infinity : nextPartitionOfKey(key, target.partition);
     };
+  }
+}
+
+/**
+ * Yields a lane's transfers in a range of IDs. A stalled lane can be far longer than the range, so
+ * this walks the shorter of the two.
+ */
+function* transfersIn(
+  { transfers }: TransferLane,
+  firstId: number,
+  lastId: number,
+): Generator<Transfer> {
+  if (lastId - firstId < transfers.size) {
+    for (let id = firstId; id <= lastId; id++) if (transfers.has(id)) yield transfers.get(id)!;
+    return;
+  }
+  for (const transfer of transfers.values()) {
+    if (transfer.id > lastId) return;
+    if (transfer.id >= firstId) yield transfer;
   }
 }

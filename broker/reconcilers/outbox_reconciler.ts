@@ -22,9 +22,11 @@ import {
   queueSettings,
   SHARED_DEAD_LETTER_SETTINGS,
   type Transfer,
+  type TransferLane,
   type TransferTarget,
 } from "../../queue/mod.ts";
 import {
+  COMMAND_BOUNDS,
   commandPartitionId,
   commandTimestampMs,
   decodeCommand,
@@ -59,11 +61,14 @@ interface PartitionLocation {
 }
 
 /**
- * The most messages and bytes in one transfer. A target that is not yet full accepts a whole
- * transfer, so these also bound how far it can exceed its limits.
+ * The most messages and bytes in one transfer. A transfer takes two commits, so with smaller ones a
+ * single consumer that rejects its messages would fill the outbox.
  */
-const BATCH_COUNT_MAX = 256;
+const BATCH_COUNT_MAX = 2_048;
 const BATCH_BYTES_MAX = 1 << 20;
+
+/** The most log entries read for one transfer. Each may block the event loop for a disk read. */
+const BATCH_READS_MAX = 256;
 
 const BEHIND_MISROUTED =
   "Partitions were added to the queue; waiting for earlier messages to its older partitions";
@@ -78,6 +83,8 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
   protected override readonly retries = { msMin: 50, msMax: 2_000, factor: 2 };
   readonly #queues = new Map<string, QueueInfo>();
   readonly #routing = new KeyRouting(this.shard);
+  /** Lanes whose target had no capacity for a large transfer. An emptied lane starts afresh. */
+  readonly #nearlyFull = new WeakSet<TransferLane>();
 
   /** Why transfers to a partition are failing; `undefined` if no attempt has failed. */
   failureTo(target: TransferTarget): string | undefined {
@@ -103,8 +110,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     // A stale cache entry may have caused the last failure.
     if (this.failureTo(target) !== undefined) this.#queues.delete(target.queue);
     const place = await this.#locate(target);
-    const transfers = this.shard.machine.outbox.lane(target)?.transfers;
-    if (term.aborted || transfers === undefined) return;
+    const lane = this.shard.machine.outbox.lane(target);
+    if (term.aborted || lane === undefined) return;
+    const { transfers } = lane;
     if (place === undefined) {
       const ids = transfers.keys().take(BATCH_COUNT_MAX).toArray();
       // For a reply queue this is routine: no client is waiting for these replies.
@@ -118,7 +126,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       );
       return client.submit(this.shard.id, { kind: "transferDone", ids });
     }
-    const first = transfers.values().take(BATCH_COUNT_MAX).toArray();
+    const first = transfers.values().take(this.#countMaxFor(lane)).toArray();
     const lastId = this.#routing.sendableTo(target, place.partitions, first.at(-1)!.id);
     if (lastId === undefined) return await sleep(this.host.clock, 0, term);
     const batch = first.filter(({ id }) => id <= lastId);
@@ -127,12 +135,23 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const { ids, replyQueues, command } = this.#read(batch, place.partitionId);
     const { takenId, grownTo } = await client.transfer(place.shard, command);
     if (grownTo !== undefined) return await this.#reroute(target, grownTo, newestId, term);
+    if (takenId < ids[0]!) this.#nearlyFull.add(lane);
     const done = ids.filter((id) => id <= takenId && !replyQueues.has(id));
     if (done.length > 0) await client.submit(this.shard.id, { kind: "transferDone", ids: done });
     const replies = [...replyQueues].filter(([id]) => id <= takenId);
     await Promise.all(replies.map(([id, queue]) => {
       return client.submit(this.shard.id, { kind: "answerRequest", id, queue });
     }));
+  }
+
+  /**
+   * The most messages for the next transfer. Retries are small, because a full target writes each
+   * rejected transfer to its log.
+   */
+  #countMaxFor(lane: TransferLane): number {
+    const isLarge = hasFeature(this.shard.machine.level, "largeTransfers") &&
+      !this.#nearlyFull.has(lane) && this.failureTo(lane.target) === undefined;
+    return isLarge ? BATCH_COUNT_MAX : COMMAND_BOUNDS.smallTransferCountMax;
   }
 
   /**
@@ -197,12 +216,15 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     /** By transfer ID: the reply queue of each dead-lettered request. */
     const replyQueues = new Map<number, string>();
     const mayReply = hasFeature(this.shard.machine.level, "replies");
+    let [reads, lastIndex] = [0, 0];
     let comesBack = false;
     for (const transfer of transfers) {
-      const { id } = transfer;
+      const { id, entryIndex } = transfer;
       if (messages.bytes >= BATCH_BYTES_MAX) break;
       if (ids.length === 0) comesBack = isReturn(transfer);
       else if (comesBack !== isReturn(transfer)) break;
+      if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
+      lastIndex = entryIndex;
       const data = this.#readMessage(reader, transfer);
       addTransferred(messages, this.shard, transfer, data, reader.bounds);
       ids.push(id);
@@ -248,8 +270,9 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const { client, shardCount } = this.host;
     const found = await client.findQueue(queue);
     if (found !== undefined) return found;
+    // Check only the transfers that would be dropped now.
     const transfers = this.shard.machine.outbox.lane(target)?.transfers.values();
-    const death = transfers?.find(({ death }) => death !== undefined)?.death;
+    const death = transfers?.take(BATCH_COUNT_MAX).find(({ death }) => death !== undefined)?.death;
     // A dead-lettered request goes to its reply queue. If that is gone, no client is waiting.
     if (death === undefined || isReplyQueue(queue)) return undefined;
     const isOwn = deadLetterQueueOf(death.queue) === queue;

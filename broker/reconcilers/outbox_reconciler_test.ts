@@ -366,3 +366,39 @@ Deno.test("a former request loses its TTL everywhere except in its reply queue",
     ["b", "7", "5000", { priority: 3 }],
   ]);
 });
+
+/** A rig with 1,000 transfers, two per entry. */
+function backlog(level: number): Rig {
+  const transfers = Array.from({ length: 1_000 }, (_, i) => {
+    return { id: i + 1, target: next, entryIndex: 1 + Math.floor(i / 2), position: i % 2 };
+  });
+  const rig = new Rig(transfers, {}, level);
+  rig.applyAtTarget({ kind: "raiseLevel", level });
+  return rig;
+}
+
+function transfersOf({ requestLog }: Rig): string[] {
+  return requestLog.flatMap((request) => /^transfer (.*) in/.exec(request)?.[1] ?? []);
+}
+
+Deno.test("transfers are large from feature level 3, but read a limited number of entries", async () => {
+  const [before, rig] = [backlog(2), backlog(3)];
+  await Promise.all([before.finish(), rig.finish()]);
+  assertEquals(transfersOf(before), ["1 to 256", "257 to 512", "513 to 768", "769 to 1000"]);
+  assertEquals(transfersOf(rig), ["1 to 512", "513 to 1000"]);
+});
+
+Deno.test("a target stores a large transfer only if it fits, and then gets small ones", async () => {
+  const rig = backlog(3);
+  const settings = queueSettings({ maxMessages: 900 });
+  rig.applyAtTarget({
+    kind: "updatePartition",
+    partitionId: 9,
+    settings,
+    paused: false,
+    revision: 1,
+  });
+  await rig.finish();
+  assertEquals(transfersOf(rig), ["1 to 512", "513 to 1000", "513 to 768", "769 to 1000"]);
+  assertEquals(rig.bodies.length, 1_000);
+});

@@ -59,6 +59,11 @@ export function isLive({ state }: ModelMessage): boolean {
   return state === "ready" || state === "delayed" || state === "leased";
 }
 
+/** Whether it waits for outbox capacity to be dead-lettered. */
+export function isParked({ state, dueMs }: ModelMessage): boolean {
+  return state === "delayed" && dueMs === Infinity;
+}
+
 export function isWaiting({ state }: ModelMessage): boolean {
   return state === "ready" || state === "delayed";
 }

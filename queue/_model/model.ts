@@ -164,12 +164,12 @@ export class Model implements ModelShard {
         return this.#transfer(meta, command);
       case "transferDone":
         this.outbox.done(command.ids);
-        for (const { copies } of byId(this.partitions)) copies.flush(this.outbox);
+        for (const partition of byId(this.partitions)) partition.sendPending();
         return { kind: "ok" };
       case "rerouteTransfers":
         if (this.level < 3) return refused("overloaded");
         this.outbox.reroute(command);
-        for (const { copies } of byId(this.partitions)) copies.flush(this.outbox);
+        for (const partition of byId(this.partitions)) partition.sendPending();
         return { kind: "ok" };
       case "answerRequest":
         this.outbox.forwardToRequester(command.id, command.queue);
@@ -476,6 +476,9 @@ export class Model implements ModelShard {
       return { kind: "transferred", takenId, grownTo: partition.settings.partitions };
     }
     if (partition.isFull) return refused("queueFull");
+    if (this.level >= 3 && count > 256 && !partition.fits(count, bytes)) {
+      return { kind: "transferred", takenId };
+    }
     const { details, labels } = command;
     const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels);
     partition.taken.set(sourceShard, lastId);

@@ -41,6 +41,14 @@ export class OutboxModel {
     return lane.length < this.capacityForCopies;
   }
 
+  /** Whether it admits a parked dead letter. */
+  takesParked(queue: string): boolean {
+    const lane = this.transfers.filter(({ target }) =>
+      target.queue === queue && target.partition === 0
+    );
+    return this.hasCapacityFor(1) && lane.length < this.#max / 4;
+  }
+
   hasCapacityFor(count: number): boolean {
     return this.transfers.length + count <= this.#max;
   }

@@ -9,10 +9,10 @@ import { backoffMs } from "../messages/backoff.ts";
 import { HistoryEventKind } from "../partition/history_events.ts";
 import type { PartialEvent } from "./history_model.ts";
 import type { KeyModel } from "./key_model.ts";
-import type { ModelMessage } from "./message_model.ts";
+import { isParked, type ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { QueueSettings } from "../format/settings.ts";
-import type { DeadLetterRecord } from "../format/transfer.ts";
+import type { DeathCause } from "../format/transfer.ts";
 
 export interface OwnerModel {
   readonly id: number;
@@ -27,6 +27,11 @@ export interface OwnerModel {
 export class OutcomesModel {
   readonly #owner: OwnerModel;
   readonly #shard: ModelShard;
+  /**
+   * The messages that were parked, by cause. Runs are too short to reach a second block of offsets,
+   * or the limit on groups.
+   */
+  #parked: { readonly cause: DeathCause; readonly messages: ModelMessage[] }[] = [];
 
   constructor(owner: OwnerModel, shard: ModelShard) {
     this.#owner = owner;
@@ -84,9 +89,9 @@ export class OutcomesModel {
       !this.#isDeadLetterQueue && !isSpared;
     if (!isLast) {
       this.#delay(message, delayMs ?? backoffMs(settings, id, offset, failures));
-    } else if (this.#deadLetter(message, deliveryCount, "maxDeliveries", detail)) {
-      message.state = "dead";
-    } else this.#delay(message, 1_000);
+    } else if (!this.#deadLetter(message, deliveryCount, "maxDeliveries", detail)) {
+      this.#delay(message, 1_000);
+    }
   }
 
   reject(message: ModelMessage, detail?: string): void {
@@ -94,20 +99,30 @@ export class OutcomesModel {
     if (this.#isDeadLetterQueue) {
       message.state = "dropped";
       this.#owner.note(HistoryEventKind.dropped, message);
-    } else if (this.#deadLetter(message, message.deliveryCount, "rejected", detail)) {
-      message.state = "dead";
-    } else this.#delay(message, 1_000);
+    } else if (!this.#deadLetter(message, message.deliveryCount, "rejected", detail)) {
+      this.#delay(message, 1_000);
+    }
   }
 
   expire(message: ModelMessage, deliveryCount: number): void {
     if (!this.#owner.settings.deadLetterExpired || this.#isDeadLetterQueue) {
       message.state = "expired";
       this.#owner.note(HistoryEventKind.expired, message);
-    } else if (this.#deadLetter(message, deliveryCount, "expired")) message.state = "dead";
-    else {
+    } else if (!this.#deadLetter(message, deliveryCount, "expired")) {
       message.deliveryCount = deliveryCount;
       message.priority = 0;
       this.#delay(message, 1_000);
+    }
+  }
+
+  /** Sends parked messages while the outbox has capacity. */
+  sendParked(): void {
+    for (const { cause, messages } of this.#parked) {
+      for (const message of messages.filter(isParked).sort((a, b) => a.offset - b.offset)) {
+        if (!this.#shard.outbox.takesParked(this.#deadLetterQueue)) return;
+        this.takeOut(message);
+        this.#send(message, message.deliveryCount, cause);
+      }
     }
   }
 
@@ -131,23 +146,45 @@ export class OutcomesModel {
     else this.requeue(message);
   }
 
+  get #deadLetterQueue(): string {
+    return this.#owner.settings.deadLetterQueue || `${this.#owner.queueName}.dead`;
+  }
+
+  /** Dead-letters or parks a message. Returns `false` if it must be retried. */
   #deadLetter(
-    { offset, entryIndex, position }: ModelMessage,
+    message: ModelMessage,
     deliveryCount: number,
-    reason: DeadLetterRecord["reason"],
+    reason: DeathCause["reason"],
     detail?: string,
   ): boolean {
+    const cause = { reason, ...(detail === undefined ? {} : { detail }) };
+    this.#parked = this.#parked.filter(({ messages }) => messages.some(isParked));
+    if (this.#parked.length === 0 && this.#shard.outbox.hasCapacityFor(1)) {
+      this.#send(message, deliveryCount, cause);
+      return true;
+    }
+    if (this.#shard.level < 3) return false;
+    message.deliveryCount = deliveryCount;
+    this.#delay(message, Infinity);
+    const group = this.#parked.find(({ cause }) =>
+      cause.reason === reason && cause.detail === detail
+    );
+    if (group === undefined) this.#parked.push({ cause, messages: [message] });
+    else group.messages.push(message);
+    return true;
+  }
+
+  #send(message: ModelMessage, deliveryCount: number, cause: DeathCause): void {
+    const { offset, entryIndex, position } = message;
     const { outbox, nowMs: atMs } = this.#shard;
-    if (!outbox.hasCapacityFor(1)) return false;
-    const { queueName: queue, number: partition, settings: { deadLetterQueue } } = this.#owner;
-    const said = detail === undefined ? {} : { detail };
+    const { queueName: queue, number: partition } = this.#owner;
     outbox.put({
-      target: { queue: deadLetterQueue || `${queue}.dead`, partition: 0 },
+      target: { queue: this.#deadLetterQueue, partition: 0 },
       entryIndex,
       position,
-      death: { queue, partition, offset, deliveryCount, reason, ...said, atMs },
+      death: { queue, partition, offset, deliveryCount, ...cause, atMs },
     });
-    this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: reason });
-    return true;
+    this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: cause.reason });
+    message.state = "dead";
   }
 }

@@ -14,7 +14,13 @@ import { DispatcherModel } from "./dispatcher_model.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { HistoryModel, type PartialEvent } from "./history_model.ts";
 import { KeyModel } from "./key_model.ts";
-import { isLive, isWaiting, type ModelConsumer, type ModelMessage } from "./message_model.ts";
+import {
+  isLive,
+  isParked,
+  isWaiting,
+  type ModelConsumer,
+  type ModelMessage,
+} from "./message_model.ts";
 import { type ModelReply, refused } from "./model_reply.ts";
 import type { ModelShard } from "./model_shard.ts";
 import { OutcomesModel } from "./outcomes_model.ts";
@@ -107,6 +113,13 @@ export class PartitionModel {
     const { live, bytes } = this.#size;
     return overflow === "reject" &&
       (live >= this.#shareOf(maxMessages) || bytes >= this.#shareOf(maxBytes));
+  }
+
+  fits(count: number, addedBytes: number): boolean {
+    const { maxMessages, maxBytes } = this.settings;
+    const { live, bytes } = this.#size;
+    return live + count <= this.#shareOf(maxMessages) &&
+      bytes + addedBytes <= this.#shareOf(maxBytes);
   }
 
   /**
@@ -293,7 +306,7 @@ export class PartitionModel {
     const { operation, offsets, deliveryCounts, reason, delayMs, leaseMs } = command;
     const statuses = offsets.map((offset, at) => {
       const message = this.messages[offset];
-      if (message !== undefined && !isLive(message)) return 0;
+      if (message !== undefined && (!isLive(message) || isParked(message))) return 0;
       if (!this.isHeld(consumer, offset, deliveryCounts[at]!)) return 1;
       const held = message!;
       if (operation === 0) this.ack(held);
@@ -332,7 +345,7 @@ export class PartitionModel {
     return offsets.map((offset, at) => {
       const message = this.messages[offset];
       if (message === undefined) return 1;
-      if (!isLive(message)) return operation === 0 || operation === 3 ? 0 : 1;
+      if (!isLive(message) || isParked(message)) return operation === 0 || operation === 3 ? 0 : 1;
       const { state, deliveryCount: newest, holder } = message;
       const deliveryCount = deliveryCounts[at]!;
       const isTheirs = consumerId === 1
@@ -429,7 +442,7 @@ export class PartitionModel {
   promote(message: ModelMessage): ModelReply {
     const { nowMs } = this.#shard;
     if (message.state !== "delayed") return refused("messageReady");
-    if (message.expiresAtMs <= nowMs) return refused("messageGone");
+    if (message.expiresAtMs <= nowMs || isParked(message)) return refused("messageGone");
     const overtakes = this.settings.order === "key" && message.key !== undefined &&
       this.messages.slice(0, message.offset).some((other) =>
         other.key === message.key && other.state === "delayed" && other.dueMs <= message.dueMs &&
@@ -479,7 +492,14 @@ export class PartitionModel {
     if (settings.retroactiveDelay && before.delayMs > 0 && settings.delayMs !== before.delayMs) {
       this.#changeDelay(settings.delayMs - before.delayMs);
     }
+    if (settings.deadLetterQueue !== before.deadLetterQueue) this.#outcomes.sendParked();
     if (movingTo === undefined) this.#dropOldest();
+  }
+
+  /** Sends parked dead letters and pending copies while the outbox has capacity. */
+  sendPending(): void {
+    this.#outcomes.sendParked();
+    this.copies.flush(this.#shard.outbox);
   }
 
   #changeTtl(fromMs: number): void {
@@ -599,11 +619,12 @@ export class PartitionModel {
       if (count >= countMax) return count;
       range.hadItsTurn = true;
       const expired = this.messages.slice(range.start, range.end).filter(isWaiting);
-      for (const message of expired) {
+      for (const message of expired.filter((message) => !isParked(message))) {
         const before = { ...message };
         this.#outcomes.expire(message, 0);
-        // A delayed message that cannot be dead-lettered stays unchanged.
-        if (before.state === "delayed" && isLive(message)) Object.assign(message, before);
+        // A delayed message that must be retried stays unchanged.
+        const isRetried = isLive(message) && !isParked(message);
+        if (before.state === "delayed" && isRetried) Object.assign(message, before);
         this.#outcomes.wakeKey(message);
       }
       count += Math.max(1, expired.length);

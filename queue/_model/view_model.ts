@@ -10,7 +10,7 @@ import type {
   MessageView,
   ScanOptions,
 } from "../partition/message_view.ts";
-import { isLive, type ModelMessage } from "./message_model.ts";
+import { isLive, isParked, type ModelMessage } from "./message_model.ts";
 import type { PartitionModel } from "./partition_model.ts";
 
 /** Returns all matching messages, without a limit. */
@@ -26,16 +26,20 @@ export function viewsOf(
 }
 
 function viewOf(partition: PartitionModel, message: ModelMessage, nowMs: number): MessageView {
-  const { offset, entryIndex, position, deliveryCount, dueMs } = message;
+  const { offset, entryIndex, position, deliveryCount } = message;
   const place = { offset, entryIndex, position };
   if (message.state === "leased") {
     return { ...place, state: "leased", deliveryCount, lease: leaseOf(partition, message) };
   }
   if (message.state === "delayed") {
-    return { ...place, state: "delayed", deliveryCount, dueAtMs: dueMs };
+    return { ...place, state: "delayed", deliveryCount, dueAtMs: dueMsOf(message, nowMs) };
   }
   const block = blockOf(partition, message, nowMs);
   return { ...place, state: "ready", deliveryCount, ...(block === undefined ? {} : { block }) };
+}
+
+function dueMsOf(message: ModelMessage, nowMs: number): number {
+  return isParked(message) ? nowMs + 1_000 : message.dueMs;
 }
 
 function leaseOf({ consumers }: PartitionModel, message: ModelMessage): LeaseView {
@@ -61,7 +65,7 @@ function blockOf(
   if (held !== undefined && (offset > held.offset || deliveryCount === 0)) {
     return held.state === "leased"
       ? { by: "leased", offset: held.offset, lease: leaseOf(partition, held) }
-      : { by: "returned", offset: held.offset, untilMs: held.dueMs };
+      : { by: "returned", offset: held.offset, untilMs: dueMsOf(held, nowMs) };
   }
   // Any leased or delayed messages of its run come after it, so they do not block it.
   const isFree = held !== undefined;
@@ -73,9 +77,9 @@ function blockOf(
   if (!isFree && leased.length >= concurrency) return { by: "leased", ...leased[0]! };
   const [returned] = own
     .filter(({ state, deliveryCount }) => state === "delayed" && deliveryCount > 0)
-    .sort((a, b) => b.dueMs - a.dueMs || a.offset - b.offset);
+    .sort((a, b) => dueMsOf(b, nowMs) - dueMsOf(a, nowMs) || a.offset - b.offset);
   if (!isFree && order === "key" && returned !== undefined) {
-    return { by: "returned", offset: returned.offset, untilMs: returned.dueMs };
+    return { by: "returned", offset: returned.offset, untilMs: dueMsOf(returned, nowMs) };
   }
   const untilMs = partition.keys.freeAtMs(key);
   return untilMs > nowMs ? { by: "rate", untilMs } : ofQueue;

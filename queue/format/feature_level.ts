@@ -108,6 +108,10 @@ export const FEATURES = {
   errorStacks: 3,
   /** Replies within shard 0 bypass the outbox (`outbox_commands.ts`). */
   directReplies: 3,
+  /** A dead letter waits in its partition while the outbox is full (`parked_messages.ts`). */
+  parkedDeadLetters: 3,
+  /** A partition accepts a large transfer only if all of it fits (`outbox_commands.ts`). */
+  largeTransfers: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

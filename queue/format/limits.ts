@@ -94,6 +94,11 @@ export const COMMAND_BOUNDS = {
   looseLeaseMsMax: DAY_MS,
   /** Messages that one ack may publish. */
   settlePublishCountMax: 1_024,
+  /**
+   * Messages of a transfer that a partition accepts whenever it is not full. This bounds how far
+   * it can exceed its limits, because a larger transfer must fit.
+   */
+  smallTransferCountMax: 256,
   /** Ack-and-publish commands of one session that await a response. */
   settlesUnansweredMax: 65_536,
   /** Leased messages per consumer and partition. */

@@ -20,7 +20,7 @@ import type { MemberList } from "./member_list.ts";
 import type { PartitionIdentity, PartitionInfo, QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
-import type { Transfer } from "./transfer.ts";
+import type { DeathCause, Transfer } from "./transfer.ts";
 
 /** The version of the layout below. */
 export const SNAPSHOT_VERSION = 3;
@@ -117,6 +117,8 @@ export type PartitionContent =
   | WaitingSnapshot & { readonly kind: "delayed"; readonly dueMs: Float64Array }
   /** The delayed messages that are due at a wall-clock time, ascending. */
   | OffsetRuns & { readonly kind: "dated" }
+  /** The delayed messages that wait to be dead-lettered (`parked_messages.ts`), oldest group first. */
+  | OffsetRuns & { readonly kind: "parked"; readonly cause: DeathCause }
   /** Only if the partition has a history. A long client list spans several of these parts. */
   | HistoryPart & { readonly kind: "history" }
   /** Oldest first. */

@@ -34,6 +34,9 @@ export interface Transfer {
 /** Why a message was dead-lettered. It is the value of the header `flowmq-dead-reason`. */
 export type DeathReason = "maxDeliveries" | "rejected" | "expired";
 
+/** Why a message was dead-lettered, with the consumer's last error if there is one. */
+export type DeathCause = Pick<DeadLetterRecord, "reason" | "detail" | "stack">;
+
 /** The record of a dead-lettered message. */
 export interface DeadLetterRecord {
   /** The source queue and partition. */

@@ -370,8 +370,8 @@ export class ShardMachine {
   /** Counts the fan-out copies for a queue that are pending in this shard's partitions. */
   copiesTo(queue: string): number {
     let count = 0;
-    for (const { copies } of this.#tables.copying) {
-      for (const { target, offsets } of copies!.waiting) {
+    for (const { copies } of this.#tables.waitingForOutbox) {
+      for (const { target, offsets } of copies?.waiting ?? []) {
         if (target.queue === queue) count += offsets.size;
       }
     }

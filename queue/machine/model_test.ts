@@ -24,6 +24,7 @@ import type { QueueSettings } from "../format/settings.ts";
 import { hashAll } from "./state_hash.ts";
 import { movePartition, type Port } from "../_model/partition_mover.ts";
 import { keyRunStep, orderedSettings } from "../_model/key_run_steps.ts";
+import { isParked } from "../_model/message_model.ts";
 import { Model } from "../_model/model.ts";
 import type { ModelReply } from "../_model/model_reply.ts";
 import type { ModelEffects } from "../_model/model_shard.ts";
@@ -222,7 +223,7 @@ class Pair {
     // other shard, which the model does not track.
     if (partition.messages.some((one) => one.isPending && one.expiresAtMs <= model.nowMs)) return;
     // The model does not track the other shard's outbox.
-    if (partition.copies.lanes.length > 0) return;
+    if (partition.copies.lanes.length > 0 || partition.messages.some(isParked)) return;
     const { id: partitionId } = partition;
     const other = new OtherShard(model.nowMs, model.calendarAheadMs);
     const home = new HomeShard(this);

@@ -122,6 +122,10 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
     return { kind: "transferred", takenId, grownTo: partition.identity.settings.partitions };
   }
   if (partition.isFull) return queueFull(partition.identity);
+  const mustFit = count > COMMAND_BOUNDS.smallTransferCountMax &&
+    hasFeature(tables.level, "largeTransfers");
+  // The reconciler continues with small transfers.
+  if (mustFit && !partition.fits(count, bytes)) return { kind: "transferred", takenId };
   const { index, term } = meta;
   const firstOffset = partition.publish(
     count,
@@ -141,7 +145,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
 /** Removes completed transfers from the outbox. */
 export function transferDone(tables: ShardTables, command: CommandOf<"transferDone">): Reply {
   for (const id of command.ids) tables.outbox.done(id);
-  tables.sendCopies();
+  tables.sendPending();
   return OK;
 }
 
@@ -157,7 +161,7 @@ export function rerouteTransfers(
     return refused("invalidArgument", `Cannot reroute keys from partition ${from} to ${to}`);
   }
   tables.outbox.reroute({ queue, partition: from }, to, ids, takenId);
-  tables.sendCopies();
+  tables.sendPending();
   return OK;
 }
 

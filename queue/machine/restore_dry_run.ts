@@ -9,6 +9,7 @@
  */
 
 import type { ArriveStateCommand } from "../format/commands.ts";
+import { hasFeature } from "../format/feature_level.ts";
 import { SNAPSHOT_VERSION, type SnapshotPart } from "../format/machine_snapshot.ts";
 import { queueSettings } from "../format/settings.ts";
 import { restoredId } from "../tables/foreign_ids.ts";
@@ -38,6 +39,10 @@ export class RestoreDryRun {
   /** Dry-runs the next command. */
   try(command: ArriveStateCommand): DryRunResult {
     try {
+      const mayPark = hasFeature(this.#shard.level, "parkedDeadLetters");
+      if (!mayPark && command.parts.some(({ kind }) => kind === "parked")) {
+        return { problem: "Pending dead letters need feature level 3. Finish the upgrade first" };
+      }
       if (command.after === 0) this.#stage = undefined;
       const result = this.#apply(command, this.#stage ??= this.#setUp());
       if (result !== "behind") return result;
@@ -72,11 +77,11 @@ export class RestoreDryRun {
       },
     );
     stage.checkInvariants();
+    // The outbox is not checked: only the partition's own dead letters and copies can enter it.
     const isOwn = (one: number) => one >= restoredId(id, 0) && one < restoredId(id + 1, 0);
     const fits = stage.partitions().every(({ identity }) => identity.id === id) &&
       stage.sessions().every(({ sessionId }) => isOwn(sessionId)) &&
-      stage.schedules.list(id).every(({ number }) => isOwn(number)) &&
-      stage.outbox.size === 0;
+      stage.schedules.list(id).every(({ number }) => isOwn(number));
     return fits
       ? "fits"
       : { problem: "The state contains data that does not belong to the partition" };

@@ -100,7 +100,7 @@ export class ShardTables {
   readonly #touched: Partition[] = [];
   readonly #draining = new Set<Partition>();
   readonly #moving = new Set<Partition>();
-  readonly #copying = new Set<Partition>();
+  readonly #waitingForOutbox = new Set<Partition>();
 
   constructor(shard: number, limits: MachineLimits) {
     this.shard = shard;
@@ -156,16 +156,16 @@ export class ShardTables {
     else this.#moving.delete(partition);
   }
 
-  /** The partitions whose fan-out copies wait for outbox capacity, sorted by id. */
-  get copying(): readonly Partition[] {
-    return [...this.#copying].sort((a, b) => a.identity.id - b.identity.id);
+  /** The partitions whose dead letters or fan-out copies wait for outbox capacity, sorted by id. */
+  get waitingForOutbox(): readonly Partition[] {
+    return [...this.#waitingForOutbox].sort((a, b) => a.identity.id - b.identity.id);
   }
 
-  /** Sends pending fan-out copies. Called when the outbox has freed capacity. */
-  sendCopies(): void {
-    if (this.#copying.size === 0) return;
-    for (const partition of this.copying) {
-      partition.sendCopies();
+  /** Sends parked dead letters and pending fan-out copies. Called when the outbox has freed capacity. */
+  sendPending(): void {
+    if (this.#waitingForOutbox.size === 0) return;
+    for (const partition of this.waitingForOutbox) {
+      partition.sendPending();
       this.touch(partition);
     }
   }
@@ -197,7 +197,7 @@ export class ShardTables {
     partition.releaseBudgets();
     this.#draining.delete(partition);
     this.#moving.delete(partition);
-    this.#copying.delete(partition);
+    this.#waitingForOutbox.delete(partition);
     this.#watch.unwatch(partition);
     this.transferMarks.deletePartition(id);
     this.redrives.deletePartition(id);
@@ -337,8 +337,8 @@ export class ShardTables {
         "Partitions with a pending move are indexed",
       );
       invariant(
-        this.#copying.has(partition) === (partition.copies?.hasPending ?? false),
-        "Partitions with pending copies are indexed",
+        this.#waitingForOutbox.has(partition) === partition.waitsForOutbox,
+        "Partitions that wait for the outbox are indexed",
       );
       this.#checkConsumers(partition);
       consumers += partition.consumers.size;
@@ -349,8 +349,8 @@ export class ShardTables {
 
   /** Watches a partition's next deadline, or quiesces it if it is idle. */
   #watchOrQuiesce(partition: Partition): void {
-    if (partition.copies?.hasPending) this.#copying.add(partition);
-    else if (this.#copying.size > 0) this.#copying.delete(partition);
+    if (partition.waitsForOutbox) this.#waitingForOutbox.add(partition);
+    else if (this.#waitingForOutbox.size > 0) this.#waitingForOutbox.delete(partition);
     if (this.partitions.quiesce(partition)) this.#watch.unwatch(partition);
     else this.#watch.watch(partition);
   }

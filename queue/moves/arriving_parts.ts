@@ -127,6 +127,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "keyRuns":
     case "returned":
     case "dated":
+    case "parked":
     case "replayable":
     case "replaying":
     case "copies":

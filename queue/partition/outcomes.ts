@@ -2,8 +2,8 @@
  * Message outcomes. A message is requeued for another delivery, or it **ends** in a terminal state:
  * acked, dead-lettered, expired, dropped or removed. Each state but acked has a counter.
  *
- * If the outbox is full, a message that should be dead-lettered stays in the partition, and is
- * retried shortly afterward.
+ * If the outbox is full, a message that should be dead-lettered is parked until there is capacity
+ * (`parked_messages.ts`). Below feature level 3, it is retried shortly afterward instead.
  *
  * When a consumer is lost or its leases expire, any of its messages may be the cause. Each of them
  * counts a failure, but is dead-lettered for it only if it was delivered alone. When such failures
@@ -26,11 +26,12 @@ import type { Messages } from "../messages/messages.ts";
 import { NO_MAP, NO_SET } from "../structures/empty_collections.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
+import { PARKED_DUE_MS, ParkedMessages } from "./parked_messages.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import { deadLetterQueueOf } from "../format/queue_name.ts";
 import type { Retention } from "./retention.ts";
 import type { Tally } from "./tally.ts";
-import type { DeathReason } from "../format/transfer.ts";
+import type { DeathCause, DeathReason } from "../format/transfer.ts";
 
 interface Owner {
   readonly identity: PartitionIdentity;
@@ -40,8 +41,12 @@ interface Owner {
   readonly isolatesPoison: boolean;
   /** Whether dead letters get the stack trace of their error. */
   readonly storesStacks: boolean;
+  /** Whether dead letters are parked while the outbox is full. */
+  readonly parksDeadLetters: boolean;
   readonly tally: Tally;
 }
+
+type DeadLetterOutbox = Pick<Outbox, "deadLetter" | "admitsParked">;
 
 interface OutcomesTables {
   readonly ranges: MessageRanges;
@@ -85,19 +90,55 @@ export class Outcomes {
    * any.
    */
   #releaseCounts: Map<number, number> = NO_MAP;
+  #parked: ParkedMessages | undefined;
 
   readonly #partition: Owner;
   readonly #ranges: MessageRanges;
   readonly #messages: Messages;
   readonly #retention: Retention;
-  readonly #outbox: Pick<Outbox, "deadLetter">;
+  readonly #outbox: DeadLetterOutbox;
 
-  constructor(partition: Owner, tables: OutcomesTables, outbox: Pick<Outbox, "deadLetter">) {
+  constructor(partition: Owner, tables: OutcomesTables, outbox: DeadLetterOutbox) {
     this.#partition = partition;
     this.#ranges = tables.ranges;
     this.#messages = tables.messages;
     this.#retention = tables.retention;
     this.#outbox = outbox;
+  }
+
+  /** Set while dead letters wait for outbox capacity. */
+  get parked(): ParkedMessages | undefined {
+    return this.#parked;
+  }
+
+  /** Returns the parked messages, creating the table if needed. */
+  ensureParked(): ParkedMessages {
+    return this.#parked ??= new ParkedMessages();
+  }
+
+  /** Whether a message is parked. To consumers, it has already been dead-lettered. */
+  isParked(offset: number): boolean {
+    return this.#parked !== undefined && this.#messages.table.dueMsOf(offset) === PARKED_DUE_MS;
+  }
+
+  /** Whether a message can no longer be delivered. Accepts any number from a client. */
+  isSettled(offset: number): boolean {
+    if (this.#messages.hasEnded(offset)) return true;
+    return Number.isSafeInteger(offset) && offset >= 0 && this.isParked(offset);
+  }
+
+  /** Moves parked messages to the outbox while it has capacity. */
+  sendParked(nowMs: number): void {
+    if (this.#parked === undefined) return;
+    const { queueName, settings } = this.#partition.identity;
+    const target = deadLetterQueueOf(queueName, settings);
+    for (const { cause, offsets } of this.#parked.groups) {
+      while (offsets.size > 0) {
+        if (!this.#outbox.admitsParked(target)) return;
+        const offset = offsets.lowest;
+        this.#send(offset, this.#messages.deliveryCountOf(offset), cause, nowMs);
+      }
+    }
   }
 
   /**
@@ -117,6 +158,10 @@ export class Outcomes {
     else {
       this[state]++;
       this.#partition.tally[state]++;
+    }
+    if (this.isParked(offset)) {
+      this.#parked!.delete(offset);
+      if (this.#parked!.isEmpty) this.#parked = undefined;
     }
     this.#messages.end(offset);
     if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
@@ -148,6 +193,7 @@ export class Outcomes {
   purge(): number {
     const messages = this.#messages;
     const count = messages.endWaiting();
+    this.#parked = undefined;
     for (const offset of this.#releaseCounts.keys()) {
       if (!messages.has(offset)) this.#releaseCounts.delete(offset);
     }
@@ -195,7 +241,7 @@ export class Outcomes {
     const messages = this.#messages;
     const { consumerId, operation } = request;
     const isFinal = operation === SettleOperation.ack || operation === SettleOperation.reject;
-    if (messages.hasEnded(offset)) return isFinal;
+    if (this.isSettled(offset)) return isFinal;
     if (offset >= messages.nextOffset) return false;
     const { sharedHolder } = messages.leases;
     const lease = messages.leaseOf(offset);
@@ -284,10 +330,7 @@ export class Outcomes {
     this.#fail(offset, nowMs, failure, delayMs, true);
   }
 
-  /**
-   * Dead-letters a rejected message, or drops it in a dead-letter queue. If the outbox is full,
-   * delays it for redelivery instead.
-   */
+  /** Dead-letters a rejected message, or drops it in a dead-letter queue. */
   reject(offset: number, consumer: Consumer, nowMs: number, detail?: string, stack?: string): void {
     this.#record(HistoryEventKind.rejected, offset, consumer, detail);
     if (this.#partition.isDeadLetterPartition) return this.end(offset, "dropped");
@@ -298,8 +341,8 @@ export class Outcomes {
 
   /** Discards or dead-letters a waiting message whose TTL has passed. */
   expireWaiting(offset: number, nowMs: number): void {
-    // If the outbox is full, try again when the message is next due. A ready one is delayed for
-    // that.
+    if (this.isParked(offset)) return;
+    // If it must be retried, that happens when it is next due. A ready message is delayed for that.
     const isDelayed = this.#messages.table.dueMsOf(offset) !== undefined;
     if (this.#tryExpire(offset, 0, nowMs) || isDelayed) return;
     this.#messages.delay(offset, nowMs + FULL_RETRY_MS, 0, 0);
@@ -338,6 +381,7 @@ export class Outcomes {
 
   /** Checks that no state refers to an ended message. */
   checkInvariants(isLive: (offset: number) => boolean): void {
+    this.#parked?.checkInvariants((offset) => this.isParked(offset));
     for (const offset of this.#releaseCounts.keys()) {
       invariant(isLive(offset), "Only live messages have a release count");
     }
@@ -409,7 +453,7 @@ export class Outcomes {
 
   /**
    * Discards an expired message, or dead-letters it with `deadLetterExpired`. Returns `false` if it
-   * must stay because the outbox is full.
+   * must be retried because the outbox is full.
    */
   #tryExpire(offset: number, deliveryCount: number, nowMs: number): boolean {
     const { isDeadLetterPartition: isForDead, identity: { settings } } = this.#partition;
@@ -420,7 +464,7 @@ export class Outcomes {
     return true;
   }
 
-  /** Dead-letters a message. Returns `false` if it must stay because the outbox is full. */
+  /** Dead-letters or parks a message. Returns `false` if it must be retried instead. */
   #deadLetter(
     offset: number,
     deliveryCount: number,
@@ -429,6 +473,22 @@ export class Outcomes {
     atMs: number,
     stack?: string,
   ): boolean {
+    const { parksDeadLetters, storesStacks } = this.#partition;
+    const cause: DeathCause = {
+      reason,
+      ...(detail === undefined ? {} : { detail }),
+      ...(stack === undefined || !storesStacks ? {} : { stack }),
+    };
+    // New dead letters wait behind parked ones, which would otherwise never get capacity.
+    if (this.#parked === undefined && this.#send(offset, deliveryCount, cause, atMs)) return true;
+    if (!parksDeadLetters) return false;
+    this.#messages.delay(offset, PARKED_DUE_MS, deliveryCount);
+    this.ensureParked().add(offset, cause);
+    return true;
+  }
+
+  /** Moves a dead letter to the outbox. Returns `false` if that is full. */
+  #send(offset: number, deliveryCount: number, cause: DeathCause, atMs: number): boolean {
     const { queueName: queue, number: partition, settings } = this.#partition.identity;
     const { batches } = this.#ranges;
     batches.locate(offset);
@@ -440,12 +500,10 @@ export class Outcomes {
       entryIndex,
       position,
       deliveryCount,
-      reason,
-      ...(detail === undefined ? {} : { detail }),
-      ...(stack === undefined || !this.#partition.storesStacks ? {} : { stack }),
       atMs,
+      ...cause,
     }, deadLetterQueueOf(queue, settings));
-    if (isTaken) this.end(offset, "dead", undefined, deliveryCount, reason);
+    if (isTaken) this.end(offset, "dead", undefined, deliveryCount, cause.reason);
     return isTaken;
   }
 }

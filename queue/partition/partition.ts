@@ -118,6 +118,16 @@ export class Partition {
     return hasFeature(this.#shard.level, "errorStacks");
   }
 
+  /** Whether dead letters are parked while the outbox is full: see `parked_messages.ts`. */
+  get parksDeadLetters(): boolean {
+    return hasFeature(this.#shard.level, "parkedDeadLetters");
+  }
+
+  /** Whether parked dead letters or fan-out copies wait for outbox capacity. */
+  get waitsForOutbox(): boolean {
+    return this.#outcomes.parked !== undefined || (this.copies?.hasPending ?? false);
+  }
+
   /** The counters for its message events. Events in a dead-letter queue are not counted. */
   get tally(): Tally {
     return this.isDeadLetterPartition ? NULL_TALLY : this.#shard.tally;
@@ -156,6 +166,11 @@ export class Partition {
 
   get isFull(): boolean {
     return this.#limits?.isFull ?? false;
+  }
+
+  /** Whether a batch fits within the size limits. */
+  fits(count: number, bytes: number): boolean {
+    return this.#limits?.fits(count, bytes) ?? true;
   }
 
   /** The oldest log entry that it needs, if any. */
@@ -234,6 +249,11 @@ export class Partition {
     for (const consumer of this.consumers) this.setLease(consumer, consumer.leaseMs, nowMs);
     this.#applySettings();
     this.#applyRetroactively(identity.settings, nowMs);
+    if (state.settings.deadLetterQueue !== identity.settings.deadLetterQueue) {
+      // The old dead-letter queue may have been the only obstacle.
+      this.#outcomes.sendParked(nowMs);
+      this.freeEnded();
+    }
     // The update that starts a move must not drop messages. The next publish drops the excess.
     if (this.#limits?.isOverfull && state.movingTo === undefined) this.#dropOldest();
   }
@@ -309,7 +329,6 @@ export class Partition {
   settle(consumer: Consumer | undefined, request: SettleRequest, nowMs: number): Uint8Array {
     const { operation, offsets, deliveryCounts } = request;
     const isSessionless = request.sessionId === 0;
-    const messages = this.#messages;
     let statuses: Uint8Array | undefined;
     for (let at = 0; at < offsets.length; at++) {
       const offset = offsets[at]!;
@@ -317,7 +336,7 @@ export class Partition {
       if (consumer === undefined || !this.isHeld(consumer, offset, deliveryCount)) {
         const isOk = isSessionless
           ? this.#outcomes.settleSessionless(offset, deliveryCount, request, nowMs)
-          : messages.hasEnded(offset);
+          : this.#outcomes.isSettled(offset);
         if (isOk) continue;
         statuses ??= new Uint8Array(offsets.length);
         statuses[at] = SettleStatus.leaseLost;
@@ -388,7 +407,7 @@ export class Partition {
    */
   promoteMessage(offset: number, nowMs: number): "done" | "ready" | "gone" | { behind: number } {
     const messages = this.#messages;
-    if (!messages.has(offset)) return "gone";
+    if (!messages.has(offset) || this.#outcomes.isParked(offset)) return "gone";
     if (messages.table.dueMsOf(offset) === undefined) return "ready";
     // An expired message can remain for a while, as when the outbox is full, but is never delivered.
     if (this.#ranges.isExpired(offset, nowMs)) return "gone";
@@ -422,8 +441,9 @@ export class Partition {
     this.#retention.freeEnded(hasMoved);
   }
 
-  /** Moves pending fan-out copies to the outbox while it has capacity. */
-  sendCopies(): void {
+  /** Moves parked dead letters and pending fan-out copies to the outbox while it has capacity. */
+  sendPending(): void {
+    this.#outcomes.sendParked(this.#shard.nowMs);
     this.#retention.sendCopies();
     this.freeEnded();
   }
@@ -464,7 +484,7 @@ export class Partition {
     this.renewLeases(nowMs);
     this.shiftDates(laterMs);
     this.history?.trim();
-    this.sendCopies();
+    this.sendPending();
   }
 
   /** A view that is valid until the next command. */

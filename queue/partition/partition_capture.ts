@@ -30,6 +30,7 @@ import { type MessageRanges, NO_ROWS, type RangesState } from "../messages/messa
 import type { MessageTable } from "../messages/message_table.ts";
 import { type Messages, type MessagesState, NO_MESSAGES } from "../messages/messages.ts";
 import type { Outcomes } from "./outcomes.ts";
+import { type ParkedGroup, partsOfParked } from "./parked_messages.ts";
 import type { PartitionGrowth } from "./partition_growth.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { RankHeap } from "../structures/rank_heap.ts";
@@ -55,6 +56,7 @@ export interface PartitionState {
   readonly ring: Uint32Array;
   readonly ranges: RangesState;
   readonly messages: MessagesState;
+  readonly parked: readonly ParkedGroup[] | undefined;
   readonly uniques: DedupState;
   readonly history: HistoryState | undefined;
   /** Pending fan-out copies. */
@@ -83,6 +85,7 @@ export function capturePartition(tables: PartitionTables, nowMs: number): Partit
     ring,
     ranges: tables.ranges.capture(),
     messages: messages.capture(nowMs),
+    parked: outcomes.parked?.capture(),
     uniques: tables.uniques.capture(),
     history: retention.history?.capture(),
     copies: retention.copies?.capture() ?? NO_COPIES,
@@ -162,6 +165,7 @@ function* partsOfContents(state: PartitionState): Generator<SnapshotPart> {
     yield { kind: "delayed", dueMs: rows.dueMs, ...waitingIn(rows) };
   }
   for (const runs of delayed.dated.runs(PART_RUNS_MAX)) yield { kind: "dated", ...runs };
+  if (state.parked !== undefined) yield* partsOfParked(state.parked);
   if (state.history !== undefined) yield* partsOfHistory(state.history);
   for (const { target, offsets, ...growth } of state.copies) {
     for (const runs of offsets.runs(PART_RUNS_MAX)) {

@@ -53,6 +53,14 @@ export class PartitionLimits {
     return this.#messages.count >= max.fullAt || this.#held.bytes >= max.fullAtBytes;
   }
 
+  /** Whether a batch can be added without exceeding a limit. */
+  fits(count: number, bytes: number): boolean {
+    const max = this.#max;
+    if (max === undefined) return true;
+    return this.#messages.count + count <= Math.min(max.fullAt, max.dropAbove) &&
+      this.#held.bytes + bytes <= Math.min(max.fullAtBytes, max.dropAboveBytes);
+  }
+
   /** Whether messages must be dropped. The last message is never dropped, whatever its size. */
   get isOverfull(): boolean {
     const max = this.#max;

@@ -53,6 +53,8 @@ export class PartitionRestorer {
       case "delayed":
       case "dated":
         return messages.restorePart(part);
+      case "parked":
+        return this.#tables.outcomes.ensureParked().restore(part);
       case "leases":
         return this.#restoreLeases(part);
       case "looseLeases":

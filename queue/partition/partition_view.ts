@@ -35,6 +35,8 @@ import { flowOf, type PartitionStats } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
 import type { Deduplicator, DedupScope } from "../messages/deduplicator.ts";
+import { PARKED_DUE_MS } from "./parked_messages.ts";
+import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
@@ -296,10 +298,16 @@ export class PartitionView {
     if (lease !== NO_SLOT) {
       return { ...place, state: "leased", deliveryCount, lease: this.#leaseView(lease) };
     }
-    const dueAtMs = messages.table.dueMsOf(offset);
+    const dueAtMs = this.#dueMsOf(offset);
     if (dueAtMs !== undefined) return { ...place, state: "delayed", deliveryCount, dueAtMs };
     const block = this.#blockOf(offset);
     return { ...place, state: "ready", deliveryCount, ...(block === undefined ? {} : { block }) };
+  }
+
+  /** A parked message has no due time, but clients expect one, so it is always due shortly. */
+  #dueMsOf(offset: number): number | undefined {
+    const dueMs = this.#tables.messages.table.dueMsOf(offset);
+    return dueMs === PARKED_DUE_MS ? this.#nowMs + FULL_RETRY_MS : dueMs;
   }
 
   #placeOf(offset: number): MessageLocation {
@@ -333,7 +341,7 @@ export class PartitionView {
   /** The block caused by an earlier message with the same key. */
   #waitFor(offset: number): KeyBlockView {
     const { table } = this.#tables.messages;
-    const untilMs = table.dueMsOf(offset);
+    const untilMs = this.#dueMsOf(offset);
     return untilMs === undefined
       ? { by: "leased", offset, lease: this.#leaseView(table.leaseOf(offset)) }
       : { by: "returned", offset, untilMs };
@@ -364,7 +372,7 @@ export class PartitionView {
     const { table } = this.#tables.messages;
     const last = new Map<number, KeyBlockView & { readonly by: "returned" }>();
     for (const offset of offsets) {
-      const untilMs = table.dueMsOf(offset)!;
+      const untilMs = this.#dueMsOf(offset)!;
       const other = last.get(table.hashOf(offset));
       if (other !== undefined && other.untilMs >= untilMs) continue;
       last.set(table.hashOf(offset), { by: "returned", offset, untilMs });

@@ -90,7 +90,7 @@ export class Outbox {
   /**
    * Adds a dead letter. The caller removes the message from its partition in the same command; its
    * entry stays in the log for the outbox. Returns `false` if the outbox is full. The message then
-   * stays where it is, and is retried after `FULL_RETRY_MS`.
+   * stays where it is (`queue/partition/outcomes.ts`).
    */
   deadLetter(death: DeadLetterRecord, deadLetterQueue: string): boolean {
     if (this.freeCapacity <= 0) return false;
@@ -114,6 +114,15 @@ export class Outbox {
       },
     });
     return true;
+  }
+
+  /**
+   * Whether a parked dead letter may enter. A backlog of them takes only a quarter of the outbox, so
+   * that acks that publish, and fan-out copies, continue while it drains.
+   */
+  admitsParked(deadLetterQueue: string): boolean {
+    const waiting = this.lane({ queue: deadLetterQueue, partition: 0 })?.transfers.size ?? 0;
+    return this.freeCapacity > 0 && waiting < this.#capacity / 4;
   }
 
   /**
@@ -286,7 +295,7 @@ export class Outbox {
 /** Roughly how many partitions can stall before the others have half their capacity. */
 const LANE_SHARES = 50;
 
-/** The retry delay for a message that cannot be dead-lettered because the outbox is full. */
+/** The retry delay when the outbox is full: for a replay, and for a dead letter that is not parked. */
 export const FULL_RETRY_MS = 1_000;
 
 /** The map key for a target partition. */

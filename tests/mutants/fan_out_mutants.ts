@@ -45,7 +45,7 @@ export const FAN_OUT_MUTANTS: readonly Mutant[] = [
     breaks: "waiting copies resume when the outbox has capacity",
     edits: [{
       file: "queue/machine/outbox_commands.ts",
-      find: "tables.outbox.done(id);\n  tables.sendCopies();\n",
+      find: "tables.outbox.done(id);\n  tables.sendPending();\n",
       replace: "tables.outbox.done(id);\n",
     }],
     foundBy: "model",

@@ -95,8 +95,8 @@ const CASES: Record<string, Case> = {
       await client.createQueue(deadLetterQueue, { forDeadLetters: true });
       await client.createQueue(QUEUE, { deadLetterQueue });
       await publish(client, size, () => ({}));
-      // Deliveries cannot be counted: a message that is rejected while the outbox is full is
-      // redelivered.
+      // Deliveries cannot be counted: older versions redeliver a message that is rejected while
+      // the outbox is full.
       const consumer = client.queue(QUEUE).consume({ prefetch: PREFETCH });
       const rejecting = (async () => {
         for await (const delivery of consumer) void delivery.reject("failed");
@@ -105,6 +105,20 @@ const CASES: Record<string, Case> = {
       await consumer.close();
       await rejecting;
       await consume(client, deadLetterQueue, size);
+    },
+  },
+  /** Every message expires into the dead-letter queue, and is then redriven to another queue. */
+  "redrive": {
+    sizes: MESSAGES,
+    async run(client, size) {
+      const [deadLetterQueue, to] = ["failed", "retried"];
+      await client.createQueue(deadLetterQueue, { forDeadLetters: true });
+      await client.createQueue(to);
+      await client.createQueue(QUEUE, { deadLetterQueue, ttlMs: 1, deadLetterExpired: true });
+      await publish(client, size, () => ({}));
+      while ((await client.queue(deadLetterQueue).info()).ready < size) await sleep(100);
+      await client.queue(QUEUE).startRedrive({ to });
+      while ((await client.queue(to).info()).ready < size) await sleep(100);
     },
   },
   /** Each worker has its own connection, and runs one job at a time. */

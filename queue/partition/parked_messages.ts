@@ -1,0 +1,101 @@
+/**
+ * Dead letters that wait in their partition for outbox capacity.
+ *
+ * A **parked** message is delayed with no due time, so it is never delivered again and costs
+ * nothing while it waits. Completed transfers make room for it (`outcomes.ts`).
+ *
+ * @module
+ */
+
+import { PART_RUNS_MAX, type SnapshotPart } from "../format/machine_snapshot.ts";
+import type { DeathCause } from "../format/transfer.ts";
+import { invariant } from "../structures/invariant.ts";
+import { OffsetSet } from "../structures/offset_set.ts";
+
+/** The due time of a parked message. */
+export const PARKED_DUE_MS = Infinity;
+
+/**
+ * Messages with the same error share a group if they are in the same block of this many offsets,
+ * which is one page of an `OffsetSet`. A group therefore takes at most about 3 KiB.
+ */
+export const PARKED_BLOCK_OFFSETS = 4_096;
+
+/** With this many groups in a partition, further errors lose their detail and stack trace. */
+export const PARKED_GROUPS_MAX = 10_000;
+
+/** Parked messages with the same cause. */
+export interface ParkedGroup {
+  readonly cause: DeathCause;
+  readonly offsets: OffsetSet;
+}
+
+/** The parked messages of one partition. */
+export class ParkedMessages {
+  /** Oldest first. */
+  readonly #groups = new Map<string, ParkedGroup>();
+
+  get isEmpty(): boolean {
+    return this.#groups.size === 0;
+  }
+
+  /** The groups, oldest first. Messages may be deleted during the iteration. */
+  get groups(): Iterable<ParkedGroup> {
+    return this.#groups.values();
+  }
+
+  add(offset: number, cause: DeathCause): void {
+    const fits = this.#groups.size < PARKED_GROUPS_MAX || this.#groups.has(keyOf(cause, offset));
+    this.#offsetsOf(fits ? cause : { reason: cause.reason }, offset).add(offset);
+  }
+
+  /** Removes a message. Scans the groups, but the next one for the outbox is in the first. */
+  delete(offset: number): void {
+    for (const [key, { offsets }] of this.#groups) {
+      if (!offsets.has(offset)) continue;
+      offsets.delete(offset);
+      if (offsets.size === 0) this.#groups.delete(key);
+      return;
+    }
+  }
+
+  capture(): readonly ParkedGroup[] {
+    return Array.from(this.groups, ({ cause, offsets }) => ({ cause, offsets: offsets.capture() }));
+  }
+
+  restore(part: Extract<SnapshotPart, { kind: "parked" }>): void {
+    this.#offsetsOf(part.cause, part.firstOffset).restore(part);
+  }
+
+  checkInvariants(isParked: (offset: number) => boolean): void {
+    invariant(!this.isEmpty, "An empty table of parked messages is discarded");
+    const all = new OffsetSet();
+    for (const { offsets } of this.groups) {
+      invariant(offsets.size > 0, "A group of parked messages is not empty");
+      for (const offset of offsets) {
+        invariant(isParked(offset), "A parked message is delayed with no due time");
+        all.add(offset);
+      }
+    }
+  }
+
+  #offsetsOf(cause: DeathCause, offset: number): OffsetSet {
+    const key = keyOf(cause, offset);
+    let group = this.#groups.get(key);
+    if (group === undefined) this.#groups.set(key, group = { cause, offsets: new OffsetSet() });
+    return group.offsets;
+  }
+}
+
+/** Generates the snapshot parts for captured groups. */
+export function* partsOfParked(groups: readonly ParkedGroup[]): Generator<SnapshotPart> {
+  for (const { cause, offsets } of groups) {
+    for (const runs of offsets.runs(PART_RUNS_MAX)) yield { kind: "parked", cause, ...runs };
+  }
+}
+
+/** A cause without an error has one group for all offsets, so it always fits. */
+function keyOf({ reason, detail, stack }: DeathCause, offset: number): string {
+  if (detail === undefined && stack === undefined) return reason;
+  return JSON.stringify([Math.floor(offset / PARKED_BLOCK_OFFSETS), reason, detail, stack]);
+}

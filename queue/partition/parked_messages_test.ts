@@ -1,0 +1,144 @@
+import { assert, assertEquals } from "@std/assert";
+import { JobsShard } from "../_model/jobs_shard.ts";
+import { movePartition } from "../_model/partition_mover.ts";
+import { SettleOperation } from "../format/commands.ts";
+import { FEATURES } from "../format/feature_level.ts";
+import { type QueueSettings, queueSettings } from "../format/settings.ts";
+import type { Transfer } from "../format/transfer.ts";
+import { RestoreDryRun } from "../machine/restore_dry_run.ts";
+import { PARKED_BLOCK_OFFSETS, PARKED_GROUPS_MAX, ParkedMessages } from "./parked_messages.ts";
+
+const OUTBOX = 8;
+const COUNT = 40;
+const OFFSETS = Array.from({ length: COUNT }, (_, offset) => offset);
+
+/** A shard with a small outbox. */
+class Shard extends JobsShard {
+  sessionId = 0;
+  #revision = 0;
+
+  constructor(shard = 0, level: number = FEATURES.parkedDeadLetters) {
+    super({ outboxTransfers: OUTBOX }, shard);
+    this.apply({ kind: "raiseLevel", level });
+  }
+
+  /** Creates partition 1 with `COUNT` messages. */
+  fill(settings: Partial<QueueSettings> = {}): this {
+    this.partition(1);
+    this.update(settings);
+    this.sessionId = this.session(3_600_000);
+    this.publish(this.sessionId, 0, COUNT);
+    return this;
+  }
+
+  update(settings: Partial<QueueSettings>, move: { movingTo?: number } = {}): void {
+    const state = { settings: queueSettings(settings), paused: false, revision: ++this.#revision };
+    this.apply({ kind: "updatePartition", partitionId: 1, ...state, ...move });
+  }
+
+  /** Delivers all messages, and settles them. */
+  fail(operation: SettleOperation = SettleOperation.reject): this {
+    this.attach(this.sessionId, { prefetch: COUNT });
+    this.settle(this.sessionId, OFFSETS, { operation, reason: "failed", stack: "at run" });
+    return this;
+  }
+
+  /** Completes transfers until none is left, and returns them. */
+  drain(): Transfer[] {
+    const all: Transfer[] = [];
+    while (this.machine.outbox.size > 0) {
+      const some = [...this.machine.outbox.lanes.flatMap(({ transfers }) => transfers.values())];
+      all.push(...some);
+      this.apply({ kind: "transferDone", ids: some.map(({ id }) => id) });
+    }
+    return all;
+  }
+}
+
+Deno.test("a full outbox causes no redelivery of rejected or exhausted messages", () => {
+  for (const reason of ["rejected", "maxDeliveries"] as const) {
+    const shard = new Shard().fill({ maxDeliveries: 1 })
+      .fail(reason === "rejected" ? SettleOperation.reject : SettleOperation.nack);
+    for (let second = 0; second < 10; second++) shard.pass(1_000);
+    shard.restart();
+    const { redelivered, delayed } = shard.machine.stats(1)!;
+    assertEquals([redelivered, delayed], [0, COUNT - OUTBOX]);
+    assertEquals(
+      shard.drain().map(({ death }) => ({ ...death, atMs: 0 })),
+      OFFSETS.map((offset) => {
+        const cause = { reason, detail: "failed", stack: "at run" };
+        return { queue: "jobs", partition: 0, offset, deliveryCount: 1, ...cause, atMs: 0 };
+      }),
+    );
+    assertEquals(shard.machine.stats(1)!.dead, COUNT);
+  }
+});
+
+Deno.test("a full outbox causes no periodic work for expired messages", () => {
+  const shard = new Shard().fill({ ttlMs: 100, deadLetterExpired: true });
+  shard.pass(100);
+  assertEquals(shard.machine.nextDeadlineMs(shard.nowMs + 60_000), undefined);
+  assertEquals(shard.drain().map(({ death }) => death!.offset), OFFSETS);
+});
+
+Deno.test("below the feature level, a full outbox still causes redelivery", () => {
+  const shard = new Shard(0, FEATURES.parkedDeadLetters - 1).fill().fail();
+  shard.pass(1_000);
+  assertEquals(shard.machine.stats(1)!.redelivered, COUNT - OUTBOX);
+});
+
+Deno.test("parked messages take a quarter of the outbox, per dead-letter queue", () => {
+  const shard = new Shard().fill().fail();
+  shard.apply({ kind: "transferDone", ids: OFFSETS.slice(1, OUTBOX + 1) });
+  assertEquals(shard.machine.outbox.size, OUTBOX / 4);
+  shard.update({ deadLetterQueue: "other" });
+  assertEquals(shard.machine.outbox.size, OUTBOX / 2);
+});
+
+Deno.test("a parked message can be removed or purged, but not promoted, and does not expire", () => {
+  const shard = new Shard().fill({ ttlMs: 100 }).fail();
+  const last = { partitionId: 1, offset: COUNT - 1 };
+  assertEquals(shard.outcome({ kind: "promoteMessage", ...last }), "messageGone");
+  shard.pass(100);
+  assertEquals(shard.outcome({ kind: "removeMessage", ...last }), "ok");
+  assertEquals(shard.machine.stats(1)!.delayed, COUNT - OUTBOX - 1);
+  shard.apply({ kind: "purgePartition", partitionId: 1 });
+  assertEquals(shard.drain().length, OUTBOX);
+});
+
+Deno.test("parked messages move with their partition, and are sent from there", () => {
+  const [old, other] = [new Shard(1).fill().fail(), new Shard(2)];
+  old.update({}, { movingTo: 2 });
+  movePartition(old, other, 1);
+  assertEquals([...old.drain(), ...other.drain()].map(({ death }) => death!.offset), OFFSETS);
+});
+
+Deno.test("parked messages can be restored from a backup, from the feature level on", () => {
+  const old = new Shard(1).fill().fail();
+  old.apply({ kind: "closeSession", sessionId: old.sessionId });
+  old.update({}, { movingTo: 2 });
+  old.apply({ kind: "closePartition", partitionId: 1 });
+  const { closedMs, calendarAheadMs, parts } = old.machine.departure(1)!;
+  const dryRun = (level: number) => {
+    const shard = new Shard(2, level);
+    const head = { partitionId: 1, revision: 0, after: 0 };
+    shard.apply({ kind: "arriveMessages", ...head, firstOffset: 0, count: COUNT });
+    const state = { from: 1, closedMs, calendarAheadMs, isLast: true, parts: [...parts()] };
+    return new RestoreDryRun(shard.machine, 1).try({ kind: "arriveState", ...head, ...state });
+  };
+  assertEquals(dryRun(FEATURES.parkedDeadLetters), "fits");
+  assert(typeof dryRun(FEATURES.parkedDeadLetters - 1) === "object");
+});
+
+Deno.test("ParkedMessages keeps a limited number of errors, and every reason", () => {
+  const parked = new ParkedMessages();
+  const add = (offset: number, detail: string) =>
+    parked.add(offset, { reason: "rejected", detail });
+  for (let offset = 1; offset <= PARKED_GROUPS_MAX + 2; offset++) add(offset, `job ${offset}`);
+  add(0, "job 1");
+  add(10 * PARKED_BLOCK_OFFSETS, "job 1");
+  const groups = Array.from(parked.groups, ({ cause, offsets }) => [cause, offsets.size]);
+  assertEquals(groups.length, PARKED_GROUPS_MAX + 1);
+  assertEquals(groups[0], [{ reason: "rejected", detail: "job 1" }, 2]);
+  assertEquals(groups.at(-1), [{ reason: "rejected" }, 3]);
+});
