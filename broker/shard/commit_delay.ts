@@ -14,12 +14,15 @@
 
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
 
-/** The streak of pairs that enables the delay, and the limit of its backoff. */
+/** The streak of pairs that enables the delay. */
 const STREAK_MIN = 8;
-const STREAK_MAX = 8_192;
+
+/** For how many writes the delay is suspended when it does not pay. */
+const BACKOFF_MIN = 16;
+const BACKOFF_MAX = 2_048;
 
 /** The initial credit pays for aligning the clients. The limit lets it run out when a load changes. */
-const CREDIT_INITIAL = 4;
+const CREDIT_INITIAL = 8;
 const CREDIT_MAX = 32;
 
 /** The time of a larger write depends on its size, so sharing a sync saves little. */
@@ -39,8 +42,10 @@ export class CommitDelay {
   readonly #expire: () => void;
   /** How often in a row a second proposal arrived before the first was applied. */
   #streak = 0;
-  #streakNeeded = STREAK_MIN;
   #wasAlone = false;
+  #backoff = BACKOFF_MIN;
+  /** The remaining writes of a suspension. */
+  #suspended = 0;
   /** The latency that delays have saved, minus the latency that they have added, in writes. */
   #credit = CREDIT_INITIAL;
   /** Set while a proposal is delayed. */
@@ -70,7 +75,8 @@ export class CommitDelay {
     }
     const inFlight = count + unapplied;
     if (inFlight > 2 || bytes > BYTES_MAX) this.#streak = 0;
-    if (count === 1 && this.#streak >= this.#streakNeeded && this.#writes.lastMs > 0) {
+    if (this.#suspended > 0) this.#suspended--;
+    else if (count === 1 && this.#streak >= STREAK_MIN && this.#writes.lastMs > 0) {
       // If the other client's request is still being written, its next one comes a write later.
       const delayMs = Math.ceil(this.#writes.lastMs * (unapplied > 0 ? 2 : 0.5));
       this.#timer = this.#clock.setTimeout(this.#expire, Math.min(delayMs, DELAY_MS_MAX));
@@ -97,11 +103,12 @@ export class CommitDelay {
     // The first proposal lost the delay. The second would have waited for the rest of a write.
     const saved = isPaired ? Math.max(0, 1 - waited) : 0;
     this.#credit = Math.min(this.#credit + saved - waited, CREDIT_MAX);
-    if (!isPaired || this.#credit < 0) this.#streak = 0;
-    if (this.#credit === CREDIT_MAX) this.#streakNeeded = STREAK_MIN;
+    if (!isPaired) this.#streak = 0;
+    if (this.#credit === CREDIT_MAX) this.#backoff = BACKOFF_MIN;
     if (this.#credit < 0) {
       this.#credit = CREDIT_INITIAL;
-      this.#streakNeeded = Math.min(4 * this.#streakNeeded, STREAK_MAX);
+      this.#suspended = this.#backoff;
+      this.#backoff = Math.min(2 * this.#backoff, BACKOFF_MAX);
     }
   }
 }

@@ -29,10 +29,7 @@ class Leader {
       this.timer!.callback();
       assert(!this.delays(1, 0));
     }
-    if (this.timer === undefined) {
-      assert(!this.delays(1, 1));
-      return isDelayed;
-    }
+    if (this.timer === undefined && !this.delays(1, 1)) return isDelayed;
     this.nowMs += gapMs;
     assert(!this.delays(2, 0));
     assertEquals(this.timer, undefined);
@@ -75,8 +72,13 @@ Deno.test("CommitDelay times out once when the second client stops", () => {
 
 Deno.test("CommitDelay backs off while delays do not pay, and resumes when they do", () => {
   const leader = new Leader();
-  assert(leader.pairs(20_000, 3) < 60);
-  leader.pairs(10_000, 1);
+  leader.pairs(5_000, 3);
+  assert(leader.pairs(10_000, 3) < 200);
+  // Interruptions of the streak must not prolong the suspension.
+  for (let i = 0; i < 20; i++) {
+    leader.delays(3, 0);
+    leader.pairs(100, 1);
+  }
   assertEquals(leader.pairs(100, 1), 100);
 });
 
