@@ -163,6 +163,10 @@ export class ShardTables {
 
   /** Sends parked dead letters and pending fan-out copies. Called when the outbox has freed capacity. */
   sendPending(): void {
+    // A deadline may have parked messages earlier in this command, after the index was updated.
+    for (const partition of this.#touched) {
+      if (partition.waitsForOutbox) this.#waitingForOutbox.add(partition);
+    }
     if (this.#waitingForOutbox.size === 0) return;
     for (const partition of this.waitingForOutbox) {
       partition.sendPending();
