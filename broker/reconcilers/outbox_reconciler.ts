@@ -342,7 +342,10 @@ export function addTransferred(
       ttlMs,
       publishedAtMs: movedPublishTime(data, position) ?? source.dateOf(commandTimestampMs(data)),
       unique,
-      partitionId: commandPartitionId(data),
+      // A reply that bypassed the outbox is in its request's ack, which names another partition.
+      partitionId: data[0] === declarationOf("settleAndPublish").code
+        ? undefined
+        : commandPartitionId(data),
     };
     const annotated = encodeHeaders(withDeadLetterHeaders(headers, death, was));
     messages.add(body, key, annotated, encodeMessageOptions({ priority }));

@@ -11,7 +11,7 @@ import {
 } from "../../mod.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { RequestFailedError } from "../../client/request/request_failed.ts";
-import { replyQueueOf } from "../../wire/mod.ts";
+import { DeadLetterHeader, replyQueueOf } from "../../wire/mod.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
@@ -108,7 +108,8 @@ Deno.test("replies stored with their ack can be replayed, dead-lettered and move
   await until("the reply is dead-lettered", async () => {
     return (await deadLetters().catch(() => [])).length === 1;
   });
-  assertEquals((await deadLetters())[0]!.text(), "rejected");
+  const dead = (await deadLetters())[0]!;
+  assertEquals([dead.text(), dead.headers[DeadLetterHeader.partitionId]], ["rejected", undefined]);
   await replies.move({ shards: [1] });
   const moved = await peek();
   assertEquals(moved.map((one) => one.text()), ["moved", "acked"]);
