@@ -157,7 +157,7 @@ export class Model implements ModelShard {
       case "settle":
         return this.#settle(command);
       case "settleAndPublish":
-        return this.#settleAndPublish(command);
+        return this.#settleAndPublish(meta, command);
       case "receive":
         return this.#receive(command);
       case "transfer":
@@ -434,7 +434,7 @@ export class Model implements ModelShard {
     return { kind: "settled", statuses: partition.settle(consumer, command) };
   }
 
-  #settleAndPublish(command: SettleAndPublishCommand): ModelReply {
+  #settleAndPublish(meta: CommandMeta, command: SettleAndPublishCommand): ModelReply {
     const { sessionId, consumerId, partitionId, offsets, deliveryCounts, targets } = command;
     const session = this.sessions.find(sessionId);
     if (session === undefined) return refused("sessionNotFound");
@@ -451,15 +451,31 @@ export class Model implements ModelShard {
     );
     if (statuses.includes(1)) return { kind: "settled", statuses };
     if (!this.outbox.hasCapacityFor(targets.length)) return refused("overloaded");
-    for (const offset of offsets) partition.ack(partition.messages[offset]!);
     const isForDead = partition.queueName.endsWith(".dead") || partition.settings.forDeadLetters;
     const comesBack = isForDead && this.level >= 2 ? { as: "return" } as const : {};
-    for (const [position, target] of targets.entries()) {
-      this.outbox.put({ target, entryIndex: this.index, position, ...comesBack });
+    if (isForDead || !this.#storeReplies(meta, command)) {
+      for (const [position, target] of targets.entries()) {
+        this.outbox.put({ target, entryIndex: this.index, position, ...comesBack });
+      }
     }
+    for (const offset of offsets) partition.ack(partition.messages[offset]!);
     session.settled.add(command.sequence);
     partition.consumers.updateTurn(consumer!);
     return { kind: "settled", statuses: offsets.map(() => 0) };
+  }
+
+  /** Stores replies directly in their queue. Returns `false` if they need the outbox. */
+  #storeReplies(meta: CommandMeta, { targets, replies }: SettleAndPublishCommand): boolean {
+    if (replies === undefined || this.level < 3) return false;
+    const { queue } = targets[0]!;
+    const isBehind = this.outbox.transfers.some(({ target }) =>
+      target.queue === queue && target.partition === 0
+    );
+    const place = this.catalog.queues.find(({ info }) => info.name === queue)?.info.partitions[0];
+    const partition = place && this.#partition(place.id);
+    if (isBehind || partition === undefined || partition.isFull) return false;
+    partition.store(meta, targets.length, replies.bytes, undefined, 0, replies.labels);
+    return true;
   }
 
   #transfer(meta: CommandMeta, command: TransferCommand): ModelReply {

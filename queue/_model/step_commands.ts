@@ -10,7 +10,10 @@ import type { MessageLabels } from "../format/feeds.ts";
 import { isWaiting, type ModelMessage } from "./message_model.ts";
 import type { Model } from "./model.ts";
 import { redriveCommand, type RedriveStep } from "./redrive_steps.ts";
+import { replyQueueOf } from "../format/reply_queue.ts";
 import type { QueueSettings } from "../format/settings.ts";
+
+export const REPLY_QUEUE: string = replyQueueOf("0".repeat(32));
 
 /** An action. Fields named `pick…` select from what exists when the step runs. */
 export type Step =
@@ -62,6 +65,8 @@ export type Step =
     sequence: number;
     answered: number;
     targets: number;
+    /** Set if the messages go to the reply queue. Only plain ones may bypass the outbox. */
+    replies?: "plain" | "keyed";
     passMs: number;
   }
   | {
@@ -250,7 +255,8 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
       };
     case "settleAndPublish": {
       const all = model.partitions.flatMap(({ consumers }) => consumers.all);
-      const consumer = all[step.pickConsumer % all.length];
+      const consumers = step.replies ? all.filter((one) => model.held(one).length > 0) : all;
+      const consumer = consumers[step.pickConsumer % consumers.length];
       if (consumer === undefined) return undefined;
       const held = model.held(consumer);
       const { offset, deliveryCount } = held[step.which % held.length] ??
@@ -267,8 +273,11 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         answeredBelow: step.answered,
         targets: Array.from(
           { length: step.targets },
-          (_, partition) => ({ queue: "next", partition }),
+          (_, partition) =>
+            step.replies ? { queue: REPLY_QUEUE, partition: 0 } : { queue: "next", partition },
         ),
+        ...(step.replies === "plain" &&
+          { replies: { bytes: 10 * step.targets + step.which, labels: labelsOf([]) } }),
       };
     }
     case "settleSessionless": {

@@ -33,6 +33,7 @@ import { settings } from "../_model/random_settings.ts";
 import { step } from "../_model/random_steps.ts";
 import { setUp } from "../_model/set_up.ts";
 import { redriveStep } from "../_model/redrive_steps.ts";
+import { replySetUp, replyStep } from "../_model/reply_steps.ts";
 import { scheduleStep } from "../_model/schedule_steps.ts";
 import { commandOf, type Step } from "../_model/step_commands.ts";
 import { viewsOf } from "../_model/view_model.ts";
@@ -390,16 +391,22 @@ function assertSame(actual: unknown, expected: unknown, what: string): void {
   }
 }
 
-/** Runs `numRuns` sequences of random steps. */
-function compare(settings: fc.Arbitrary<QueueSettings>, step: fc.Arbitrary<Step>, numRuns: number) {
+/** Runs `numRuns` sequences of random steps, each after the steps of `prefix`. */
+function compare(
+  settings: fc.Arbitrary<QueueSettings>,
+  step: fc.Arbitrary<Step>,
+  numRuns: number,
+  prefix: fc.Arbitrary<Step[]> = fc.constant([]),
+) {
   fc.assert(
     fc.property(
       settings,
       fc.array(step, { minLength: 30, maxLength: 120 }),
-      (settings, steps) => {
+      prefix,
+      (settings, steps, first) => {
         const pair = new Pair();
         for (const command of setUp(settings)) pair.apply(command);
-        for (const step of steps) pair.take(step);
+        for (const step of [...first, ...steps]) pair.take(step);
         for (const { capture, stateHash } of pair.captures) {
           assertEquals(hashAll(capture.parts()), stateHash, "A capture has changed");
         }
@@ -419,4 +426,8 @@ Deno.test("ShardMachine.apply() matches the reference model", () => {
 
 Deno.test("ShardMachine.apply() matches the reference model with key runs", () => {
   compare(orderedSettings, keyRunStep, Math.ceil(RUNS / 10));
+});
+
+Deno.test("ShardMachine.apply() matches the reference model with direct replies", () => {
+  compare(settings, replyStep, Math.ceil(RUNS / 10), replySetUp);
 });
