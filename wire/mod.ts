@@ -44,6 +44,7 @@ export {
   checkSettleCommand,
   encodeSettle,
   encodeSettleFrame,
+  encodeSettleGroup,
   isReturn,
 } from "./commands/settle_codec.ts";
 export * from "./peers/snapshot_messages.ts";

@@ -10,6 +10,7 @@ import { stampCommand } from "../../wire/mod.ts";
 import { WAITING_BYTES_MAX } from "../common/config.ts";
 import { nodeOf } from "../common/replica_id.ts";
 import type { OutcomeCallback } from "../common/running_shard.ts";
+import { isGroupable, SettleGroup } from "./settle_group.ts";
 
 interface Proposal {
   command: Uint8Array;
@@ -32,6 +33,8 @@ export class Proposals {
   /** Not in the log yet: they wait for the next turn, or until more is committed. */
   #waiting: Proposal[] = [];
   #waitingBytes = 0;
+  /** The newest proposals, while they are all settles. They follow those in `#waiting`. */
+  #settles: SettleGroup | undefined;
   /** In the log and not applied: a linked list in log order. */
   #firstPending: Proposal | undefined;
   #lastPending: Proposal | undefined;
@@ -40,7 +43,7 @@ export class Proposals {
 
   /** Whether no proposal is waiting to enter the log. */
   get isEmpty(): boolean {
-    return this.#waiting.length === 0;
+    return this.#waiting.length === 0 && this.#settles === undefined;
   }
 
   /** The number of proposals that are waiting to enter the log. */
@@ -78,9 +81,15 @@ export class Proposals {
     for (const resolve of this.#capacityWaiters.splice(0)) resolve();
   }
 
-  add(command: Uint8Array, done: OutcomeCallback | undefined): void {
-    this.#waiting.push({ command, done, index: 0, term: 0, next: undefined });
-    this.#waitingBytes += command.length;
+  /** @param canGroup Whether the shard's feature level allows groups of settles. */
+  add(command: Uint8Array, done: OutcomeCallback | undefined, canGroup = false): void {
+    if (canGroup && isGroupable(command)) {
+      (this.#settles ??= new SettleGroup()).add(command, done);
+      if (this.#settles.isFull) this.#finishSettles();
+      return;
+    }
+    this.#finishSettles();
+    this.#enqueue(command, done);
   }
 
   /** Clears the congestion flag, so that this turn tries Raft again. */
@@ -90,6 +99,7 @@ export class Proposals {
 
   /** Timestamps the waiting commands, and proposes as many as Raft accepts. */
   proposeTo(raft: Raft, nowMs: number): void {
+    this.#finishSettles();
     let next = 0;
     while (next < this.#waiting.length && !this.#isCongested) {
       const end = this.#endOfBatch(next);
@@ -122,6 +132,18 @@ export class Proposals {
   failAll(leader: NodeId): void {
     while (this.#firstPending !== undefined) this.#takePending()(LEADERSHIP_LOST);
     this.#rejectWaiting(leader);
+  }
+
+  #enqueue(command: Uint8Array, done: OutcomeCallback | undefined): void {
+    this.#waiting.push({ command, done, index: 0, term: 0, next: undefined });
+    this.#waitingBytes += command.length;
+  }
+
+  #finishSettles(): void {
+    if (this.#settles === undefined) return;
+    const { command, done } = this.#settles.finish();
+    this.#settles = undefined;
+    this.#enqueue(command, done);
   }
 
   /** Removes the oldest pending proposal, and returns its callback. */
@@ -162,6 +184,7 @@ export class Proposals {
 
   /** Rejects the proposals from `start` on, none of which is in the log. */
   #rejectWaiting(leader: NodeId, start = 0): void {
+    this.#finishSettles();
     const rejected = this.#waiting.splice(start);
     for (const { command } of rejected) this.#waitingBytes -= command.length;
     for (const { done } of rejected) done?.({ kind: "notLeader", leader });

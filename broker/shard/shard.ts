@@ -45,7 +45,7 @@ import type {
   Ready,
   Snapshot,
 } from "../../raft/mod.ts";
-import type { CommandFrom, ShardMachine } from "../../queue/mod.ts";
+import { type CommandFrom, hasFeature, type ShardMachine } from "../../queue/mod.ts";
 import { ForgottenEntriesError, type ShardStore } from "../../storage/mod.ts";
 import {
   commandTimestampMs,
@@ -85,8 +85,8 @@ import { StateHashes } from "../snapshots/state_hashes.ts";
 import { ShardBackups } from "../backup/shard_backups.ts";
 import { successorOf } from "../replication/successor.ts";
 
-/** A turn yields after applying this many entries, or after this long. */
-const APPLY_ENTRIES_MAX = 4_096;
+/** A turn yields after applying this many commands, or after this long. */
+const APPLY_COMMANDS_MAX = 4_096;
 const APPLY_MS_MAX = 10;
 
 const NO_ENTRIES: readonly Entry[] = [];
@@ -232,6 +232,7 @@ export class Shard implements RunningShard {
         ended();
         done?.(outcome);
       },
+      hasFeature(this.#machine.level, "settleGroups"),
     );
     this.#host.busy();
     this.wake();
@@ -477,7 +478,7 @@ export class Shard implements RunningShard {
     if (this.#closed) return;
     this.#coarseMs = -1;
     try {
-      let entries = this.#applyAll(this.#committed);
+      let commands = this.#applyAll(this.#committed);
       this.#committed = NO_ENTRIES;
       this.#proposals.beginTurn();
       const isDelayed = !this.#proposals.isEmpty && this.#knowsTime() && !this.#propose();
@@ -489,9 +490,9 @@ export class Shard implements RunningShard {
           this.#applyLater(ready.committedEntries);
           break;
         }
-        entries += this.#applyAll(ready.committedEntries);
+        commands += this.#applyAll(ready.committedEntries);
         // Most turns end here, without reading the clock.
-        if (entries >= APPLY_ENTRIES_MAX || !this.#raft.hasReady()) break;
+        if (commands >= APPLY_COMMANDS_MAX || !this.#raft.hasReady()) break;
         const nowMs = this.#host.clock.monotonic();
         endMs ??= nowMs + APPLY_MS_MAX;
         if (nowMs > endMs) break;
@@ -573,26 +574,29 @@ export class Shard implements RunningShard {
     this.#host.observer?.restored?.(this, snapshot.metadata.index);
   }
 
-  /** Returns the number of entries applied. */
+  /** Returns the number of commands applied. */
   #applyAll(entries: readonly Entry[]): number {
     if (entries.length === 0) return 0;
+    let commands = 0;
     let bytes = 0;
     for (const entry of entries) {
-      this.#apply(entry);
+      commands += this.#apply(entry);
       bytes += entry.data.length;
     }
     this.#raft.applied(entries.at(-1)!.index);
-    this.#snapshots.applied(entries.length, bytes);
+    this.#snapshots.applied(commands, bytes);
     // A follower does not read entries again. Cached, they would be promoted to old space.
     if (!this.#leading) this.store.evictDurable();
-    return entries.length;
+    return commands;
   }
 
-  #apply(entry: Entry): void {
+  /** Returns the number of commands in the entry, as a measure of the work. */
+  #apply(entry: Entry): number {
     const { index, term } = entry;
     const { observer } = this.#host;
     if (entry.kind !== EntryKind.command || entry.data.length === 0) {
-      return observer?.applied(this, entry, undefined);
+      observer?.applied(this, entry, undefined);
+      return 1;
     }
     const timestampMs = commandTimestampMs(entry.data);
     const command = decodeCommand(entry.data);
@@ -603,7 +607,7 @@ export class Shard implements RunningShard {
     // Publishes and acks make up most of the log. Reconcilers can ignore them unless the outbox has
     // messages.
     const isPlain = command.kind === "publish" || command.kind === "settle" ||
-      command.kind === "settleAndPublish";
+      command.kind === "settleGroup" || command.kind === "settleAndPublish";
     if (!isPlain || this.#machine.outbox.size > 0) this.#hasBackgroundWork = true;
     observer?.applied(this, entry, reply);
     if (command.kind === "tick" && command.mark !== undefined) {
@@ -613,6 +617,7 @@ export class Shard implements RunningShard {
     // Calls the proposer's callback, which responds to the client.
     this.#proposals.applied(index, term, reply);
     if (this.#leading) this.clients.execute(this.#machine.effects);
+    return command.kind === "settleGroup" ? command.settles.length : 1;
   }
 
   // Leadership.

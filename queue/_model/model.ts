@@ -156,6 +156,8 @@ export class Model implements ModelShard {
         return this.#publish(meta, command);
       case "settle":
         return this.#settle(command);
+      case "settleGroup":
+        return { kind: "settledGroup", replies: command.settles.map((one) => this.#settle(one)) };
       case "settleAndPublish":
         return this.#settleAndPublish(meta, command);
       case "receive":

@@ -137,6 +137,58 @@ function describe<T extends object>(value: T, text: string): T {
   return Object.assign(value, { [fc.toStringMethod]: () => text });
 }
 
+const settle = fc.record({
+  kind: fc.constant("settle" as const),
+  pickConsumer: pick,
+  operation: fc.constantFrom(
+    0 as const,
+    0 as const,
+    1 as const,
+    1 as const,
+    2 as const,
+    3 as const,
+    4 as const,
+  ),
+  delayMs: fc.constantFrom(undefined, undefined, 0, 70),
+  reason: fc.constantFrom(undefined, "broken"),
+  words: fc.array(
+    fc.record({
+      which: fc.nat(9),
+      isHeld: mostly(true),
+      countOff: mostly(0, -1, 1),
+    }),
+    { minLength: 1, maxLength: 5 },
+  ),
+  otherConsumer: mostly(false),
+  passMs,
+});
+
+const settleSessionless = fc.record({
+  kind: fc.constant("settleSessionless" as const),
+  partitionId: knownPartition,
+  operation: fc.constantFrom(
+    0 as const,
+    0 as const,
+    1 as const,
+    2 as const,
+    2 as const,
+    3 as const,
+    4 as const,
+  ),
+  shared: fc.boolean(),
+  delayMs: fc.constantFrom(undefined, 0, 70),
+  leaseMs: fc.constantFrom(undefined, 1, 90, 1_000),
+  words: fc.array(
+    fc.record({
+      which: fc.nat(9),
+      isHeld: mostly(true),
+      countOff: mostly(0, -1, 1),
+    }),
+    { minLength: 1, maxLength: 5 },
+  ),
+  passMs,
+});
+
 export const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 24,
@@ -158,31 +210,7 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   },
   {
     weight: 30,
-    arbitrary: fc.record({
-      kind: fc.constant("settle" as const),
-      pickConsumer: pick,
-      operation: fc.constantFrom(
-        0 as const,
-        0 as const,
-        1 as const,
-        1 as const,
-        2 as const,
-        3 as const,
-        4 as const,
-      ),
-      delayMs: fc.constantFrom(undefined, undefined, 0, 70),
-      reason: fc.constantFrom(undefined, "broken"),
-      words: fc.array(
-        fc.record({
-          which: fc.nat(9),
-          isHeld: mostly(true),
-          countOff: mostly(0, -1, 1),
-        }),
-        { minLength: 1, maxLength: 5 },
-      ),
-      otherConsumer: mostly(false),
-      passMs,
-    }),
+    arbitrary: settle,
   },
   {
     weight: 12,
@@ -198,29 +226,16 @@ export const step: fc.Arbitrary<Step> = fc.oneof(
   },
   {
     weight: 12,
+    arbitrary: settleSessionless,
+  },
+  {
+    weight: 8,
     arbitrary: fc.record({
-      kind: fc.constant("settleSessionless" as const),
-      partitionId: knownPartition,
-      operation: fc.constantFrom(
-        0 as const,
-        0 as const,
-        1 as const,
-        2 as const,
-        2 as const,
-        3 as const,
-        4 as const,
-      ),
-      shared: fc.boolean(),
-      delayMs: fc.constantFrom(undefined, 0, 70),
-      leaseMs: fc.constantFrom(undefined, 1, 90, 1_000),
-      words: fc.array(
-        fc.record({
-          which: fc.nat(9),
-          isHeld: mostly(true),
-          countOff: mostly(0, -1, 1),
-        }),
-        { minLength: 1, maxLength: 5 },
-      ),
+      kind: fc.constant("settleGroup" as const),
+      settles: fc.array(fc.oneof(settle, settle, settleSessionless), {
+        minLength: 2,
+        maxLength: 4,
+      }),
       passMs,
     }),
   },

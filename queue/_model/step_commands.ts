@@ -56,6 +56,11 @@ export type Step =
     words: { which: number; isHeld: boolean; countOff: number }[];
     passMs: number;
   }
+  | {
+    kind: "settleGroup";
+    settles: (Step & { kind: "settle" | "settleSessionless" })[];
+    passMs: number;
+  }
   /** An ack-and-publish of one message. */
   | {
     kind: "settleAndPublish";
@@ -279,6 +284,11 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         ...(step.replies === "plain" &&
           { replies: { bytes: 10 * step.targets + step.which, labels: labelsOf([]) } }),
       };
+    }
+    case "settleGroup": {
+      const settles = step.settles.map((one) => commandOf(one, model, index))
+        .filter((command) => command?.kind === "settle");
+      return { kind: "settleGroup", settles };
     }
     case "settleSessionless": {
       const { partitionId, operation, shared, leaseMs, delayMs } = step;

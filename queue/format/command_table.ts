@@ -68,6 +68,7 @@ export const COMMANDS = {
 
   publish: { code: 1, from: ["client"] },
   settle: { code: 2, from: ["client"] },
+  settleGroup: { code: 26, from: ["leader"], level: FEATURES.settleGroups },
   settleAndPublish: { code: 20, from: ["client"] },
   /**
    * Lease ready messages without a session. Any caller that has the delivery can settle it with a

@@ -132,6 +132,15 @@ export interface SettleCommand {
   readonly leaseMs?: number;
 }
 
+/**
+ * Settles of any sessions and partitions, applied in order. Each succeeds or is rejected on its
+ * own. Messages are dispatched after the last one.
+ */
+export interface SettleGroupCommand {
+  readonly kind: "settleGroup";
+  readonly settles: readonly SettleCommand[];
+}
+
 /** The result for each offset of a settle command. Stored as one byte. */
 export const SettleStatus = {
   /** Applied, now or earlier: acked messages stay acked. */
@@ -257,6 +266,7 @@ export type CommandKind = keyof typeof COMMANDS;
 export type PackedCommand =
   | PublishCommand
   | SettleCommand
+  | SettleGroupCommand
   | SettleAndPublishCommand
   | TransferCommand
   | FireScheduleCommand

@@ -102,6 +102,8 @@ export const FEATURES = {
   strictRates: 3,
   /** A changed TTL or delay can apply to existing messages, and a purge can end deduplication windows (`partition.ts`). */
   retroactiveSettings: 3,
+  /** Consecutive settles share a log entry (`broker/replication/settle_group.ts`). */
+  settleGroups: 3,
   /** A delayed message can be made ready by its id (`promoteMessage`). */
   promotions: 3,
   /** A dead letter has the stack trace of its last error (`outcomes.ts`). */

@@ -140,6 +140,8 @@ export type Reply =
     readonly repeats?: readonly Duplicate[];
   }
   | { readonly kind: "settled"; readonly statuses: Uint8Array }
+  /** The reply to each settle of a group. */
+  | { readonly kind: "settledGroup"; readonly replies: readonly Reply[] }
   /** These messages have sessionless leases until `endsAtMs`, in log time. */
   | {
     readonly kind: "received";

@@ -501,6 +501,8 @@ export class ShardMachine {
         return publish(tables, meta, command);
       case "settle":
         return settle(tables, command);
+      case "settleGroup":
+        return { kind: "settledGroup", replies: command.settles.map((one) => settle(tables, one)) };
       case "settleAndPublish":
         return settleAndPublish(tables, meta, command);
       case "receive":

@@ -355,6 +355,7 @@ function transfersOf(machine: ShardMachine): Transfer[] {
 function plainReply(reply: Reply): ModelReply {
   if (reply.kind === "refused") return { kind: "refused", reason: reply.reason };
   if (reply.kind === "settled") return { kind: "settled", statuses: [...reply.statuses] };
+  if (reply.kind === "settledGroup") return { ...reply, replies: reply.replies.map(plainReply) };
   return reply;
 }
 

@@ -58,7 +58,7 @@ import {
   publishTableOffset,
 } from "./publish_batch.ts";
 import { decodeFireSchedule } from "./schedule_codec.ts";
-import { decodeSettle, encodeSettle } from "./settle_codec.ts";
+import { decodeSettle, decodeSettleGroup, encodeSettle } from "./settle_codec.ts";
 import { decodeSettleAndPublish, decodeTransfer } from "./transfer_codec.ts";
 
 /** Commands that consist of fields only. Commands that carry messages have their own encoders. */
@@ -126,6 +126,7 @@ type Decoder<C> = (bytes: Uint8Array) => C;
 const packedDecoders: { readonly [K in PackedCommand["kind"]]: Decoder<CommandOf<K>> } = {
   publish: decodePublish,
   settle: decodeSettle,
+  settleGroup: decodeSettleGroup,
   settleAndPublish: decodeSettleAndPublish,
   transfer: decodeTransfer,
   fireSchedule: decodeFireSchedule,

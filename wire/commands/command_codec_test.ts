@@ -10,6 +10,7 @@ import { commandPartitionId, commandTimestampMs, stampCommand } from "./command_
 import { encodePart } from "./part_codec.ts";
 import { encodePublishCommand, PublishArena, PublishBatch } from "./publish_batch.ts";
 import { encodeFireSchedule } from "./schedule_codec.ts";
+import { encodeSettleGroup } from "./settle_codec.ts";
 import { encodeSettleAndPublish, encodeTransfer } from "./transfer_codec.ts";
 
 const big = Number.MAX_SAFE_INTEGER;
@@ -279,7 +280,9 @@ function messages(): PublishBatch {
   return batch;
 }
 
-/** Encoded commands that carry messages, and so have a binary layout instead of CBOR. */
+const settles = commands.filter((command) => command.kind === "settle");
+
+/** Encoded commands that carry messages or other commands, and so have a binary layout instead of CBOR. */
 const packed: Uint8Array[] = [
   encodePublishCommand({ sessionId: 1, partitionId: 2, baseSequence: 3 }, [{
     body: "abc",
@@ -333,6 +336,7 @@ const packed: Uint8Array[] = [
     },
     [encodePart({ kind: "keyTurns", hash: Float64Array.of(5, 0) }, true)],
   ),
+  encodeSettleGroup(settles.slice(0, 2).map(encodeCommand)),
 ];
 
 Deno.test("the encoding of every command kind is stable", async () => {
@@ -353,6 +357,13 @@ Deno.test("every command kind round-trips through encodeCommand() and decodeComm
     assertEquals(decodeCommand(bytes), command as Command);
     assertEquals(commandPartitionId(bytes), "partitionId" in command ? command.partitionId : 0);
   }
+});
+
+Deno.test("a group of settles round-trips, and is rejected if it is empty or truncated", () => {
+  const bytes = encodeSettleGroup(settles.map(encodeCommand));
+  assertEquals(decodeCommand(bytes), { kind: "settleGroup", settles });
+  assertThrows(() => decodeCommand(bytes.subarray(0, -1)), MalformedFrameError);
+  assertThrows(() => decodeCommand(encodeSettleGroup([])), MalformedFrameError);
 });
 
 Deno.test("decodeCommand() decodes the numeric fields of a publish command", () => {

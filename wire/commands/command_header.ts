@@ -35,8 +35,8 @@ export function writeCommandHeader(
 }
 
 /** The id of the partition that a command targets, or 0 for none. */
-export function commandPartitionId(command: Uint8Array): number {
-  return readU32(command, 4);
+export function commandPartitionId(command: Uint8Array, start = 0): number {
+  return readU32(command, start + 4);
 }
 
 /**

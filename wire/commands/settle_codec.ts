@@ -19,11 +19,18 @@
  * `shared`, and otherwise 0. Only session 0 can set `leaseMs`. Session 0 and `return` (a release)
  * require feature level 2.
  *
+ * A `settleGroup` is a command header followed by whole settle commands, whose timestamps are
+ * ignored.
+ *
  * @module
  */
 
 import { COMMANDS } from "../../queue/format/command_table.ts";
-import { type SettleCommand, SettleOperation } from "../../queue/format/commands.ts";
+import {
+  type SettleCommand,
+  type SettleGroupCommand,
+  SettleOperation,
+} from "../../queue/format/commands.ts";
 import {
   emptyBytes,
   readU16,
@@ -124,28 +131,34 @@ function writeSettleCommand(
  * @throws {MalformedFrameError} when it is not a settle command.
  */
 export function checkSettleCommand(command: Uint8Array): void {
-  checkLayout(command);
+  checkLayout(command, 0, command.length);
   const count = readU32(command, countOffset);
   for (let i = 0, at = settleListOffset; i < count; i++, at += 8) readU64(command, at);
   const optionBytes = readU32(command, optionBytesOffset);
   if (optionBytes > 0) readSettleOptions(command, optionBytes);
 }
 
+/** The length that the settle command at `start` declares. Missing bytes count as 0. */
+function declaredLength(bytes: Uint8Array, start: number): number {
+  return settleListOffset + settleItemBytes * readU32(bytes, start + countOffset) +
+    readU32(bytes, start + optionBytesOffset);
+}
+
 /** Validates the layout. Offsets and options are validated when they are read. */
-function checkLayout(command: Uint8Array): void {
-  if (command.length < settleListOffset) {
-    throw new MalformedFrameError(`Cannot read a settle command of ${command.length} bytes`);
+function checkLayout(bytes: Uint8Array, start: number, end: number): void {
+  const length = end - start;
+  if (length < settleListOffset) {
+    throw new MalformedFrameError(`Cannot read a settle command of ${length} bytes`);
   }
-  const count = readU32(command, countOffset);
-  const optionBytes = readU32(command, optionBytesOffset);
-  const isValid = command[0] === COMMANDS.settle.code &&
-    command[1] === commandLayoutVersion && readU16(command, 2) === 0 &&
-    readU32(command, operationOffset) <= SettleOperation.return && optionBytes <= optionBytesMax &&
-    count > 0 && count <= settleCountMax &&
-    command.length === settleListOffset + settleItemBytes * count + optionBytes;
+  const count = readU32(bytes, start + countOffset);
+  const isValid = bytes[start] === COMMANDS.settle.code &&
+    bytes[start + 1] === commandLayoutVersion && readU16(bytes, start + 2) === 0 &&
+    readU32(bytes, start + operationOffset) <= SettleOperation.return &&
+    readU32(bytes, start + optionBytesOffset) <= optionBytesMax &&
+    count > 0 && count <= settleCountMax && length === declaredLength(bytes, start);
   if (!isValid) {
     throw new MalformedFrameError(
-      `Cannot read a settle command of ${count} offsets in ${command.length} bytes`,
+      `Cannot read a settle command of ${count} offsets in ${length} bytes`,
     );
   }
 }
@@ -205,19 +218,52 @@ function readSettleOptions(
  * @throws {MalformedFrameError} if the bytes are malformed.
  */
 export function decodeSettle(bytes: Uint8Array): SettleCommand {
-  checkLayout(bytes);
-  const list = readSettleList(bytes, settleListOffset, readU32(bytes, countOffset));
+  return readSettle(bytes, 0, bytes.length);
+}
+
+function readSettle(bytes: Uint8Array, start: number, end: number): SettleCommand {
+  checkLayout(bytes, start, end);
+  const list = readSettleList(bytes, start + settleListOffset, readU32(bytes, start + countOffset));
   const command: SettleCommand = {
     kind: "settle",
-    sessionId: readU64(bytes, commandHeaderBytes),
-    consumerId: readU32(bytes, consumerOffset),
-    partitionId: commandPartitionId(bytes),
-    operation: bytes[operationOffset]! as SettleOperation,
+    sessionId: readU64(bytes, start + commandHeaderBytes),
+    consumerId: readU32(bytes, start + consumerOffset),
+    partitionId: commandPartitionId(bytes, start),
+    operation: bytes[start + operationOffset]! as SettleOperation,
     offsets: list.offsets,
     deliveryCounts: list.deliveryCounts,
   };
-  const optionBytes = readU32(bytes, optionBytesOffset);
-  return optionBytes === 0 ? command : { ...command, ...readSettleOptions(bytes, optionBytes) };
+  const optionBytes = readU32(bytes, start + optionBytesOffset);
+  if (optionBytes === 0) return command;
+  return { ...command, ...readSettleOptions(bytes.subarray(start, end), optionBytes) };
+}
+
+/** Joins valid settle commands into a `settleGroup` with timestamp 0. */
+export function encodeSettleGroup(settles: readonly Uint8Array[]): Uint8Array {
+  const bytes = newBytes(settles.reduce((sum, { length }) => sum + length, commandHeaderBytes));
+  writeCommandHeader(bytes, 0, COMMANDS.settleGroup.code, 0);
+  let at = commandHeaderBytes;
+  for (const settle of settles) {
+    bytes.set(settle, at);
+    at += settle.length;
+  }
+  return bytes;
+}
+
+/**
+ * Decodes a `settleGroup` command.
+ *
+ * @throws {MalformedFrameError} if the bytes are malformed.
+ */
+export function decodeSettleGroup(bytes: Uint8Array): SettleGroupCommand {
+  const settles: SettleCommand[] = [];
+  let start = commandHeaderBytes;
+  do {
+    const end = Math.min(start + declaredLength(bytes, start), bytes.length);
+    settles.push(readSettle(bytes, start, end));
+    start = end;
+  } while (start < bytes.length);
+  return { kind: "settleGroup", settles };
 }
 
 /** The encoded size of one delivery: a u64 offset and a u32 delivery count. */

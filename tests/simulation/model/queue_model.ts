@@ -178,16 +178,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     for (const { sessionId } of effects.sessionsEnded) {
       if (!replaced.has(sessionId)) this.#sessions.timedOut(entry, sessionId);
     }
-    if (reply.kind === "refused") {
-      if (reply.reason === "queueFull") this.#refusedFull(entry, command);
-      this.count(`queue: rejected ${command.kind}: ${reply.reason}`);
-      this.#world.hash.text(reply.reason);
-    } else {
-      // Look up the queue cluster-wide: the session answers a duplicate ack even if the partition
-      // has moved away.
-      this.#access.apply(entry, command, reply, (id) => this.#cluster.queueOf.get(id)!);
-      this.#execute(entry, command, reply, transfers);
-    }
+    this.#follow(entry, command, reply, transfers);
     this.#deliveries.withdraw();
     this.outbox.compare(entry, transfers, (target, entryIndex) => {
       for (const { copies } of this.partitions.values()) {
@@ -198,6 +189,29 @@ export class ShardModel implements PartitionHost, ShardHost {
     });
     this.#schedules.passed(this.#calendarMs, this.#world.nowMs, this.#world.roomSinceMs);
     this.#deliveries.check(entry, effects);
+  }
+
+  /** Executes a command, unless the machine has rejected it. */
+  #follow(entry: Entry, command: Command, reply: Reply, transfers: readonly Transfer[]): void {
+    if (reply.kind === "refused") {
+      if (reply.reason === "queueFull") this.#refusedFull(entry, command);
+      this.count(`queue: rejected ${command.kind}: ${reply.reason}`);
+      this.#world.hash.text(reply.reason);
+    } else {
+      // Look up the queue cluster-wide: the session answers a duplicate ack even if the partition
+      // has moved away.
+      this.#access.apply(entry, command, reply, (id) => this.#cluster.queueOf.get(id)!);
+      this.#execute(entry, command, reply, transfers);
+    }
+  }
+
+  #settleGroup(entry: Entry, { settles }: Command & { kind: "settleGroup" }, reply: Reply): void {
+    if (this.level < 3) this.violated("settles are grouped from level 3", entry, `${this.level}`);
+    if (reply.kind !== "settledGroup" || reply.replies.length !== settles.length) {
+      this.violated("each settle of a group gets a reply", entry, JSON.stringify(reply));
+    }
+    this.count("queue: settles in groups", settles.length);
+    settles.forEach((settle, i) => this.#follow(entry, settle, reply.replies[i]!, []));
   }
 
   /** The sessions that a command ends because another session takes over their producer name. */
@@ -270,6 +284,8 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#publish(entry, command, reply);
       case "settle":
         return this.#settles.settle(entry, command, reply);
+      case "settleGroup":
+        return this.#settleGroup(entry, command, reply);
       case "settleAndPublish":
         return this.#settles.settleAndPublish(entry, command, reply, () => {
           return this.#storeReplies(entry, command, transfers);
