@@ -23,7 +23,7 @@ import {
   MalformedFrameError,
   type NodeInfo,
 } from "../../wire/mod.ts";
-import type { Address, ClientRuntime } from "../../runtime/runtime.ts";
+import type { Address, ClientRuntime, Clock } from "../../runtime/runtime.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { TlsError } from "../../runtime/tls_failure.ts";
 import {
@@ -42,6 +42,7 @@ import {
   hasCode,
   isForbidden,
 } from "../common/errors.ts";
+import { EventLoop } from "./event_loop.ts";
 import { Leaders } from "./leaders.ts";
 import { clientLimits, type ClientSettings } from "../common/options.ts";
 import { parseServer } from "./servers.ts";
@@ -54,6 +55,7 @@ export type PushListener = (connection: Connection, frame: Frame) => void;
 export class Cluster {
   readonly leaders: Leaders = new Leaders();
   readonly #onPush: PushListener;
+  readonly #eventLoop: EventLoop;
   readonly #closing = new AbortController();
   /** The configured servers, plus the addresses that nodes have advertised. */
   readonly #addresses = new Map<string, Address>();
@@ -67,6 +69,8 @@ export class Cluster {
    */
   readonly #avoidedUntilMs = new Map<string, number>();
   readonly #dials = new Map<string, Promise<Connection>>();
+  /** The pending map request of each connection. */
+  readonly #mapRequests = new Map<Connection, Promise<ClusterMetadata>>();
   /** The configured servers. */
   readonly #servers: ReadonlyMap<string, Address>;
   /** Addresses at which a node of this cluster has responded. */
@@ -102,6 +106,7 @@ export class Cluster {
     onPush: PushListener,
   ) {
     this.#onPush = onPush;
+    this.#eventLoop = EventLoop.of(runtime.clock);
     this.#mapMs = runtime.clock.monotonic();
     const toThread = (address: Address, nodeId: number) => this.#openThread(address, nodeId);
     this.#threads = new ThreadConnections(runtime.clock, toThread);
@@ -204,21 +209,48 @@ export class Cluster {
    * Fetches the cluster map. The request is hedged: while no response arrives, more nodes are asked
    * one by one, so that an unresponsive node does not block it.
    *
-   * @param avoid A node to ask only if there is no other.
    * @throws {ConnectionLostError} when no node responds.
    */
-  async metadata(avoid?: Connection): Promise<ClusterMetadata> {
+  metadata(): Promise<ClusterMetadata> {
+    return this.#hedge((connection) => this.#fetchMapFrom(connection));
+  }
+
+  /**
+   * Like {@linkcode metadata}, but shares pending requests, so that repeated lookups do not pile up
+   * at a slow node.
+   *
+   * @param avoid A node not to ask.
+   */
+  #lookUp(avoid?: Connection): Promise<ClusterMetadata> {
+    return this.#hedge((connection) => {
+      let map = this.#mapRequests.get(connection);
+      if (map === undefined) {
+        map = this.#fetchMapFrom(connection).finally(() => this.#mapRequests.delete(connection));
+        this.#mapRequests.set(connection, map);
+      }
+      return map;
+    }, avoid);
+  }
+
+  async #hedge(
+    fetchFrom: (connection: Connection) => Promise<ClusterMetadata>,
+    avoid?: Connection,
+  ): Promise<ClusterMetadata> {
     const queried = new Set(avoid === undefined ? [] : [avoid]);
     const responses: Promise<ClusterMetadata>[] = [];
     let next = this.#anyConnection(queried);
     while (next !== undefined) {
       queried.add(next);
-      responses.push(this.#fetchMapFrom(next));
-      const map = await this.#withTimeout(Promise.any(responses), clientLimits.mapHedgeMs);
+      responses.push(fetchFrom(next));
+      const map = await resultWithin(
+        Promise.any(responses),
+        next.timeoutClock,
+        clientLimits.mapHedgeMs,
+      );
       if (map !== undefined) return map;
       next = this.#anyConnection(queried);
     }
-    responses.push(this.#dialAny(queried).then((connection) => this.#fetchMapFrom(connection)));
+    responses.push(this.#dialAny(queried).then(fetchFrom));
     try {
       return await Promise.any(responses);
     } catch (error) {
@@ -235,22 +267,20 @@ export class Cluster {
     return map;
   }
 
-  /** Waits up to `ms` for a promise. Returns `undefined` on timeout or rejection. */
-  #withTimeout<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
-    return withTimeout(promise.catch(() => undefined), this.runtime.clock, ms, undefined);
-  }
-
   /**
    * Detects unresponsive connections and refreshes an old map. Runs on every sweep, the client's
    * periodic check for timeouts.
    */
   sweep(nowMs: number): void {
-    for (const connection of this.#all) {
-      if (connection.checkAlive(nowMs, this.settings)) void this.#checkLeadership(connection);
-    }
+    for (const connection of this.#connections.values()) this.#check(connection, nowMs);
+    for (const connection of this.#threads.list()) this.#check(connection, nowMs);
     if (nowMs - this.#mapMs < clientLimits.mapAgeMsMax || this.#connections.size === 0) return;
     this.#mapMs = nowMs;
     void this.#refresh();
+  }
+
+  #check(connection: Connection, nowMs: number): void {
+    if (connection.checkAlive(nowMs, this.settings)) void this.#checkLeadership(connection);
   }
 
   /** Closes all connections. */
@@ -258,11 +288,9 @@ export class Cluster {
     if (this.#closing.signal.aborted) return;
     const reason = new ClientClosedError();
     this.#closing.abort(reason);
-    for (const connection of this.#all) connection.close(reason);
-  }
-
-  get #all(): Connection[] {
-    return [...this.#connections.values(), ...this.#threads.list()];
+    for (const connection of [...this.#connections.values(), ...this.#threads.list()]) {
+      connection.close(reason);
+    }
   }
 
   async #pause(backoff: Backoff, signal?: AbortSignal): Promise<void> {
@@ -302,7 +330,7 @@ export class Cluster {
 
   /** Dials, and waits only briefly for the result. */
   async #tryDial(address: string): Promise<Connection | "failed" | "pending"> {
-    const { clock } = this.runtime;
+    const clock = this.#eventLoop.timeoutClock(address);
     const startMs = clock.monotonic();
     const dialed = this.#dial(parseServer(address)).then((connection) => {
       this.#avoidedUntilMs.delete(address);
@@ -335,12 +363,12 @@ export class Cluster {
    * rejects.
    */
   async #fetchMap(avoid: Connection | undefined): Promise<void> {
-    const { mapHedgeMs: mapPatienceMs, mapRoundMs } = clientLimits;
+    const clock = this.#eventLoop.timeoutClock();
     if (avoid !== undefined) {
-      const map = await this.#withTimeout(this.metadata(avoid), mapPatienceMs);
+      const map = await resultWithin(this.#lookUp(avoid), clock, clientLimits.mapHedgeMs);
       if (map !== undefined) return;
     }
-    await this.#withTimeout(this.metadata(), mapRoundMs);
+    await resultWithin(this.#lookUp(), clock, clientLimits.mapRoundMs);
   }
 
   /**
@@ -388,6 +416,9 @@ export class Cluster {
     const known = new Set(Array.from(avoid, ({ address }) => formatAddress(address)));
     const addresses = [...this.#addresses.values()]
       .filter((address) => !known.has(formatAddress(address)));
+    if (addresses.length === 0) {
+      throw new ConnectionLostError("Cannot connect: no other node is known");
+    }
     const pendingAddresses = new Set(addresses.map(formatAddress));
     const dials = addresses.map((address) =>
       this.connectTo(address).finally(() => pendingAddresses.delete(formatAddress(address)))
@@ -399,11 +430,8 @@ export class Cluster {
       const permanentErrors = errors.map(permanentErrorIn);
       const forbidden = permanentErrors.find(isForbidden);
       if (forbidden !== undefined) throw forbidden;
-      if (pendingAddresses.size === 0 && dials.length > 0 && !permanentErrors.includes(undefined)) {
+      if (pendingAddresses.size === 0 && !permanentErrors.includes(undefined)) {
         throw permanentErrors[0];
-      }
-      if (dials.length === 0) {
-        throw new ConnectionLostError("Cannot connect: no other node is known");
       }
       if (dials.length === 1) throw errors[0];
       const reasons = [
@@ -525,6 +553,11 @@ export class Cluster {
       this.leaders.forget(nodeId);
     }
   }
+}
+
+/** Waits up to `ms` for a promise. Returns `undefined` on timeout or rejection. */
+function resultWithin<T>(promise: Promise<T>, clock: Clock, ms: number): Promise<T | undefined> {
+  return withTimeout(promise.catch(() => undefined), clock, ms, undefined);
 }
 
 /**

@@ -27,13 +27,14 @@ import {
   type Welcome,
   wideChunkBytes,
 } from "../../wire/mod.ts";
-import type { Address, ByteStream, ClientRuntime } from "../../runtime/runtime.ts";
+import type { Address, ByteStream, ClientRuntime, Clock } from "../../runtime/runtime.ts";
 import { formatAddress } from "../../runtime/address.ts";
 import { isError } from "../../runtime/realms.ts";
 import { messageOf } from "../../runtime/thrown.ts";
 import { untilAborted } from "../../runtime/waiting.ts";
 import { Deadline } from "../common/deadline.ts";
 import { ConnectionLostError, errorOfReply, type FlowMQError } from "../common/errors.ts";
+import { EventLoop } from "./event_loop.ts";
 import { clientLimits, type ClientSettings } from "../common/options.ts";
 
 /** Handles the response to one request. */
@@ -55,21 +56,34 @@ export interface ConnectionEvents {
 /** Replaces the handler of a completed request, so that the request can be garbage collected. */
 const noopHandler: ReplyHandler = { replied() {}, lost() {} };
 
+/**
+ * A long poll is never overdue. A probe is a ping or a leader lookup, which the node answers itself
+ * even if its shards are stalled.
+ */
+type Purpose = "work" | "longPoll" | "probe";
+
+const PURPOSES: Partial<Record<RequestKind, Purpose>> = {
+  awaitMessages: "longPoll",
+  ping: "probe",
+  metadata: "probe",
+};
+
 /** A request that awaits its response. */
 interface Pending {
   handler: ReplyHandler;
   readonly sentAtMs: number;
-  /** Set for a long poll, which is never considered overdue. */
-  readonly isLongPoll: boolean;
+  readonly purpose: Purpose;
 }
 
 /** A connection that has completed the hello handshake. */
 export class Connection {
   /** The address that was dialed. */
   readonly address: Address;
+  readonly #addressText: string;
   readonly #stream: ByteStream;
   readonly #writer: FrameWriter;
   readonly #runtime: ClientRuntime;
+  readonly #eventLoop: EventLoop;
   readonly #events: ConnectionEvents;
   readonly #pending = new Map<number, Pending>();
   readonly #watchers = new Set<(error: FlowMQError) => void>();
@@ -83,9 +97,16 @@ export class Connection {
   #silentSinceMs: number;
   #pingedAtMs: number | undefined;
   /**
-   * When an overdue response last triggered a leader lookup on an otherwise responsive connection.
+   * Set if the node has answered a ping since the last request or response that was not a probe.
+   * Its silence then means a slow shard.
    */
-  #leaderCheckedAtMs = 0;
+  #isKnownAlive = false;
+  /** When the oldest request was sent that the current read has answered. */
+  #answeredSentAtMs = Infinity;
+  /** When an overdue response last triggered a leader lookup. */
+  #leaderCheckedAtMs = -Infinity;
+  /** Scales the time until the next lookup, so that clients do not repeat theirs in step. */
+  #jitter = 1;
 
   private constructor(
     stream: ByteStream,
@@ -94,8 +115,10 @@ export class Connection {
     events: ConnectionEvents,
   ) {
     this.address = address;
+    this.#addressText = formatAddress(address);
     this.#stream = stream;
     this.#runtime = runtime;
+    this.#eventLoop = EventLoop.of(runtime.clock);
     this.#events = events;
     this.#silentSinceMs = runtime.clock.monotonic();
     this.#writer = new FrameWriter(stream, (error) => this.#end("write failed", error));
@@ -114,10 +137,15 @@ export class Connection {
     signal: AbortSignal,
   ): Promise<Connection> {
     const timedOut = new ConnectionLostError("timed out");
-    const attempt = new Deadline(runtime.clock, clientLimits.dialTimeoutMs, timedOut, signal);
+    const addressText = formatAddress(address);
+    const eventLoop = EventLoop.of(runtime.clock);
+    const clock = eventLoop.timeoutClock(addressText);
+    const attempt = new Deadline(clock, clientLimits.dialTimeoutMs, timedOut, signal);
+    const startMs = clock.monotonic();
     let connection: Connection | undefined;
     try {
       const stream = await runtime.dialer.connect(address, attempt.signal);
+      eventLoop.recordResponse(addressText, clock.monotonic() - startMs);
       connection = new Connection(stream, address, runtime, events);
       void connection.#read();
       const welcome = connection.request({
@@ -127,10 +155,10 @@ export class Connection {
         ...(settings.token === undefined ? {} : { token: settings.token }),
       }, 0);
       connection.#welcome = await untilAborted(welcome, attempt.signal);
+      eventLoop.recordResponse(addressText, clock.monotonic() - startMs);
       return connection;
     } catch (error) {
       connection?.close(error);
-      const addressText = formatAddress(address);
       throw new ConnectionLostError(`Cannot connect to ${addressText}: ${messageOf(error)}`, {
         cause: error,
       });
@@ -144,6 +172,11 @@ export class Connection {
     return this.#welcome!;
   }
 
+  /** A clock for timeouts of requests on this connection; see `EventLoop`. */
+  get timeoutClock(): Clock {
+    return this.#eventLoop.timeoutClock(this.#addressText);
+  }
+
   get isEnded(): boolean {
     return this.#endedBy !== undefined;
   }
@@ -152,7 +185,7 @@ export class Connection {
    * Registers `handler` for a response, and returns the correlation id. Call it before sending the
    * frame. If the connection has ended, the handler's `lost` is called in a microtask.
    */
-  expect(handler: ReplyHandler, isPatient = false): number {
+  expect(handler: ReplyHandler, purpose: Purpose = "work"): number {
     const endedBy = this.#endedBy;
     if (endedBy !== undefined) {
       queueMicrotask(() => handler.lost(endedBy));
@@ -160,10 +193,11 @@ export class Connection {
     }
     const sentAtMs = this.#runtime.clock.monotonic();
     if (this.#pending.size === 0) this.#silentSinceMs = sentAtMs;
+    if (purpose !== "probe") this.#isKnownAlive = false;
     do {
       this.#correlationId = (this.#correlationId + 1) >>> 0;
     } while (this.#correlationId === 0 || this.#pending.has(this.#correlationId));
-    this.#pending.set(this.#correlationId, { handler, sentAtMs, isLongPoll: isPatient });
+    this.#pending.set(this.#correlationId, { handler, sentAtMs, purpose });
     return this.#correlationId;
   }
 
@@ -201,7 +235,7 @@ export class Connection {
           resolve(reply as ReplyTo<K>);
         },
         lost: reject,
-      }, request.kind === "awaitMessages");
+      }, PURPOSES[request.kind]);
       this.send(encodeRequest(request, shard, correlationId));
     });
   }
@@ -231,41 +265,50 @@ export class Connection {
    * @returns Whether a response is so overdue that the leader should be looked up on other nodes.
    */
   checkAlive(nowMs: number, settings: ClientSettings): boolean {
+    const { stallMs, overdueMs, lookupIntervalMsMax } = clientLimits;
     const silentMs = nowMs - this.#silentSinceMs;
-    if (this.#pingedAtMs !== undefined && nowMs - this.#pingedAtMs > settings.pingTimeoutMs) {
+    if (this.#pending.size === 0 && silentMs <= settings.pingIntervalMs) return false;
+    const timeoutMsMin = this.#eventLoop.timeoutMsMin(nowMs, this.#addressText);
+    const exceeds = (ms: number, limitMs: number) => ms > Math.max(limitMs, timeoutMsMin);
+    if (
+      this.#pingedAtMs !== undefined && exceeds(nowMs - this.#pingedAtMs, settings.pingTimeoutMs)
+    ) {
       this.#end(`no response for ${Math.round(silentMs)} ms`);
       return false;
     }
-    // With requests pending, ping sooner, to distinguish a slow shard from a dead node.
-    const silentMsMax = this.#oldest === undefined ? settings.pingIntervalMs : clientLimits.stallMs;
-    if (this.#pingedAtMs === undefined && silentMs > silentMsMax) this.#ping(nowMs);
     const oldest = this.#oldest;
-    if (oldest === undefined) return false;
-    // Check the request's age too: after a long idle time, the only pending request may be the ping
+    const waitedMs = oldest === undefined ? 0 : nowMs - oldest.sentAtMs;
+    // With requests pending, ping sooner, to distinguish a slow shard from a dead node.
+    const isSilent = oldest !== undefined && !this.#isKnownAlive && exceeds(silentMs, stallMs);
+    if (this.#pingedAtMs === undefined && (isSilent || silentMs > settings.pingIntervalMs)) {
+      this.#ping(nowMs);
+    }
+    // Check the request's age too: after a long idle time, the only pending request may be a ping
     // that was just sent.
-    if (silentMs > clientLimits.stallMs) return nowMs - oldest.sentAtMs > clientLimits.stallMs;
-    // The node is alive, but the shard may have a new leader.
-    return nowMs - Math.max(oldest.sentAtMs, this.#leaderCheckedAtMs) > clientLimits.overdueMs &&
-      this.#recordLeaderCheck(nowMs);
+    const isStalled = isSilent && exceeds(waitedMs, stallMs);
+    // A node that is alive may still have lost the leadership.
+    if (!isStalled && !exceeds(waitedMs, overdueMs)) return false;
+    // Back off as the wait grows, but look on every sweep during a normal election.
+    const intervalMs = isStalled ? (silentMs - overdueMs) / 4 : Math.max(waitedMs / 2, overdueMs);
+    const sinceMs = nowMs - this.#leaderCheckedAtMs;
+    if (sinceMs < Math.min(intervalMs, lookupIntervalMsMax) * this.#jitter) return false;
+    if (!this.#eventLoop.admitLookup(this.#addressText)) return false;
+    this.#leaderCheckedAtMs = nowMs;
+    this.#jitter = 0.5 + this.#runtime.random() / 2;
+    return true;
   }
 
   /** The oldest pending request, excluding long polls. */
   get #oldest(): Pending | undefined {
-    for (const pending of this.#pending.values()) if (!pending.isLongPoll) return pending;
+    for (const pending of this.#pending.values()) {
+      if (pending.purpose !== "longPoll") return pending;
+    }
     return undefined;
   }
 
-  /**
-   * Records a leader lookup, to limit how often they happen. Returns `true` so that it can end a
-   * condition.
-   */
-  #recordLeaderCheck(nowMs: number): true {
-    this.#leaderCheckedAtMs = nowMs;
-    return true;
-  }
-
   #ping(nowMs: number): void {
-    this.request({ kind: "ping" }, 0).catch(() => {});
+    const replied = () => this.#isKnownAlive = this.#oldest?.purpose === "work";
+    this.request({ kind: "ping" }, 0, replied).catch(() => {});
     this.#pingedAtMs = nowMs;
   }
 
@@ -274,10 +317,7 @@ export class Connection {
       await readFrames(this.#stream, (frame) => this.#received(frame), {
         chunkBytes: wideChunkBytes,
         firstFrameBytesMax: helloBytesMax,
-        onChunkEnd: () => {
-          this.#silentSinceMs = this.#runtime.clock.monotonic();
-          this.#pingedAtMs = undefined;
-        },
+        onChunkEnd: () => this.#afterRead(),
       });
       this.#end("closed by the node");
     } catch (error) {
@@ -285,11 +325,22 @@ export class Connection {
     }
   }
 
+  #afterRead(): void {
+    const nowMs = this.#silentSinceMs = this.#runtime.clock.monotonic();
+    this.#pingedAtMs = undefined;
+    this.#eventLoop.recordResponse(this.#addressText, Math.max(0, nowMs - this.#answeredSentAtMs));
+    this.#answeredSentAtMs = Infinity;
+  }
+
   #received(frame: Frame): void {
     if (this.#endedBy !== undefined) return;
     const pending = this.#pending.get(frame.correlationId);
     if (pending !== undefined) {
-      const { handler } = pending;
+      const { handler, sentAtMs, purpose } = pending;
+      if (purpose !== "probe") this.#isKnownAlive = false;
+      if (purpose !== "longPoll") {
+        this.#answeredSentAtMs = Math.min(this.#answeredSentAtMs, sentAtMs);
+      }
       this.#pending.delete(frame.correlationId);
       // The Map's old hash tables still refer to `pending`, and would retain the request; see
       // `docs/design/process.md`.
@@ -329,7 +380,7 @@ export class Connection {
     if (this.#endedBy !== undefined) return;
     const detail = isError(cause) ? `${why}: ${cause.message}` : why;
     const error = new ConnectionLostError(
-      `Lost the connection to ${formatAddress(this.address)}: ${detail}`,
+      `Lost the connection to ${this.#addressText}: ${detail}`,
       { maybeApplied: true, cause },
     );
     this.#endedBy = error;

@@ -1,6 +1,6 @@
 /**
  * The state that all parts of a client share: the cluster view, shards, sessions, the queue cache,
- * and one timer.
+ * and the sweep.
  *
  * @module
  */
@@ -13,14 +13,15 @@ import {
   type PushOf,
   PushType,
 } from "../../wire/mod.ts";
-import type { Address, ClientRuntime, TimerId } from "../../runtime/runtime.ts";
+import type { Address, ClientRuntime } from "../../runtime/runtime.ts";
 import { sleep } from "../../runtime/waiting.ts";
 import { Cluster } from "./cluster.ts";
 import type { Connection } from "./connection.ts";
 import { FlowMQError } from "../common/errors.ts";
+import { EventLoop } from "./event_loop.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { QueueCache } from "./queue_cache.ts";
-import { clientLimits, type ClientSettings } from "../common/options.ts";
+import type { ClientSettings } from "../common/options.ts";
 import { resumeInspection } from "../common/warnings.ts";
 import { SessionPool } from "./session_pool.ts";
 import { Shards } from "./shards.ts";
@@ -88,7 +89,6 @@ export class ClientCore {
   lastWaitId = 0;
   readonly #pushTargets = new Map<number, PushTarget>();
   #nextConsumerId = 1;
-  #sweepTimer: TimerId | undefined;
   #sweepCount = 0;
 
   /** Does not dial yet. */
@@ -108,7 +108,7 @@ export class ClientCore {
       this.queues.clear();
       this.sessions.endForNewCluster(error);
     });
-    this.#scheduleSweep();
+    EventLoop.of(runtime.clock).addSweep(this.#sweep);
   }
 
   /** The monotonic time. */
@@ -143,10 +143,9 @@ export class ClientCore {
     this.#pushTargets.delete(consumerId);
   }
 
-  /** Stops the timer and closes all connections. */
+  /** Stops the sweep and closes all connections. */
   close(): void {
-    if (this.#sweepTimer !== undefined) this.runtime.clock.clearTimeout(this.#sweepTimer);
-    this.#sweepTimer = undefined;
+    EventLoop.of(this.runtime.clock).removeSweep(this.#sweep);
     this.cluster.close();
     this.keepAlive.close();
   }
@@ -179,19 +178,14 @@ export class ClientCore {
     return target?.partition.shard === shard ? target : undefined;
   }
 
-  #scheduleSweep(): void {
-    this.#sweepTimer = this.runtime.clock.setTimeout(() => {
-      // Reschedule first: the sweep may finish closing the client, which clears the timer.
-      this.#scheduleSweep();
-      const nowMs = this.nowMs;
-      resumeInspection();
-      this.cluster.sweep(nowMs);
-      const includesDormant = ++this.#sweepCount % DORMANT_SWEEP_RATIO === 0;
-      for (const part of [...this.parts]) if (includesDormant || !part.isDormant) part.sweep(nowMs);
-      this.sessions.sweep(this.cluster.closed);
-      if (this.keepAlive.isHeld && !this.#isBusy) this.keepAlive.releaseIfIdle();
-    }, clientLimits.sweepIntervalMs);
-  }
+  readonly #sweep = (nowMs: number): void => {
+    resumeInspection();
+    this.cluster.sweep(nowMs);
+    const includesDormant = ++this.#sweepCount % DORMANT_SWEEP_RATIO === 0;
+    for (const part of [...this.parts]) if (includesDormant || !part.isDormant) part.sweep(nowMs);
+    this.sessions.sweep(this.cluster.closed);
+    if (this.keepAlive.isHeld && !this.#isBusy) this.keepAlive.releaseIfIdle();
+  };
 
   get #isBusy(): boolean {
     for (const part of this.parts) if (part.isBusy()) return true;

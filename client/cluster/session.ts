@@ -311,7 +311,7 @@ export class Session {
     const timedOut = new FlowMQError(`Shard ${this.shard} is not responding`, {
       code: ErrorCode.noLeader,
     });
-    const { runtime: { clock } } = this.#cluster;
+    const clock = connection.timeoutClock;
     const deadline = new Deadline(clock, clientLimits.attachTimeoutMs, timedOut, signal);
     this.#attaching = { connection, hasId: this.#id !== 0, deadline };
     try {

@@ -33,8 +33,8 @@ export class ThreadConnections {
     this.#ports.set(nodeId, ports);
   }
 
-  list(): Connection[] {
-    return [...this.#connections.values()];
+  list(): Iterable<Connection> {
+    return this.#connections.values();
   }
 
   /**

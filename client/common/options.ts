@@ -40,7 +40,8 @@ export interface ConnectOptions {
   /** How long a connection may be idle before the client sends a ping. @default {2_000} */
   readonly pingIntervalMs?: number | undefined;
   /**
-   * How long the client waits for a ping response before it closes the connection. @default {5_000}
+   * How long the client waits for a ping response before it closes the connection. It waits
+   * longer while other responses to this process are also late. @default {5_000}
    */
   readonly pingTimeoutMs?: number | undefined;
   /** Replaces the clock, network and random source, for tests. @default {the system runtime} */
@@ -108,6 +109,8 @@ export const clientLimits = {
    * looks up the leader.
    */
   overdueMs: 1_000,
+  /** While a response stays overdue, the lookups back off to this interval. */
+  lookupIntervalMsMax: 4_000,
   /**
    * The client refetches the cluster map at this age even when idle, because every node in it may
    * eventually be replaced. Refreshing more often would wake a quiesced cluster.

@@ -108,6 +108,25 @@ export function denoClientRuntime(): ClientRuntime {
 }
 
 /**
+ * Creates a clock whose timers do not keep the process alive. Clients with the same clock share one
+ * timer for their periodic work.
+ *
+ * @param unref Stops a timer from keeping the process alive.
+ */
+export function unrefClock(unref: (timer: ReturnType<typeof setTimeout>) => void): Clock {
+  return {
+    ...denoClock,
+    setTimeout(callback, ms) {
+      const timer = setTimeout(callback, Math.min(ms, timerMsMax));
+      unref(timer);
+      return Number(timer);
+    },
+  };
+}
+
+const denoUnrefClock = unrefClock((timer) => Deno.unrefTimer(timer));
+
+/**
  * The default runtime of clients on Deno. It keeps the process alive only while operations are
  * pending.
  *
@@ -119,29 +138,22 @@ export function denoUnrefRuntime(servers: readonly Address[] = []): ClientRuntim
   return unrefRuntime({
     dialer: permittedDialer(dialer, servers),
     tlsDialer: (settings) => permittedDialer(tlsDialer(settings), servers),
-  }, (timer) => Deno.unrefTimer(timer));
+  }, denoUnrefClock);
 }
 
 /**
  * A runtime that keeps the process alive only while operations are pending.
  *
  * @param dialers Their connections do not keep the process alive.
- * @param unref Stops a timer from keeping the process alive.
+ * @param clock Its timers do not keep the process alive.
  */
 export function unrefRuntime(
   dialers: Pick<ClientRuntime, "dialer" | "tlsDialer">,
-  unref: (timer: ReturnType<typeof setTimeout>) => void,
+  clock: Clock,
 ): ClientRuntime {
   let keepAliveTimer: ReturnType<typeof setInterval> | undefined;
   return {
-    clock: {
-      ...denoClock,
-      setTimeout(callback, ms) {
-        const timer = setTimeout(callback, Math.min(ms, timerMsMax));
-        unref(timer);
-        return Number(timer);
-      },
-    },
+    clock,
     ...dialers,
     random: () => Math.random(),
     keepAlive(isNeeded) {
