@@ -24,6 +24,8 @@ import { NODE_REQUESTS, type ShardRequest, ShardRequests } from "./shard_request
 export interface RequestHost extends ServingHost {
   /** The shards of this thread. */
   readonly shards: ShardRunner;
+  /** The other members that this node is connected to. */
+  connectedPeers(): readonly number[];
   /**
    * Answers, relays or rejects a request that no shard of this thread serves.
    *
@@ -68,8 +70,8 @@ export class RequestHandler {
     const isFromNode = isInternal(frame);
     if (isFromNode && !link.relayed && link.isNode !== true) return rejectUnknownType(link, frame);
     if (frame.type === RequestType.ping) {
-      if (readRequest(link, frame) !== undefined) respond(link, frame, { kind: "pong" });
-      return;
+      if (readRequest(link, frame) === undefined) return;
+      return respond(link, frame, { kind: "pong", peers: this.#host.connectedPeers() });
     }
     const { shards, shardCount, passOn } = this.#host;
     const shard = shards.get(frame.shard);

@@ -166,6 +166,7 @@ export class NodeThread {
       limits,
       autoCreate,
       shards: this.runner,
+      connectedPeers: () => members.others.filter(isConnected),
       passOn: host.passOn,
     });
     const userShard = () => this.userShard;

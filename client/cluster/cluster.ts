@@ -34,7 +34,7 @@ import {
   withTimeout,
 } from "../../runtime/waiting.ts";
 import { NoWebSocketError } from "../../runtime/web_socket.ts";
-import { Connection } from "./connection.ts";
+import { Connection, type ConnectionEvents } from "./connection.ts";
 import {
   ClientClosedError,
   ConnectionLostError,
@@ -61,6 +61,8 @@ export class Cluster {
   readonly #addresses = new Map<string, Address>();
   /** The advertised client address of each node. */
   readonly #nodeAddress = new Map<number, string>();
+  /** The nodes for which the last map had an address. */
+  #mappedNodes: readonly number[] = [];
   readonly #connections = new Map<number, Connection>();
   readonly #threads: ThreadConnections;
   /**
@@ -222,14 +224,22 @@ export class Cluster {
    * @param avoid A node not to ask.
    */
   #lookUp(avoid?: Connection): Promise<ClusterMetadata> {
-    return this.#hedge((connection) => {
-      let map = this.#mapRequests.get(connection);
-      if (map === undefined) {
-        map = this.#fetchMapFrom(connection).finally(() => this.#mapRequests.delete(connection));
-        this.#mapRequests.set(connection, map);
-      }
-      return map;
-    }, avoid);
+    return this.#hedge((connection) => this.#sharedMapFrom(connection), avoid);
+  }
+
+  #sharedMapFrom(connection: Connection): Promise<ClusterMetadata> {
+    let map = this.#mapRequests.get(connection);
+    if (map === undefined) {
+      map = this.#fetchMapFrom(connection).finally(() => this.#mapRequests.delete(connection));
+      this.#mapRequests.set(connection, map);
+    }
+    return map;
+  }
+
+  /** Fetches the addresses of new nodes while a node that knows them is still there. */
+  #peersListed(connection: Connection, peers: readonly number[]): void {
+    if (peers.every((id) => this.#mappedNodes.includes(id))) return;
+    this.#sharedMapFrom(connection).catch(() => {});
   }
 
   async #hedge(
@@ -385,6 +395,7 @@ export class Cluster {
 
   #applyMap(map: ClusterMetadata, from: Connection): void {
     this.#mapMs = this.runtime.clock.monotonic();
+    this.#mappedNodes = map.nodes.filter(({ address }) => address !== null).map(({ id }) => id);
     const { staysWithServers, isHttp = false } = this.runtime.dialer;
     const advertised = new Map(
       map.nodes.map((node) => [node.id, advertisedAddressOf(node, isHttp)]),
@@ -424,7 +435,11 @@ export class Cluster {
       this.connectTo(address).finally(() => pendingAddresses.delete(formatAddress(address)))
     );
     try {
-      return await anyWithGracePeriod(dials, this.runtime.clock, clientLimits.dialWaitMs);
+      return await anyWithGracePeriod(
+        dials,
+        this.#eventLoop.timeoutClock(),
+        clientLimits.dialWaitMs,
+      );
     } catch (error) {
       const errors: Error[] = error instanceof AggregateError ? error.errors : [error];
       const permanentErrors = errors.map(permanentErrorIn);
@@ -465,8 +480,11 @@ export class Cluster {
   }
 
   #connect(address: Address): Promise<Connection> {
-    const ended = (connection: Connection) => this.#ended(connection);
-    const events = { pushed: this.#onPush, ended };
+    const events: ConnectionEvents = {
+      pushed: this.#onPush,
+      peersListed: (connection, peers) => this.#peersListed(connection, peers),
+      ended: (connection) => this.#ended(connection),
+    };
     const { signal } = this.#closing;
     return Connection.open(address, this.settings, this.runtime, events, signal);
   }
@@ -537,6 +555,7 @@ export class Cluster {
     this.#addresses.clear();
     for (const [text, server] of this.#servers) this.#addresses.set(text, server);
     this.#nodeAddress.clear();
+    this.#mappedNodes = [];
     this.leaders.clear();
     this.#lostAddresses.clear();
     this.#onReplaced?.(error);

@@ -49,6 +49,8 @@ export interface ReplyHandler {
 export interface ConnectionEvents {
   /** Called for a push frame. If this throws, the connection ends. */
   pushed(connection: Connection, frame: Frame): void;
+  /** Called with the ids of the other nodes that a ping response lists. */
+  peersListed(connection: Connection, peers: readonly number[]): void;
   /** Called after the connection has ended and all pending requests have failed. */
   ended(connection: Connection): void;
 }
@@ -95,7 +97,9 @@ export class Connection {
    * sent while none was pending.
    */
   #silentSinceMs: number;
-  #pingedAtMs: number | undefined;
+  #pingedAtMs: number;
+  /** Set from a ping until any bytes arrive. */
+  #isPinging = false;
   /**
    * Set if the node has answered a ping since the last request or response that was not a probe.
    * Its silence then means a slow shard.
@@ -120,7 +124,7 @@ export class Connection {
     this.#runtime = runtime;
     this.#eventLoop = EventLoop.of(runtime.clock);
     this.#events = events;
-    this.#silentSinceMs = runtime.clock.monotonic();
+    this.#silentSinceMs = this.#pingedAtMs = runtime.clock.monotonic();
     this.#writer = new FrameWriter(stream, (error) => this.#end("write failed", error));
   }
 
@@ -267,12 +271,14 @@ export class Connection {
   checkAlive(nowMs: number, settings: ClientSettings): boolean {
     const { stallMs, overdueMs, lookupIntervalMsMax } = clientLimits;
     const silentMs = nowMs - this.#silentSinceMs;
-    if (this.#pending.size === 0 && silentMs <= settings.pingIntervalMs) return false;
+    const sincePingMs = nowMs - this.#pingedAtMs;
+    const isPingDue = silentMs > settings.pingIntervalMs ||
+      sincePingMs > Math.max(settings.pingIntervalMs, clientLimits.busyPingIntervalMs);
+    if (this.#pending.size === 0 && !isPingDue) return false;
     const timeoutMsMin = this.#eventLoop.timeoutMsMin(nowMs, this.#addressText);
     const exceeds = (ms: number, limitMs: number) => ms > Math.max(limitMs, timeoutMsMin);
-    if (
-      this.#pingedAtMs !== undefined && exceeds(nowMs - this.#pingedAtMs, settings.pingTimeoutMs)
-    ) {
+    // Reconnecting is expensive, so allow for a socket that is read much later than the others.
+    if (this.#isPinging && sincePingMs > Math.max(settings.pingTimeoutMs, 5 * timeoutMsMin)) {
       this.#end(`no response for ${Math.round(silentMs)} ms`);
       return false;
     }
@@ -280,16 +286,14 @@ export class Connection {
     const waitedMs = oldest === undefined ? 0 : nowMs - oldest.sentAtMs;
     // With requests pending, ping sooner, to distinguish a slow shard from a dead node.
     const isSilent = oldest !== undefined && !this.#isKnownAlive && exceeds(silentMs, stallMs);
-    if (this.#pingedAtMs === undefined && (isSilent || silentMs > settings.pingIntervalMs)) {
-      this.#ping(nowMs);
-    }
+    if (!this.#isPinging && (isSilent || isPingDue)) this.#ping(nowMs);
     // Check the request's age too: after a long idle time, the only pending request may be a ping
     // that was just sent.
     const isStalled = isSilent && exceeds(waitedMs, stallMs);
     // A node that is alive may still have lost the leadership.
     if (!isStalled && !exceeds(waitedMs, overdueMs)) return false;
     // Back off as the wait grows, but look on every sweep during a normal election.
-    const intervalMs = isStalled ? (silentMs - overdueMs) / 4 : Math.max(waitedMs / 2, overdueMs);
+    const intervalMs = isStalled ? (silentMs - overdueMs) / 4 : waitedMs / 2;
     const sinceMs = nowMs - this.#leaderCheckedAtMs;
     if (sinceMs < Math.min(intervalMs, lookupIntervalMsMax) * this.#jitter) return false;
     if (!this.#eventLoop.admitLookup(this.#addressText)) return false;
@@ -307,8 +311,11 @@ export class Connection {
   }
 
   #ping(nowMs: number): void {
-    const replied = () => this.#isKnownAlive = this.#oldest?.purpose === "work";
-    this.request({ kind: "ping" }, 0, replied).catch(() => {});
+    this.request({ kind: "ping" }, 0, ({ peers = [] }) => {
+      this.#isKnownAlive = this.#oldest?.purpose === "work";
+      this.#events.peersListed(this, peers);
+    }).catch(() => {});
+    this.#isPinging = true;
     this.#pingedAtMs = nowMs;
   }
 
@@ -327,7 +334,7 @@ export class Connection {
 
   #afterRead(): void {
     const nowMs = this.#silentSinceMs = this.#runtime.clock.monotonic();
-    this.#pingedAtMs = undefined;
+    this.#isPinging = false;
     this.#eventLoop.recordResponse(this.#addressText, Math.max(0, nowMs - this.#answeredSentAtMs));
     this.#answeredSentAtMs = Infinity;
   }

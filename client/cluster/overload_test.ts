@@ -62,12 +62,12 @@ Deno.test("an overloaded process causes no storm of lookups, reconnects or resen
 
 Deno.test("an overloaded process fails over with one dial per client and node", async () => {
   const { network, load, publishAll, close } = await startProcess(50);
-  // The hello responses take up to 4 s, which exceeds the dial timeout.
-  load.readMs = 40;
+  // The hello responses take up to 2.5 s, which exceeds the dial timeout.
+  load.readMs = 25;
   network.elect(2);
   network.servers[0]!.stop();
   const outcome = outcomeOf(publishAll());
-  await network.clock.advance(16_000);
+  await network.clock.advance(20_000);
   assertEquals(outcome.value?.length, 50);
   assertEquals(network.dials.filter((address) => address === "10.0.0.2:7400").length, 50);
   await Promise.all([close(), network.clock.advance(10_000)]);

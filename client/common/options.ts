@@ -111,9 +111,11 @@ export const clientLimits = {
   overdueMs: 1_000,
   /** While a response stays overdue, the lookups back off to this interval. */
   lookupIntervalMsMax: 4_000,
+  /** A connection that is never silent is also pinged, because the response reveals new nodes. */
+  busyPingIntervalMs: 10_000,
   /**
-   * The client refetches the cluster map at this age even when idle, because every node in it may
-   * eventually be replaced. Refreshing more often would wake a quiesced cluster.
+   * The client refetches the cluster map at this age even when idle, because addresses may change,
+   * and older nodes do not list their peers. Refreshing more often would wake a quiesced cluster.
    */
   mapAgeMsMax: 300_000,
   /** If a node does not return the map within this time, the client also asks another node. */

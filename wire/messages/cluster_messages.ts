@@ -338,7 +338,8 @@ export const clusterRequests = {
 
 export const clusterReplies = {
   welcome: [129, welcome],
-  pong: [130, {}],
+  /** `peers` has the ids of the connected nodes, so that a client notices new ones. */
+  pong: [130, { "peers?": [uint] }],
   metadataReply: [131, metadata],
   nodeStatusReply: [132, nodeStatus],
   /**

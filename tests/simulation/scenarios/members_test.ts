@@ -128,12 +128,35 @@ Deno.test("an idle client finds the other nodes after its only seed node has lef
   const { client } = await stage.connect([first!], { name: "idle" });
   cluster.addNode().start();
   await stage.until(() => voters(stage) === "1,2");
-  await stage.pass(301_000);
+  await stage.pass(3_000);
   await remove(stage, first!);
   await stage.until(() => first!.isGone);
   assertEquals((await stage.wait(stage.publish(client, "queue"))).state, "confirmed");
   await stage.end();
 });
+
+for (const isBusy of [false, true]) {
+  const state = isBusy ? "a busy" : "an idle";
+  Deno.test(`${state} client finds new nodes before the only leader it knew is killed`, async () => {
+    const { stage, publish } = await startStage(9, { nodes: 1, shards: 1 });
+    const { cluster } = stage;
+    const [first] = cluster.nodes;
+    await publish();
+    for (const expected of ["1,2", "1,2,3"]) {
+      cluster.addNode().start();
+      await stage.until(() => voters(stage) === expected);
+    }
+    for (let second = 0; second < (isBusy ? 11 : 3); second++) {
+      if (isBusy) await publish();
+      await stage.pass(1_000);
+    }
+    assertEquals(leaders(stage), [1]);
+    first!.kill();
+    await publish();
+    first!.start();
+    await stage.end();
+  });
+}
 
 Deno.test("a drained node leads no shard but still votes", async () => {
   const { stage, publish } = await startStage(2);
