@@ -19,7 +19,6 @@ import { type SelfCommand, selfCommand } from "../../cli/local_cluster/self_comm
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { type Client, connect, type MessageProperties } from "../../mod.ts";
 import { allocateAddresses } from "../loopback.ts";
-import type { WorkersOrder } from "./scaling_workers.ts";
 
 const BODY = new Uint8Array(200).fill(120);
 const QUEUE = "jobs";
@@ -31,12 +30,7 @@ const PUBLISH_MS_PER_MESSAGE = 0.01;
 
 const JOBS_PER_WORKER = 10;
 
-/**
- * These keep the load generator responsive. If thousands of clients share an event loop and all are
- * busy, their responses become overdue, and they spend their time on looking for a new leader.
- */
-const WORKERS_PER_THREAD = 500;
-const JOBS_IN_FLIGHT = 250;
+const CONNECTS_IN_FLIGHT = 50;
 
 const flags = parseArgs(Deno.args, {
   string: ["cases", "sizes", "nodes", "batch", "program"],
@@ -126,29 +120,20 @@ const CASES: Record<string, Case> = {
     sizes: [500, 5_000],
     async run(client, size, servers) {
       await client.createQueue(QUEUE);
-      const jobsDone = new Int32Array(new SharedArrayBuffer(4));
-      const threads = Array.from({ length: Math.ceil(size / WORKERS_PER_THREAD) }, () => {
-        return new Worker(import.meta.resolve("./scaling_workers.ts"), { type: "module" });
+      const clients: Client[] = [];
+      let jobsDone = 0;
+      await inParallel(size, CONNECTS_IN_FLIGHT, async () => {
+        const one = await connect(servers);
+        void one.queue(QUEUE).work(() => void jobsDone++, { concurrency: 1 });
+        clients.push(one);
       });
-      await Promise.all(threads.map((thread, i) => {
-        const count = Math.min(WORKERS_PER_THREAD, size - i * WORKERS_PER_THREAD);
-        return call(thread, { servers, queue: QUEUE, count, jobsDone });
-      }));
       while ((await client.queue(QUEUE).info()).consumers < size) await sleep(100);
-      for (let sent = 0; sent < size * JOBS_PER_WORKER; sent += JOBS_IN_FLIGHT) {
-        await publish(client, JOBS_IN_FLIGHT, () => ({}));
-        while (Atomics.load(jobsDone, 0) < sent + JOBS_IN_FLIGHT) await sleep(1);
-      }
-      await Promise.all(threads.map((thread) => call(thread, "close")));
-      for (const thread of threads) thread.terminate();
+      await publish(client, size * JOBS_PER_WORKER, () => ({}));
+      while (jobsDone < size * JOBS_PER_WORKER) await sleep(10);
+      await inParallel(size, CONNECTS_IN_FLIGHT, (i) => clients[i]!.close());
     },
   },
 };
-
-function call(thread: Worker, order: WorkersOrder | "close"): Promise<unknown> {
-  thread.postMessage(order);
-  return new Promise((resolve) => thread.onmessage = resolve);
-}
 
 /** Calls `task` for each number below `count`, with `width` calls in flight. */
 async function inParallel(
