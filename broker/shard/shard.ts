@@ -583,10 +583,11 @@ export class Shard implements RunningShard {
       commands += this.#apply(entry);
       bytes += entry.data.length;
     }
-    this.#raft.applied(entries.at(-1)!.index);
+    const { index } = entries.at(-1)!;
+    this.#raft.applied(index);
     this.#snapshots.applied(commands, bytes);
-    // A follower does not read entries again. Cached, they would be promoted to old space.
-    if (!this.#leading) this.store.evictDurable();
+    // A follower does not read applied entries again. Cached, they would be promoted to old space.
+    if (!this.#leading) this.store.evictThrough(index);
     return commands;
   }
 

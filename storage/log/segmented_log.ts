@@ -162,9 +162,9 @@ export class SegmentedLog {
     this.#contents.evict(this.#durableIndex);
   }
 
-  /** Evicts the durable entries from the cache of recent entries, except for the newest block. */
-  evictDurable(): void {
-    this.#contents.evict(this.#durableIndex, 0);
+  /** Evicts the durable entries up to `index` from the cache, except for the newest block. */
+  evictThrough(index: number): void {
+    this.#contents.evict(Math.min(index, this.#durableIndex), 0);
   }
 
   /** The current segments, oldest first. */

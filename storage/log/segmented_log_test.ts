@@ -158,12 +158,15 @@ Deno.test("SegmentedLog keeps non-durable entries in memory regardless of the li
   assert(log.memoryBytes < 1_000);
 });
 
-Deno.test("SegmentedLog.evictDurable() keeps the entries that are not durable", async () => {
+Deno.test("SegmentedLog.evictThrough() keeps later entries, and those that are not durable", async () => {
   const rig = new Rig();
   const log = await rig.open({ bufferBytes: 100 });
   await rig.append(log, entriesFrom(1, 50, 1, 500));
   log.append(entriesFrom(50, 55, 1, 500));
-  log.evictDurable();
+  const bytes = log.memoryBytes;
+  log.evictThrough(0);
+  assertEquals(log.memoryBytes, bytes);
+  log.evictThrough(54);
   assert(log.memoryBytes < 4_000, `${log.memoryBytes}`);
   assertEquals(allOf(log), entriesFrom(1, 55, 1, 500));
 });

@@ -324,9 +324,9 @@ export class ShardStore implements LogStorage {
     return this.#current.compactor.borrowEntry(index);
   }
 
-  /** See {@linkcode SegmentedLog.evictDurable}. */
-  evictDurable(): void {
-    this.#current.log.evictDurable();
+  /** See {@linkcode SegmentedLog.evictThrough}. */
+  evictThrough(index: number): void {
+    this.#current.log.evictThrough(index);
   }
 
   /** See {@linkcode SegmentedLog.entries}. */
