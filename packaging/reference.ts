@@ -241,6 +241,7 @@ function limitsPage(): string {
       "Partitions that one session publishes to": formatCount(machine.producersPerSession),
       "Schedules": formatCount(machine.schedulesPerShard),
       "Messages in the outbox": formatCount(machine.outboxTransfers),
+      "Dead letters in the outbox, per target": formatCount(machine.outboxDeadLetters),
       "Memory for message history, approximately": size(machine.historyBytes),
       "Memory for deduplication windows, approximately": size(machine.rememberedBytes),
     },

@@ -55,7 +55,7 @@ export class Model implements ModelShard {
   #deleted = new Set<number>();
 
   constructor(readonly limits: ModelLimits) {
-    this.outbox = new OutboxModel(limits.outboxTransfers);
+    this.outbox = new OutboxModel(limits.outboxTransfers, limits.outboxDeadLetters);
   }
 
   apply(meta: CommandMeta, command: Command): ModelReply {
@@ -175,6 +175,9 @@ export class Model implements ModelShard {
         return { kind: "ok" };
       case "answerRequest":
         this.outbox.forwardToRequester(command.id, command.queue);
+        if (this.level >= 3) {
+          for (const partition of byId(this.partitions)) partition.sendPending();
+        }
         return { kind: "ok" };
       case "startRedrive":
       case "cancelRedrive":

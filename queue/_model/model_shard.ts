@@ -18,6 +18,7 @@ export type ModelLimits = Pick<
   | "namedProducerRetentionMs"
   | "dueAtOnce"
   | "outboxTransfers"
+  | "outboxDeadLetters"
   | "historyBytes"
 >;
 

@@ -11,10 +11,12 @@ export class OutboxModel {
   /** Sorted by id. */
   transfers: Transfer[] = [];
   readonly #max: number;
+  readonly #deadLettersMax: number;
   #nextId = 1;
 
-  constructor(max: number) {
+  constructor(max: number, deadLettersMax: number) {
     this.#max = max;
+    this.#deadLettersMax = deadLettersMax;
   }
 
   /**
@@ -41,12 +43,12 @@ export class OutboxModel {
     return lane.length < this.capacityForCopies;
   }
 
-  /** Whether it admits a parked dead letter. */
-  takesParked(queue: string): boolean {
+  /** Whether it admits a dead letter that can be parked. */
+  takesDeadLetter(queue: string): boolean {
     const lane = this.transfers.filter(({ target }) =>
       target.queue === queue && target.partition === 0
     );
-    return this.hasCapacityFor(1) && lane.length < this.#max / 4;
+    return this.hasCapacityFor(lane.length + 1) && lane.length < this.#deadLettersMax;
   }
 
   hasCapacityFor(count: number): boolean {

@@ -119,7 +119,7 @@ export class OutcomesModel {
   sendParked(): void {
     for (const { cause, messages } of this.#parked) {
       for (const message of messages.filter(isParked).sort((a, b) => a.offset - b.offset)) {
-        if (!this.#shard.outbox.takesParked(this.#deadLetterQueue)) return;
+        if (!this.#shard.outbox.takesDeadLetter(this.#deadLetterQueue)) return;
         this.takeOut(message);
         this.#send(message, message.deliveryCount, cause);
       }
@@ -159,11 +159,15 @@ export class OutcomesModel {
   ): boolean {
     const cause = { reason, ...(detail === undefined ? {} : { detail }) };
     this.#parked = this.#parked.filter(({ messages }) => messages.some(isParked));
-    if (this.#parked.length === 0 && this.#shard.outbox.hasCapacityFor(1)) {
+    const { outbox, level } = this.#shard;
+    const fits = level < 3
+      ? outbox.hasCapacityFor(1)
+      : outbox.takesDeadLetter(this.#deadLetterQueue);
+    if (this.#parked.length === 0 && fits) {
       this.#send(message, deliveryCount, cause);
       return true;
     }
-    if (this.#shard.level < 3) return false;
+    if (level < 3) return false;
     message.deliveryCount = deliveryCount;
     this.#delay(message, Infinity);
     const group = this.#parked.find(({ cause }) =>

@@ -44,6 +44,8 @@ export interface MachineLimits {
   readonly users: number;
   /** Messages in the outbox of a shard, about 200 bytes each. @default {100_000} */
   readonly outboxTransfers: number;
+  /** Dead letters in the outbox of a shard, per dead-letter queue. @default {20_000} */
+  readonly outboxDeadLetters: number;
   /** Schedules of one partition. @default {1_000} */
   readonly schedulesPerPartition: number;
   /** Schedules of all partitions of a shard. @default {10_000} */
@@ -72,6 +74,7 @@ export const DEFAULT_LIMITS: MachineLimits = {
   tombstones: 65_536,
   users: 1_000,
   outboxTransfers: 100_000,
+  outboxDeadLetters: 20_000,
   schedulesPerPartition: 1_000,
   schedulesPerShard: 10_000,
   historyBytes: 64 * 1024 * 1024,

@@ -52,6 +52,7 @@ const LIMITS = {
   namedProducerRetentionMs: 2_500,
   dueAtOnce: 4,
   outboxTransfers: 6,
+  outboxDeadLetters: 2,
   historyBytes: 4_000,
 };
 const OPTIONS = { shard: 0, limits: LIMITS };

@@ -171,6 +171,8 @@ export function answerRequest(tables: ShardTables, command: CommandOf<"answerReq
   const problem = queueNameProblem(queue);
   if (problem !== undefined) return refused("invalidArgument", problem);
   tables.outbox.forwardToRequester(id, { queue, partition: 0 });
+  // Parked dead letters must not depend on the reply queue, which may be blocked.
+  if (hasFeature(tables.level, "parkedDeadLetters")) tables.sendPending();
   return OK;
 }
 

@@ -110,7 +110,7 @@ export class ShardTables {
     this.tombstones = new Tombstones(limits.tombstones);
     this.departures = new Departures(limits.tombstones);
     this.schedules = new ScheduleTable(limits);
-    this.outbox = new Outbox(limits.outboxTransfers);
+    this.outbox = new Outbox(limits.outboxTransfers, limits.outboxDeadLetters);
     this.historyBudget = new HistoryBudget(limits.historyBytes);
     this.dedupBudget = new DedupBudget(limits.rememberedBytes);
     this.catalog = shard === 0 ? new Catalog(limits, this) : undefined;

@@ -46,7 +46,10 @@ export interface PartitionShard {
   readonly calendarAheadMs: number;
   readonly historyBudget: HistoryBudget;
   readonly dedupBudget: DedupBudget;
-  readonly outbox: Pick<Outbox, "deadLetter" | "admitsParked" | "replay" | "copy" | "isFullAbove">;
+  readonly outbox: Pick<
+    Outbox,
+    "deadLetter" | "admitsDeadLetter" | "replay" | "copy" | "isFullAbove"
+  >;
   readonly sessions: { get(id: number): Pick<Session, "clientName" | "consumer"> | undefined };
   readonly tally: Tally;
 }
@@ -61,7 +64,7 @@ export const NO_SHARD: PartitionShard = {
   dedupBudget: new DedupBudget(Infinity),
   outbox: {
     deadLetter: () => true,
-    admitsParked: () => true,
+    admitsDeadLetter: () => true,
     replay: () => false,
     copy: () => true,
     isFullAbove: () => false,

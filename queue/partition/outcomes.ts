@@ -2,7 +2,7 @@
  * Message outcomes. A message is requeued for another delivery, or it **ends** in a terminal state:
  * acked, dead-lettered, expired, dropped or removed. Each state but acked has a counter.
  *
- * If the outbox is full, a message that should be dead-lettered is parked until there is capacity
+ * If the outbox has no capacity for a dead letter, the message is parked until it has
  * (`parked_messages.ts`). Below feature level 3, it is retried shortly afterward instead.
  *
  * When a consumer is lost or its leases expire, any of its messages may be the cause. Each of them
@@ -46,7 +46,7 @@ interface Owner {
   readonly tally: Tally;
 }
 
-type DeadLetterOutbox = Pick<Outbox, "deadLetter" | "admitsParked">;
+type DeadLetterOutbox = Pick<Outbox, "deadLetter" | "admitsDeadLetter">;
 
 interface OutcomesTables {
   readonly ranges: MessageRanges;
@@ -130,13 +130,10 @@ export class Outcomes {
   /** Moves parked messages to the outbox while it has capacity. */
   sendParked(nowMs: number): void {
     if (this.#parked === undefined) return;
-    const { queueName, settings } = this.#partition.identity;
-    const target = deadLetterQueueOf(queueName, settings);
     for (const { cause, offsets } of this.#parked.groups) {
       while (offsets.size > 0) {
-        if (!this.#outbox.admitsParked(target)) return;
         const offset = offsets.lowest;
-        this.#send(offset, this.#messages.deliveryCountOf(offset), cause, nowMs);
+        if (!this.#send(offset, this.#messages.deliveryCountOf(offset), cause, nowMs)) return;
       }
     }
   }
@@ -487,9 +484,11 @@ export class Outcomes {
     return true;
   }
 
-  /** Moves a dead letter to the outbox. Returns `false` if that is full. */
+  /** Moves a dead letter to the outbox. Returns `false` if that has no capacity for it. */
   #send(offset: number, deliveryCount: number, cause: DeathCause, atMs: number): boolean {
     const { queueName: queue, number: partition, settings } = this.#partition.identity;
+    const target = deadLetterQueueOf(queue, settings);
+    if (this.#partition.parksDeadLetters && !this.#outbox.admitsDeadLetter(target)) return false;
     const { batches } = this.#ranges;
     batches.locate(offset);
     const { entryIndex, position } = batches;
@@ -502,7 +501,7 @@ export class Outcomes {
       deliveryCount,
       atMs,
       ...cause,
-    }, deadLetterQueueOf(queue, settings));
+    }, target);
     if (isTaken) this.end(offset, "dead", undefined, deliveryCount, cause.reason);
     return isTaken;
   }

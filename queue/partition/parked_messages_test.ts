@@ -9,6 +9,8 @@ import { RestoreDryRun } from "../machine/restore_dry_run.ts";
 import { PARKED_BLOCK_OFFSETS, PARKED_GROUPS_MAX, ParkedMessages } from "./parked_messages.ts";
 
 const OUTBOX = 8;
+/** The most dead letters in the outbox for one dead-letter queue. */
+const QUOTA = 3;
 const COUNT = 40;
 const OFFSETS = Array.from({ length: COUNT }, (_, offset) => offset);
 
@@ -18,7 +20,7 @@ class Shard extends JobsShard {
   #revision = 0;
 
   constructor(shard = 0, level: number = FEATURES.parkedDeadLetters) {
-    super({ outboxTransfers: OUTBOX }, shard);
+    super({ outboxTransfers: OUTBOX, outboxDeadLetters: QUOTA }, shard);
     this.apply({ kind: "raiseLevel", level });
   }
 
@@ -62,7 +64,7 @@ Deno.test("a full outbox causes no redelivery of rejected or exhausted messages"
     for (let second = 0; second < 10; second++) shard.pass(1_000);
     shard.restart();
     const { redelivered, delayed } = shard.machine.stats(1)!;
-    assertEquals([redelivered, delayed], [0, COUNT - OUTBOX]);
+    assertEquals([redelivered, delayed], [0, COUNT - QUOTA]);
     assertEquals(
       shard.drain().map(({ death }) => ({ ...death, atMs: 0 })),
       OFFSETS.map((offset) => {
@@ -87,12 +89,20 @@ Deno.test("below the feature level, a full outbox still causes redelivery", () =
   assertEquals(shard.machine.stats(1)!.redelivered, COUNT - OUTBOX);
 });
 
-Deno.test("parked messages take a quarter of the outbox, per dead-letter queue", () => {
+Deno.test("blocked dead-letter queues leave outbox capacity for others", () => {
   const shard = new Shard().fill().fail();
-  shard.apply({ kind: "transferDone", ids: OFFSETS.slice(1, OUTBOX + 1) });
-  assertEquals(shard.machine.outbox.size, OUTBOX / 4);
-  shard.update({ deadLetterQueue: "other" });
-  assertEquals(shard.machine.outbox.size, OUTBOX / 2);
+  const sizes = [shard.machine.outbox.size];
+  for (const deadLetterQueue of ["second", "third"]) {
+    shard.update({ deadLetterQueue });
+    sizes.push(shard.machine.outbox.size);
+  }
+  assertEquals(sizes, [QUOTA, 2 * QUOTA, OUTBOX - 1]);
+});
+
+Deno.test("parked messages do not wait for the reply queue of a dead-lettered request", () => {
+  const shard = new Shard().fill().fail();
+  for (let id = 1; id <= QUOTA; id++) shard.apply({ kind: "answerRequest", id, queue: "replies" });
+  assertEquals(shard.machine.outbox.lane({ queue: "jobs.dead", partition: 0 })?.transfers.size, 3);
 });
 
 Deno.test("a parked message can be removed or purged, but not promoted, and does not expire", () => {
@@ -101,9 +111,9 @@ Deno.test("a parked message can be removed or purged, but not promoted, and does
   assertEquals(shard.outcome({ kind: "promoteMessage", ...last }), "messageGone");
   shard.pass(100);
   assertEquals(shard.outcome({ kind: "removeMessage", ...last }), "ok");
-  assertEquals(shard.machine.stats(1)!.delayed, COUNT - OUTBOX - 1);
+  assertEquals(shard.machine.stats(1)!.delayed, COUNT - QUOTA - 1);
   shard.apply({ kind: "purgePartition", partitionId: 1 });
-  assertEquals(shard.drain().length, OUTBOX);
+  assertEquals(shard.drain().length, QUOTA);
 });
 
 Deno.test("parked messages move with their partition, and are sent from there", () => {

@@ -49,14 +49,17 @@ export interface TransferLane {
  */
 export class Outbox {
   readonly #capacity: number;
+  readonly #deadLettersMax: number;
   /** By id. Ids increase, so insertion order is id order. */
   readonly #transfers = new Map<number, Transfer>();
   /** By target, each with its oldest transfer first. */
   readonly #lanes = new Map<string, { target: TransferTarget; transfers: Map<number, Transfer> }>();
   #nextId = 1;
 
-  constructor(capacity: number) {
+  /** @param deadLettersMax The limit per dead-letter queue: see `admitsDeadLetter`. */
+  constructor(capacity: number, deadLettersMax = capacity) {
     this.#capacity = capacity;
+    this.#deadLettersMax = deadLettersMax;
   }
 
   get size(): number {
@@ -117,12 +120,13 @@ export class Outbox {
   }
 
   /**
-   * Whether a parked dead letter may enter. A backlog of them takes only a quarter of the outbox, so
-   * that acks that publish, and fan-out copies, continue while it drains.
+   * Whether a dead letter that can be parked may enter. Each dead-letter queue has a quota, and
+   * never more than half of what the others leave. A blocked one therefore stalls neither other
+   * queues nor the redrive that would unblock it.
    */
-  admitsParked(deadLetterQueue: string): boolean {
+  admitsDeadLetter(deadLetterQueue: string): boolean {
     const waiting = this.lane({ queue: deadLetterQueue, partition: 0 })?.transfers.size ?? 0;
-    return this.freeCapacity > 0 && waiting < this.#capacity / 4;
+    return waiting < Math.min(this.#deadLettersMax, this.freeCapacity);
   }
 
   /**
