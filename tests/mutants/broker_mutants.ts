@@ -19,6 +19,17 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     foundBy: "cluster",
   },
   {
+    name: "groups-settles-before-the-upgrade",
+    breaks: "the log has no command that a node of the previous release cannot apply",
+    edits: [{
+      file: "broker/shard/shard.ts",
+      find: 'hasFeature(this.#machine.level, "settleGroups"),',
+      replace: "true,",
+    }],
+    foundBy: "scenarios",
+    why: "few of its runs settle concurrently before an upgrade",
+  },
+  {
     name: "answers-a-read-without-asking-raft",
     breaks: "a read is answered once a quorum has confirmed the leader",
     edits: [{

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Shard } from "../../../broker/shard/shard.ts";
 import { FEATURE_LEVEL } from "../../../queue/mod.ts";
 import { ScenarioHarness } from "./harness.ts";
@@ -72,4 +72,25 @@ Deno.test("a feature level that one node defers is not raised by any leader unti
     await stage.end();
     await stage.wait(client.close());
   }
+});
+
+Deno.test("settles are grouped only after the upgrade is finalized", async () => {
+  const { stage, client, isAt } = await setUp(1);
+  const queues = [..."abcdefgh"];
+  for (const name of queues) await stage.wait(client.createQueue(name));
+  const ackTogether = async () => {
+    await stage.wait(Promise.all(queues.map((name) => stage.publish(client, name))));
+    const received = await stage.wait(
+      Promise.all(queues.map((name) => client.queue(name).receive())),
+    );
+    await stage.wait(Promise.all(queues.map((name, i) => {
+      return client.queue(name).settle([{ leaseId: received[i]![0]!.leaseId, operation: "ack" }]);
+    })));
+    return stage.world.counters.get("queue: settles in groups");
+  };
+  assertEquals(await ackTogether(), 0);
+  await stage.wait(client.finishUpgrade());
+  await stage.until(isAt(FEATURE_LEVEL));
+  assert(await ackTogether() > 0);
+  await stage.wait(client.close());
 });
