@@ -4,7 +4,14 @@
  * @module
  */
 
-import type { ConsumerInfo, KeyCounts, KeyCountsPage, ShardMachine } from "../../queue/mod.ts";
+import {
+  type ConsumerInfo,
+  deadLetterQueueOf,
+  type KeyCounts,
+  type KeyCountsPage,
+  type PartitionIdentity,
+  type ShardMachine,
+} from "../../queue/mod.ts";
 import type { ConsumerReport, FoundHistory, PartitionInspection } from "../../wire/mod.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { Caller } from "./peek.ts";
@@ -79,7 +86,7 @@ function inspectPartition(
   const { machine, store } = shard;
   const partition = machine.partition(partitionId);
   if (partition === undefined) return undefined;
-  const { identity, history, oldest } = partition;
+  const { identity, history, oldest, parked } = partition;
   const stats = partition.stats();
   const receivers = shard.clients.longPolls.receivers(stats);
   return {
@@ -94,7 +101,17 @@ function inspectPartition(
     ...(receivers > 0 && { receivers }),
     consumers: partition.consumers(consumersMax).map((consumer) => reportOf(shard, consumer)),
     ...(history === undefined ? {} : { history }),
+    ...(parked > 0 && { parked: { count: parked, ...deadLetterTargetOf(shard, identity) } }),
   };
+}
+
+function deadLetterTargetOf(
+  shard: Shard,
+  { queueName, settings }: PartitionIdentity,
+): { queue: string; obstacle?: string } {
+  const queue = deadLetterQueueOf(queueName, settings);
+  const obstacle = shard.reconcilers.outbox.failureTo({ queue, partition: 0 });
+  return { queue, ...(obstacle === undefined ? {} : { obstacle }) };
 }
 
 /** Returns a message's history; `undefined` if the partition does not exist. */

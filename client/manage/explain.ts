@@ -18,6 +18,7 @@ import {
   explainCounts,
   explainEmpty,
   explainMessage,
+  explainParked,
   explainShard,
   type Explanation,
   type ReplicaView,
@@ -107,7 +108,11 @@ async function explainQueue(
       return counts && explainCounts(name, one, counts);
     });
   });
-  const explanations = found.filter((one) => one !== undefined);
+  const explanations = activity.flatMap((partition, i) => {
+    const [next, parked] = [found[i], explainParked(name, partition)];
+    // A delayed message may be one of the dead letters, whose due time is meaningless.
+    return parked !== undefined && next?.reason === "delayed" ? [parked] : [next, parked];
+  }).filter((one) => one !== undefined);
   return explanations.length > 0 ? explanations : [explainEmpty(name)];
 }
 

@@ -22,7 +22,7 @@ import type { PeekedMessage } from "./peek.ts";
  * - `unpublished`: the message does not exist yet;
  * - `gone`: the message was acked, or left the queue in another way;
  * - `leased`: a consumer has leased it;
- * - `delayed`: it is not due yet;
+ * - `delayed`: it is not due yet, or waits for its dead-letter queue to accept it;
  * - `paused`: the queue is paused;
  * - `noConsumer`: its partition has no consumer;
  * - `consumersAway`: the consumers of its partition are disconnected;
@@ -89,7 +89,13 @@ export function explainMessage(report: MessageReport, partition: PartitionInspec
   }
   if (message.state === "leased") return explainLease(message, nowMs);
   if (message.state === "delayed") {
-    return because("delayed", id, `is delayed until ${at(message.dueAtMs!, nowMs)}`);
+    const why = `is delayed until ${at(message.dueAtMs!, nowMs)}`;
+    const { parked } = partition;
+    // The leader reports a parked dead letter like a delayed message.
+    const unless = parked === undefined
+      ? ""
+      : `, unless it is a dead letter: ${describeParked(parked)}`;
+    return because("delayed", id, why + unless);
   }
   return explainReady(message, partition, nowMs);
 }
@@ -108,6 +114,25 @@ export function explainGone({ id, departure }: Pick<MessageReport, "id" | "depar
   const why = detail === undefined ? reason : `${reason}: ${JSON.stringify(detail)}`;
   return `${id} was dead-lettered (${why}) and is in transit to ${JSON.stringify(queue)}` +
     (obstacle === undefined ? "" : `, but the transfer is blocked: ${obstacle}`);
+}
+
+/** Explains the dead letters that wait in a partition; `undefined` if there are none. */
+export function explainParked(
+  queue: string,
+  { partition, parked }: Pick<PartitionInspection, "parked"> & { readonly partition: number },
+): Explanation | undefined {
+  return parked &&
+    { reason: "delayed", sentence: `In ${queue}/${partition}, ${describeParked(parked)}` };
+}
+
+function describeParked(
+  { count, queue, obstacle }: NonNullable<PartitionInspection["parked"]>,
+): string {
+  const waiting = count === 1 ? "1 dead letter is waiting" : `${count} dead letters are waiting`;
+  const target = `dead-letter queue ${JSON.stringify(queue)}`;
+  return obstacle === undefined
+    ? `${waiting} behind earlier transfers to ${target}`
+    : `${waiting} because ${target} accepts no messages: ${obstacle}`;
 }
 
 /** Explains a queue that has no messages. */

@@ -5,6 +5,7 @@ import {
   explainCounts,
   explainEmpty,
   explainMessage,
+  explainParked,
   explainShard,
   type ReplicaView,
 } from "./explanation.ts";
@@ -294,4 +295,20 @@ Deno.test("counts explain a partition to users who may not read its messages", (
   assertEquals(explain({ leased: 1, delayed: 1 }, mailer)?.reason, "leased");
   assertEquals(explain({ delayed: 1 })?.reason, "delayed");
   assertEquals(explain({}), undefined);
+});
+
+Deno.test("dead letters that wait in their partition", () => {
+  const sentence = (count: number, more = {}) =>
+    explainParked("orders", { partition: 0, parked: { count, queue: "failed", ...more } })
+      ?.sentence;
+  assertEquals(explainParked("orders", { partition: 0 }), undefined);
+  assertEquals(
+    sentence(1),
+    'In orders/0, 1 dead letter is waiting behind earlier transfers to dead-letter queue "failed"',
+  );
+  assertEquals(
+    sentence(2, { obstacle: "It is full" }),
+    'In orders/0, 2 dead letters are waiting because dead-letter queue "failed" accepts no ' +
+      "messages: It is full",
+  );
 });

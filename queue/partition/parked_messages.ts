@@ -39,6 +39,11 @@ export class ParkedMessages {
     return this.#groups.size === 0;
   }
 
+  /** The number of messages. Scans the groups. */
+  get count(): number {
+    return this.#groups.values().reduce((sum, { offsets }) => sum + offsets.size, 0);
+  }
+
   /** The groups, oldest first. Messages may be deleted during the iteration. */
   get groups(): Iterable<ParkedGroup> {
     return this.#groups.values();

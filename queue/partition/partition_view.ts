@@ -35,7 +35,7 @@ import { flowOf, type PartitionStats } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
 import type { Deduplicator, DedupScope } from "../messages/deduplicator.ts";
-import { PARKED_DUE_MS } from "./parked_messages.ts";
+import { PARKED_DUE_MS, type ParkedMessages } from "./parked_messages.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
 
@@ -65,6 +65,7 @@ interface VisiblePartition {
 export interface VisibleTables {
   readonly ranges: MessageRanges;
   readonly messages: Messages;
+  readonly outcomes: { readonly parked: ParkedMessages | undefined };
   readonly uniques: Deduplicator;
   readonly sessions: PartitionShard["sessions"];
 }
@@ -93,6 +94,11 @@ export class PartitionView {
 
   stats(): PartitionStats {
     return this.#partition.stats();
+  }
+
+  /** The number of dead letters that wait for outbox capacity. */
+  get parked(): number {
+    return this.#tables.outcomes.parked?.count ?? 0;
   }
 
   /** How much longer a message's deduplication key applies; `undefined` if it no longer does. */

@@ -177,6 +177,15 @@ export interface PartitionInspection {
   readonly consumers: readonly ConsumerReport[];
   /** Present if the queue keeps a history. */
   readonly history?: HistoryReport;
+  /** Present while dead letters wait in the partition. They count as delayed. */
+  readonly parked?: {
+    /** The number of dead letters. */
+    readonly count: number;
+    /** Their dead-letter queue. */
+    readonly queue: string;
+    /** Why the last transfer to that queue failed, if it did. */
+    readonly obstacle?: string;
+  };
 }
 
 export const consumer: Reader<ConsumerReport> = record({
@@ -286,6 +295,11 @@ export const partitionInspection: Reader<PartitionInspection> = record({
     bytes: uint,
     replayable: uint,
     replaying: uint,
+  }),
+  "parked?": record<NonNullable<PartitionInspection["parked"]>>({
+    count: uint,
+    queue: text,
+    "obstacle?": text,
   }),
 });
 
