@@ -100,7 +100,7 @@ export {
 } from "./format/feature_level.ts";
 export { translateId } from "./tables/foreign_ids.ts";
 export { InvariantError } from "./structures/invariant.ts";
-export { DEFAULT_LIMITS } from "./format/limits.ts";
+export { DEFAULT_LIMITS, type MachineLimits } from "./format/limits.ts";
 export { LiveEntries } from "./messages/live_entries.ts";
 export { type MachineRestorer, type PartitionMove, ShardMachine } from "./machine/machine.ts";
 export { type DryRunResult, RestoreDryRun } from "./machine/restore_dry_run.ts";

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { MachineLimits } from "../../queue/mod.ts";
 import type { NodeId } from "../../raft/mod.ts";
 import type { SegmentedLogOptions } from "../../storage/mod.ts";
 import { frameBytesMax } from "../../wire/mod.ts";
@@ -61,6 +62,8 @@ export interface ShardLimits {
   readonly snapshotBytes: number;
   /** Bytes of a snapshot sent to a follower in one message. @default {256 KiB} */
   readonly snapshotChunkBytes: number;
+  /** For tests only: replicas diverge unless all nodes always have the same values. */
+  readonly machine?: Partial<MachineLimits>;
 }
 
 /** Sizes of a shard's log; the defaults are those of the storage layer. */

@@ -157,7 +157,7 @@ export class Shard implements RunningShard {
     const fail = (error: unknown) => this.#fail(error);
     this.#time = new LogTime(clock, host.clusterClock);
     this.#deadlines = new Deadlines(this);
-    this.#machine = openMachine(id, store.readState());
+    this.#machine = openMachine(id, store.readState(), limits.machine);
     if (store.storedSnapshot !== undefined) store.setLive(liveSetOf(this.#machine));
     this.#raft = openRaft(store, timings, limits, host.random);
     this.raftClock = new RaftClock(this.#raft, timings, host);

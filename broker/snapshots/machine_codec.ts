@@ -15,7 +15,12 @@
  * @module
  */
 
-import { type MachineRestorer, ShardMachine, type SnapshotPart } from "../../queue/mod.ts";
+import {
+  type MachineLimits,
+  type MachineRestorer,
+  ShardMachine,
+  type SnapshotPart,
+} from "../../queue/mod.ts";
 import { ForeignStateError } from "../../storage/mod.ts";
 import {
   concatBytes,
@@ -76,8 +81,8 @@ export class MachineDecoder {
   #bytes: Uint8Array = new Uint8Array(0);
   #at = 0;
 
-  constructor(shard: number) {
-    this.#restorer = ShardMachine.restorer({ shard });
+  constructor(shard: number, limits: Partial<MachineLimits> = {}) {
+    this.#restorer = ShardMachine.restorer({ shard, limits });
   }
 
   /** Adds the next bytes, which must not change until all parts in them are restored. */
@@ -133,8 +138,12 @@ export class MachineDecoder {
  *
  * @throws {MalformedStateError} If the bytes are not a state.
  */
-export function decodeMachine(shard: number, pieces: Iterable<Uint8Array>): ShardMachine {
-  const decoder = new MachineDecoder(shard);
+export function decodeMachine(
+  shard: number,
+  pieces: Iterable<Uint8Array>,
+  limits: Partial<MachineLimits> = {},
+): ShardMachine {
+  const decoder = new MachineDecoder(shard, limits);
   for (const piece of pieces) {
     decoder.push(piece);
     while (decoder.step());
@@ -151,10 +160,11 @@ export function decodeMachine(shard: number, pieces: Iterable<Uint8Array>): Shar
 export function openMachine(
   shard: number,
   state: Iterable<Uint8Array> | undefined,
+  limits: Partial<MachineLimits> = {},
 ): ShardMachine {
-  if (state === undefined) return new ShardMachine({ shard });
+  if (state === undefined) return new ShardMachine({ shard, limits });
   try {
-    return decodeMachine(shard, state);
+    return decodeMachine(shard, state, limits);
   } catch (error) {
     if (!(error instanceof MalformedStateError)) throw error;
     throw new ForeignStateError(shard, error);

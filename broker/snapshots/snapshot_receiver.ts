@@ -241,7 +241,7 @@ export class SnapshotReceiver {
     const isGood = await staged.finish(incoming.begin.stateCrc, () => slices.pause());
     if (incoming.dropped) return;
     if (!isGood) throw new MalformedStateError("the data does not match its checksum or metadata");
-    const decoder = new MachineDecoder(this.#shard.id);
+    const decoder = new MachineDecoder(this.#shard.id, this.#shard.machine.limits);
     for (const piece of staged.readState()) {
       decoder.push(piece);
       while (decoder.step()) {

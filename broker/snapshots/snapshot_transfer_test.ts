@@ -125,6 +125,7 @@ class Pair implements AsyncDisposable {
     } as unknown as Shard;
     this.#follower = {
       id: 0,
+      machine: new ShardMachine({ shard: 0 }),
       step: () => {},
       installer: {
         covers: () => this.arrived !== undefined,

@@ -363,8 +363,15 @@ export class ShardMachine {
   }
 
   /** The messages in transit from this shard to other queues. */
-  get outbox(): Pick<Outbox, "size" | "newestId" | "lane" | "lanes" | "freeCapacityFor"> {
+  get outbox(): Pick<
+    Outbox,
+    "size" | "newestId" | "lane" | "lanes" | "freeCapacityFor" | "admitsDeadLetter"
+  > {
     return this.#tables.outbox;
+  }
+
+  get limits(): MachineLimits {
+    return this.#tables.limits;
   }
 
   /** Counts the fan-out copies for a queue that are pending in this shard's partitions. */

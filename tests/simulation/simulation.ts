@@ -65,6 +65,8 @@ const OPERATOR = 2;
 const MISTAKEN_RECOVERY = 3;
 /** Selects the random number stream for tiny log caches. */
 const TINY_CACHES = 5;
+/** Selects the random number stream for a tiny quota of dead letters. */
+const TINY_QUOTA = 6;
 
 /** Runs one seed. Never rejects: violations are part of the result. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<RunResult> {
@@ -117,7 +119,10 @@ export async function reportSeed(seed: number, options?: RunOptions): Promise<Se
 
 async function play(world: World, options: RunOptions): Promise<void> {
   const { random, timeline } = world;
-  const settings = drawTinyCaches(world, drawCluster(random.fork()));
+  const mistakes = drawMistakenRecovery(world, options);
+  const drawn = drawTinyCaches(world, drawCluster(random.fork()));
+  // A recovery replays the log with the default limits.
+  const settings = mistakes === undefined ? drawTinyQuota(world, drawn) : drawn;
   const cluster = new SimulatedCluster(world, settings, random.fork());
   const faultsMs = options.faultsMs ??
     random.magnitude(5_000, random.chance(0.1) ? 40_000 : 20_000);
@@ -125,7 +130,7 @@ async function play(world: World, options: RunOptions): Promise<void> {
   const workload = new Workload(cluster, plan, random.fork());
   const nemesis = new Nemesis(cluster, workload, random.fork());
   const operator = drawOperator(cluster, nemesis, options);
-  const mistake = drawMistakenRecovery(nemesis, options);
+  const mistake = mistakes && new MistakenRecovery(nemesis, mistakes);
   const { nodes, shards, threads, raft, isSecured } = cluster.settings;
   world.note(`${nodes} nodes, ${shards} shards, ${threads} threads, ${JSON.stringify(raft)}`);
   if (isSecured) world.note("clients and nodes have to say who they are");
@@ -276,14 +281,15 @@ function drawOperator(
   return new Operator(cluster, nemesis, random);
 }
 
+/** Returns the random number stream of the fault, if the run has it. */
 function drawMistakenRecovery(
-  nemesis: Nemesis,
+  { seed }: World,
   { hasMistakenRecovery }: RunOptions,
-): MistakenRecovery | undefined {
-  const random = new Random(nemesis.cluster.world.seed, MISTAKEN_RECOVERY);
+): Random | undefined {
+  const random = new Random(seed, MISTAKEN_RECOVERY);
   // Drawn in any case, so that the option does not change a seed that has the fault anyway.
   const isDrawn = random.chance(0.05);
-  return hasMistakenRecovery ?? isDrawn ? new MistakenRecovery(nemesis, random) : undefined;
+  return hasMistakenRecovery ?? isDrawn ? random : undefined;
 }
 
 function drawCluster(random: Random): ClusterSettings {
@@ -333,6 +339,14 @@ function drawTinyCaches({ seed }: World, settings: ClusterSettings): ClusterSett
     pageBytes: Math.round(random.magnitude(64, 2 << 10)),
   };
   return { ...settings, storage, probesLogs: random.chance(0.7) };
+}
+
+/** Gives some runs outbox capacity for only a few dead letters, so that the others are parked. */
+function drawTinyQuota({ seed }: World, settings: ClusterSettings): ClusterSettings {
+  const random = new Random(seed, TINY_QUOTA);
+  if (random.chance(0.7)) return settings;
+  const machine = { outboxDeadLetters: random.pick([1, 1, 1, 2]) };
+  return { ...settings, limits: { ...settings.limits, machine } };
 }
 
 function drawLimits(random: Random): ClusterSettings["limits"] {

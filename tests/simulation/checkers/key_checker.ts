@@ -21,6 +21,7 @@ export interface KeyedMessage {
   readonly priority: number;
   readonly state: string;
   readonly deliveryCount: number;
+  readonly parked?: { readonly deliveryCount: number } | undefined;
 }
 
 /** A violated invariant and its details. */
@@ -101,8 +102,8 @@ export class KeyChecker {
     if (leased.length >= most) {
       return ["a key respects its concurrency limit", `${key} has ${listed(leased)}`];
     }
-    const held = others.filter(({ state, deliveryCount }) =>
-      state === "delayed" && deliveryCount > 0
+    const held = others.filter(({ state, deliveryCount, parked }) =>
+      state === "delayed" && (parked?.deliveryCount ?? deliveryCount) > 0
     );
     if (isInOrder && held.length > 0) {
       return ["a key waits for its retried messages", `${key} has ${listed(held)}`];

@@ -10,12 +10,18 @@
  */
 
 import type { Entry } from "../../../raft/mod.ts";
-import type { QueueInfo, Reply, ShardMachine, Transfer } from "../../../queue/mod.ts";
+import {
+  deadLetterQueueOf,
+  type QueueInfo,
+  type Reply,
+  type ShardMachine,
+  type Transfer,
+} from "../../../queue/mod.ts";
 import type { Shard } from "../../../broker/mod.ts";
 import type { MessageProperties } from "../../../client/publish/message_properties.ts";
 import { Conservation } from "./conservation.ts";
 import { KeyOrderChecker } from "./key_order_checker.ts";
-import { isAlive, isAt, type ModelMessage } from "../model/message_model.ts";
+import { isAlive, isAt, isUnsettled, type ModelMessage } from "../model/message_model.ts";
 import type { ModelPartition } from "../model/partition_model.ts";
 import { newClusterModel, ShardModel } from "../model/queue_model.ts";
 import { findMisplaced } from "./publisher_order.ts";
@@ -83,6 +89,12 @@ export class QueueChecker {
     if (machine.outbox.size !== model.outbox.size) {
       const counts = `${machine.outbox.size} of ${model.outbox.size}`;
       this.#world.violated("messages in transit are in the outbox", `shard ${id}: ${counts}`);
+    }
+    for (const { queue, settings, parked } of model.partitions.values()) {
+      if (parked.size > 0 && machine.outbox.admitsDeadLetter(deadLetterQueueOf(queue, settings))) {
+        const what = `shard ${id}, entry ${entry.index}: ${parked.size} in ${queue}`;
+        this.#world.violated("dead letters are parked only while the outbox admits none", what);
+      }
     }
     this.#conservation[id]!.record(entry.index, model.partitions);
     const mayChangeCatalog = id === 0 && (reply?.kind === "queue" || reply?.kind === "ok");
@@ -208,7 +220,7 @@ export class QueueChecker {
   /** Checks a confirmed ack. */
   acked(queue: string, consumer: string, seen: SeenDelivery): void {
     const message = this.#message(queue, seen.partition, seen.offset);
-    if (message === undefined || isAlive(message)) {
+    if (message === undefined || isUnsettled(message)) {
       this.#world.violated(
         "a confirmed ack is permanent",
         `${consumer} acked ${seen.id} of ${queue} ${placeText(seen)}, and it is ${message?.state}`,

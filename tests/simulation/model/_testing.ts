@@ -27,7 +27,15 @@ export function standalonePartition(
     readonly settings?: Partial<QueueSettings>;
   } = {},
 ): ModelPartition {
-  const host = { index: 0, nowMs, level: 0, died() {}, revived() {}, count() {} };
+  const host = {
+    index: 0,
+    nowMs,
+    level: 0,
+    parks: () => false,
+    died() {},
+    revived() {},
+    count() {},
+  };
   return new ModelPartition({ shard: 0, id, queue, number }, queueSettings(settings), host);
 }
 

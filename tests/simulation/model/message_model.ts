@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { DeathReason } from "../../../queue/format/transfer.ts";
 /** The states of a message. */
 export type MessageState =
   | "ready"
@@ -76,6 +77,8 @@ export interface ModelMessage
   /** The end of its delay, while it is delayed. */
   dueMs: number;
   isDated: boolean;
+  /** Set while it is a dead letter that waits for outbox capacity. It then counts as delayed. */
+  parked?: { readonly reason: DeathReason; readonly deliveryCount: number } | undefined;
   /** Whether key order applies to it: it has a key, no delay and no priority. */
   readonly isInOrder: boolean;
   /** The application that received each delivery, by delivery count. */
@@ -128,4 +131,9 @@ export function isAt(
 ): boolean {
   return [{ index, term }, ...formerPlaces]
     .some((one) => one.index === place.index && one.term === place.term);
+}
+
+/** Whether a message may still be delivered or settled. */
+export function isUnsettled(message: ModelMessage): boolean {
+  return isAlive(message) && message.parked === undefined;
 }

@@ -47,6 +47,8 @@ export interface PartitionHost {
   readonly nowMs: number;
   /** The feature level of the machine. */
   readonly level: number;
+  /** Whether a dead letter stays in its partition during this entry. */
+  parks(partition: ModelPartition, message: ModelMessage): boolean;
   /** Called when a message is dead-lettered. */
   died(
     partition: ModelPartition,
@@ -95,6 +97,8 @@ export class ModelPartition {
   feedPartitions: readonly number[] = [];
   readonly consumers = new Map<string, ModelConsumer>();
   readonly leased = new Set<ModelMessage>();
+  /** Dead letters that wait for outbox capacity. */
+  readonly parked = new Set<ModelMessage>();
   /** A placeholder consumer that holds the sessionless leases. */
   readonly sessionlessHolder: ModelConsumer = {
     sessionId: 0,
@@ -501,13 +505,21 @@ export class ModelPartition {
     }
     this.#releaseDue();
     for (const message of this.#mortal) {
-      if (message.expiresAtMs > nowMs || message.state === "leased") continue;
+      if (message.expiresAtMs > nowMs || message.state === "leased" || message.parked) continue;
       this.#expire(message, 0);
     }
     this.history.forget(nowMs, this.settings.historyMs);
     for (const offset of this.history.take()) {
       this.#host.count("queue: messages replayed");
       this.#host.revived(this, this.messages[offset]!);
+    }
+  }
+
+  /** Dead-letters the parked messages that this entry sends. */
+  sendParked(): void {
+    for (const message of this.parked) {
+      const { reason, deliveryCount } = message.parked!;
+      if (!this.#host.parks(this, message)) this.#die(message, reason, deliveryCount);
     }
   }
 
@@ -535,6 +547,7 @@ export class ModelPartition {
   promote(offset: number): boolean {
     const message = this.messages[offset];
     if (message?.state !== "delayed" || message.expiresAtMs <= this.#host.nowMs) return false;
+    if (message.parked !== undefined) return false;
     const overtakes = this.settings.order === "key" && this.keys.has(offset) &&
       [...this.#delayed].some((other) =>
         other.offset < offset && this.keys.has(other.offset) && other.key === message.key &&
@@ -590,6 +603,16 @@ export class ModelPartition {
   }
 
   #die(message: ModelMessage, reason: DeathReason, deliveryCount: number): void {
+    if (this.#host.parks(this, message)) {
+      this.#become(message, "delayed");
+      Object.assign(message, {
+        dueMs: Infinity,
+        isDated: false,
+        parked: { reason, deliveryCount },
+      });
+      this.parked.add(message);
+      return this.#host.count("queue: dead letters parked");
+    }
     this.#become(message, "dead");
     this.#host.count(`queue: messages dead-lettered: ${reason}`);
     this.#host.died(this, message, reason, deliveryCount);
@@ -624,6 +647,7 @@ export class ModelPartition {
     else if (message.state === "delayed") {
       this.#delayed.delete(message);
       message.dueMs = 0;
+      if (this.parked.delete(message)) message.parked = undefined;
     } else if (message.state === "leased") {
       this.leased.delete(message);
       message.lease!.consumer.held--;

@@ -131,6 +131,8 @@ export class ShardModel implements PartitionHost, ShardHost {
   readonly #settles: SettleModel;
   readonly #deliveries: DeliveryChecker;
   readonly #moves: MovingModel;
+  /** The transfers that the current entry has added to the machine's outbox. */
+  #transfers: readonly Transfer[] = [];
 
   constructor(shard: number, world: World, cluster: ClusterModel) {
     this.shard = shard;
@@ -167,6 +169,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       `shard ${this.shard} entry ${entry.index} ${JSON.stringify(command)} -> ${reply.kind}`
     );
     this.index = entry.index;
+    this.#transfers = transfers;
     this.nowMs = Math.max(this.nowMs, commandTimestampMs(entry.data));
     if (command.kind === "beginTerm") {
       this.#schedules.beginTerm();
@@ -180,6 +183,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     }
     this.#follow(entry, command, reply, transfers);
     this.#deliveries.withdraw();
+    for (const partition of this.partitions.values()) partition.sendParked();
     this.outbox.compare(entry, transfers, (target, entryIndex) => {
       for (const { copies } of this.partitions.values()) {
         const message = copies.take(target, entryIndex);
@@ -237,6 +241,15 @@ export class ShardModel implements PartitionHost, ShardHost {
       if (!isReplyQueue(queue) && !isEphemeral(queue)) count += live + history.wanted;
     }
     return count;
+  }
+
+  /** Follows the machine's choice. `QueueChecker` checks that the outbox had no capacity. */
+  parks(...[{ queue, number, settings }, { offset }]: Parameters<PartitionHost["parks"]>): boolean {
+    return this.level >= 3 &&
+      !this.#transfers.some(({ target, death }) =>
+        death?.queue === queue && death.partition === number && death.offset === offset &&
+        target.queue === deadLetterQueueOf(queue, settings)
+      );
   }
 
   died(
@@ -504,6 +517,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     partition.keys.update(settings);
     if (settings.historyMs === 0) partition.history.end();
     if (isRenewed) partition.renewLeases(({ leaseMs }) => leaseMs === 0);
+    partition.sendParked();
     if (movingTo === undefined) partition.dropOldest();
     this.count(`queue: partitions ${paused ? "paused" : "changed or resumed"}`);
   }

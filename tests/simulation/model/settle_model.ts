@@ -17,7 +17,7 @@ import { HOMES_MAX, translateId } from "../../../queue/tables/foreign_ids.ts";
 import type { Entry } from "../../../raft/mod.ts";
 import { namesPublishedWith } from "./message_reader.ts";
 import type { OutboxModel } from "./outbox_model.ts";
-import { isAlive, type ModelMessage, nameOfConsumer } from "./message_model.ts";
+import { isUnsettled, type ModelMessage, nameOfConsumer } from "./message_model.ts";
 import type { ModelPartition } from "./partition_model.ts";
 import type { ShardHost } from "./shard_host.ts";
 
@@ -72,7 +72,8 @@ export class SettleModel {
       const isShared = command.sessionId === 0 && command.consumerId === SHARED_CONSUMER_ID;
       const held = isShared ? sharedOf(partition, command, i) : holdsOf(partition, command, i);
       const isDone = command.sessionId > 0 || endings.has(command.operation);
-      const allowed = held !== undefined || message !== undefined && !isAlive(message) && isDone;
+      const allowed = held !== undefined ||
+        message !== undefined && !isUnsettled(message) && isDone;
       const ok = reply.statuses[i] === SettleStatus.ok;
       // Extending an expired lease may be refused while other messages with the same key are in
       // flight.
@@ -203,7 +204,7 @@ function sharedOf(
 ): ModelMessage | undefined {
   const message = messages[offsets[at]!];
   const count = deliveryCounts[at]!;
-  if (message === undefined || !isAlive(message)) return undefined;
+  if (message === undefined || !isUnsettled(message)) return undefined;
   const isFree = message.lease === undefined || message.lease.consumer === sharedHolder;
   return isFree && count > 0 && count <= message.deliveryCount ? message : undefined;
 }
