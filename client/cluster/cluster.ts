@@ -71,6 +71,8 @@ export class Cluster {
    */
   readonly #avoidedUntilMs = new Map<string, number>();
   readonly #dials = new Map<string, Promise<Connection>>();
+  /** The number of consecutive dials that have timed out, by address. */
+  readonly #dialTimeouts = new Map<string, number>();
   /** The pending map request of each connection. */
   readonly #mapRequests = new Map<Connection, Promise<ClusterMetadata>>();
   /** The configured servers. */
@@ -479,14 +481,26 @@ export class Cluster {
     );
   }
 
-  #connect(address: Address): Promise<Connection> {
+  async #connect(address: Address): Promise<Connection> {
     const events: ConnectionEvents = {
       pushed: this.#onPush,
       peersListed: (connection, peers) => this.#peersListed(connection, peers),
       ended: (connection) => this.#ended(connection),
     };
     const { signal } = this.#closing;
-    return Connection.open(address, this.settings, this.runtime, events, signal);
+    const addressText = formatAddress(address);
+    const timeouts = this.#dialTimeouts.get(addressText) ?? 0;
+    this.#dialTimeouts.delete(addressText);
+    const timeoutMs = this.#eventLoop.dialTimeoutMs(timeouts);
+    const startMs = this.runtime.clock.monotonic();
+    try {
+      return await Connection.open(address, this.settings, this.runtime, events, timeoutMs, signal);
+    } catch (error) {
+      // A timer may fire slightly early, and a refusal that is this slow also indicates lag.
+      const isTimeout = this.runtime.clock.monotonic() - startMs > timeoutMs / 2;
+      if (isTimeout) this.#dialTimeouts.set(addressText, timeouts + 1);
+      throw error;
+    }
   }
 
   async #open(address: Address): Promise<Connection> {

@@ -138,19 +138,25 @@ export class Connection {
     settings: ClientSettings,
     runtime: ClientRuntime,
     events: ConnectionEvents,
+    timeoutMs: number,
     signal: AbortSignal,
   ): Promise<Connection> {
     const timedOut = new ConnectionLostError("timed out");
     const addressText = formatAddress(address);
     const eventLoop = EventLoop.of(runtime.clock);
     const clock = eventLoop.timeoutClock(addressText);
-    const attempt = new Deadline(clock, clientLimits.dialTimeoutMs, timedOut, signal);
+    let attempt = new Deadline(clock, timeoutMs, timedOut, signal);
     const startMs = clock.monotonic();
     let connection: Connection | undefined;
     try {
       const stream = await runtime.dialer.connect(address, attempt.signal);
       eventLoop.recordResponse(addressText, clock.monotonic() - startMs);
       connection = new Connection(stream, address, runtime, events);
+      if (eventLoop.hasManyClients) {
+        // The node is reachable, and a redial would only put another response behind the others.
+        attempt.end();
+        attempt = new Deadline(clock, clientLimits.dialTimeoutMsMax, timedOut, signal);
+      }
       void connection.#read();
       const welcome = connection.request({
         kind: "hello",
@@ -275,7 +281,7 @@ export class Connection {
     const isPingDue = silentMs > settings.pingIntervalMs ||
       sincePingMs > Math.max(settings.pingIntervalMs, clientLimits.busyPingIntervalMs);
     if (this.#pending.size === 0 && !isPingDue) return false;
-    const timeoutMsMin = this.#eventLoop.timeoutMsMin(nowMs, this.#addressText);
+    const timeoutMsMin = this.#eventLoop.timeoutMsMin(this.#addressText);
     const exceeds = (ms: number, limitMs: number) => ms > Math.max(limitMs, timeoutMsMin);
     // Reconnecting is expensive, so allow for a socket that is read much later than the others.
     if (this.#isPinging && sincePingMs > Math.max(settings.pingTimeoutMs, 5 * timeoutMsMin)) {

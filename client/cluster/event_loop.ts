@@ -17,6 +17,8 @@
  */
 
 import type { Clock, TimerId } from "../../runtime/runtime.ts";
+import { soon } from "../../runtime/soon.ts";
+import { withResolvers } from "../common/node_20.ts";
 import { clientLimits } from "../common/options.ts";
 
 /** A node that has recently responded. */
@@ -35,19 +37,30 @@ const LOOKUPS_PER_SWEEP = 8;
 /** Applied to each response time on every sweep, which halves it in about `stallMs`. */
 const DECAY = 0.85;
 
-const SILENT_SWEEPS_MAX = clientLimits.stallMs / clientLimits.sweepIntervalMs;
+const { sweepIntervalMs } = clientLimits;
 
-/** A sweep timer that is off by this much may have been lost; see `addSweep`. */
-const TIMER_LOST_MS = 1_000;
+const SILENT_SWEEPS_MAX = clientLimits.stallMs / sweepIntervalMs;
+
+/** The limit of `LiveNode.responseMs`. A response that spans a suspend can take hours. */
+const RESPONSE_MS_MAX = 15_000;
+
+const MANY_CLIENTS = 20;
+
+type Sweep = (nowMs: number) => void;
 
 const eventLoops = new WeakMap<Clock, EventLoop>();
 
 export class EventLoop {
   readonly #clock: Clock;
-  readonly #sweeps = new Set<(nowMs: number) => void>();
+  /** Each client's sweep, and the timer that `addSweep` started for it. */
+  readonly #sweeps = new Map<Sweep, TimerId>();
   /** By address. */
   readonly #liveNodes = new Map<string, LiveNode>();
+  /** Resolves with the time of the next sweep. */
+  #next = withResolvers<number>();
   #timer: TimerId | undefined;
+  /** Set from the timer's callback until the first client is swept. */
+  #needsTimer = false;
   #dueMs = 0;
   /** How late the last sweep ran. */
   #lateMs = 0;
@@ -63,23 +76,34 @@ export class EventLoop {
     return eventLoop;
   }
 
-  /** Calls `sweep` ten times per second. A timer per client would cost more than the sweeps. */
-  addSweep(sweep: (nowMs: number) => void): void {
-    this.#sweeps.add(sweep);
-    // An application's test may have left a client open and then removed its fake timers.
-    const isLost = Math.abs(this.#clock.monotonic() - this.#dueMs) > TIMER_LOST_MS;
-    if (this.#timer !== undefined && !isLost) return;
-    this.#stop();
-    this.#schedule();
+  /** Whether there are enough clients that their redials can overload the event loop. */
+  get hasManyClients(): boolean {
+    return this.#sweeps.size >= MANY_CLIENTS;
   }
 
-  removeSweep(sweep: (nowMs: number) => void): void {
+  /**
+   * Calls `sweep` ten times per second, in the caller's async context. A timer per client would
+   * cost more than the sweeps.
+   */
+  addSweep(sweep: Sweep): void {
+    if (this.#sweeps.size === 0) this.#dueMs = this.#clock.monotonic() + sweepIntervalMs;
+    // Do not rely on the shared timer yet: it is lost if an application's test has left a client
+    // open and then removed its fake timers.
+    this.#sweeps.set(sweep, this.#startTimer());
+    this.#listen(sweep);
+  }
+
+  removeSweep(sweep: Sweep): void {
+    const firstTimer = this.#sweeps.get(sweep);
+    if (firstTimer === undefined) return;
+    this.#clock.clearTimeout(firstTimer);
     this.#sweeps.delete(sweep);
     if (this.#sweeps.size === 0) this.#stop();
   }
 
   /** Records a response from `address`, and how long its request or dial took. */
   recordResponse(address: string, responseMs: number): void {
+    responseMs = Math.min(responseMs, RESPONSE_MS_MAX);
     const node = this.#liveNodes.get(address);
     if (node === undefined) {
       this.#liveNodes.set(address, { responseMs, silentSweeps: 0, lookups: 0 });
@@ -95,9 +119,22 @@ export class EventLoop {
     return node === undefined || ++node.lookups <= LOOKUPS_PER_SWEEP;
   }
 
+  /**
+   * The timeout of a dial after `timeouts` consecutive ones to its address have timed out.
+   *
+   * If the lag exceeds the timeout, no dial completes, so the lag is never measured and the redials
+   * of many clients sustain it. With few clients the timeout is fixed, because a fresh dial finds a
+   * recovered node sooner than TCP's retransmissions do.
+   */
+  dialTimeoutMs(timeouts: number): number {
+    const { dialTimeoutMs, dialTimeoutMsMax } = clientLimits;
+    if (!this.hasManyClients) return dialTimeoutMs;
+    return Math.min(dialTimeoutMs * 2 ** timeouts, dialTimeoutMsMax);
+  }
+
   /** The shortest timeout that the lag allows, at one address or at the slowest. */
-  timeoutMsMin(nowMs: number, address?: string): number {
-    let lagMs = Math.max(this.#lateMs, nowMs - this.#dueMs);
+  timeoutMsMin(address?: string): number {
+    let lagMs = this.#lateMs;
     const nodes = address === undefined ? this.#liveNodes.values() : [this.#liveNodes.get(address)];
     for (const node of nodes) lagMs = Math.max(lagMs, node?.responseMs ?? 0);
     return 2 * lagMs;
@@ -113,12 +150,16 @@ export class EventLoop {
       monotonic: () => clock.monotonic(),
       setTimeout: (callback, ms) => {
         const startMs = clock.monotonic();
+        let dueMs = startMs + ms;
         const check = () => {
           const nowMs = clock.monotonic();
-          const leftMs = startMs + this.timeoutMsMin(nowMs, address) - nowMs;
+          // After a blocked turn, this timer may run before the sweep has measured the delay.
+          const timeoutMs = Math.max(this.timeoutMsMin(address), 2 * (nowMs - dueMs));
+          const leftMs = Math.min(startMs + timeoutMs - nowMs, clientLimits.stallMs);
           extended.delete(id);
           if (leftMs < 1) return callback();
-          extended.set(id, clock.setTimeout(check, Math.min(leftMs, clientLimits.stallMs)));
+          dueMs = nowMs + leftMs;
+          extended.set(id, clock.setTimeout(check, leftMs));
         };
         const id = clock.setTimeout(check, ms);
         return id;
@@ -127,21 +168,47 @@ export class EventLoop {
     };
   }
 
+  /**
+   * Each sweep is a promise callback of its own. That restores its client's async context
+   * (`AsyncLocalStorage`), and keeps an exception from affecting other clients.
+   */
+  #listen(sweep: Sweep): void {
+    void this.#next.promise.then((nowMs) => {
+      if (!this.#sweeps.has(sweep)) return;
+      this.#listen(sweep);
+      // Start the interval after all sweeps, so that long ones leave time for reading sockets.
+      // Starting it from here keeps the timer from retaining the context of a closed client.
+      if (this.#needsTimer) soon(() => this.#schedule());
+      this.#needsTimer = false;
+      sweep(nowMs);
+    });
+  }
+
   #schedule(): void {
-    this.#dueMs = this.#clock.monotonic() + clientLimits.sweepIntervalMs;
-    this.#timer = this.#clock.setTimeout(() => this.#sweep(), clientLimits.sweepIntervalMs);
+    // A sweep may have closed the last client.
+    if (this.#sweeps.size === 0) return;
+    this.#dueMs = this.#clock.monotonic() + sweepIntervalMs;
+    this.#timer = this.#startTimer();
+  }
+
+  /** Starts a timer for the next sweep. If there are several, only the first has an effect. */
+  #startTimer(): TimerId {
+    const next = this.#next;
+    return this.#clock.setTimeout(() => {
+      if (this.#next === next) this.#sweep();
+    }, sweepIntervalMs);
   }
 
   #stop(): void {
     if (this.#timer !== undefined) this.#clock.clearTimeout(this.#timer);
     this.#timer = undefined;
+    // The callbacks of the old promise refer to the closed clients.
+    this.#next = withResolvers();
     this.#lateMs = 0;
     this.#liveNodes.clear();
   }
 
   #sweep(): void {
-    // A sweep may close the last client, which stops the timer.
-    const timer = this.#timer;
     const nowMs = this.#clock.monotonic();
     this.#lateMs = nowMs - this.#dueMs;
     for (const [address, node] of this.#liveNodes) {
@@ -149,11 +216,8 @@ export class EventLoop {
       node.lookups = 0;
       if (++node.silentSweeps >= SILENT_SWEEPS_MAX) this.#liveNodes.delete(address);
     }
-    try {
-      for (const sweep of this.#sweeps) sweep(nowMs);
-    } finally {
-      // Start the interval afterward, so that a long sweep leaves time for reading sockets.
-      if (this.#timer === timer) this.#schedule();
-    }
+    this.#needsTimer = true;
+    this.#next.resolve(nowMs);
+    this.#next = withResolvers();
   }
 }

@@ -10,13 +10,13 @@ function lookupCount({ servers }: FakeNetwork): number {
 
 /**
  * Connects clients that share an event loop. As in Deno and Node.js, its timers run on time, while
- * completed reads wait in a queue: each takes `load.readMs`.
+ * completed reads wait in a queue: each takes `load.readMs`. Dials complete `load.connectMs` late.
  */
 async function startProcess(count: number) {
   const network = new FakeNetwork(3);
   network.addQueue("orders");
   const { clock, dialer, random } = network.runtime;
-  const load = { readMs: 0 };
+  const load = { readMs: 0, connectMs: 0 };
   let busyUntilMs = 0;
   const runtime: ClientRuntime = {
     clock,
@@ -24,6 +24,7 @@ async function startProcess(count: number) {
     dialer: {
       async connect(address, signal) {
         const stream = await dialer.connect(address, signal);
+        if (load.connectMs > 0) await sleep(clock, load.connectMs, signal);
         const read = async (buffer: Uint8Array) => {
           const count = await stream.read(buffer);
           busyUntilMs = Math.max(busyUntilMs, clock.monotonic()) + load.readMs;
@@ -62,15 +63,30 @@ Deno.test("an overloaded process causes no storm of lookups, reconnects or resen
 
 Deno.test("an overloaded process fails over with one dial per client and node", async () => {
   const { network, load, publishAll, close } = await startProcess(50);
-  // The hello responses take up to 2.5 s, which exceeds the dial timeout.
-  load.readMs = 25;
+  // Even the first hello response takes longer than the dial timeout.
+  load.readMs = 40;
   network.elect(2);
   network.servers[0]!.stop();
   const outcome = outcomeOf(publishAll());
   await network.clock.advance(20_000);
+  assertEquals(network.servers[1]!.publishes.length, 50);
+  load.readMs = 0;
+  await network.clock.advance(5_000);
   assertEquals(outcome.value?.length, 50);
   assertEquals(network.dials.filter((address) => address === "10.0.0.2:7400").length, 50);
   await Promise.all([close(), network.clock.advance(10_000)]);
+});
+
+Deno.test("a process fails over even if its dials complete later than the dial timeout", async () => {
+  const { network, load, publishAll, close } = await startProcess(20);
+  load.connectMs = 3_000;
+  network.elect(2);
+  network.servers[0]!.stop();
+  const outcome = outcomeOf(publishAll());
+  await network.clock.advance(7_000);
+  assertEquals(outcome.value?.length, 20);
+  assertEquals(network.dials.filter((address) => address === "10.0.0.2:7400").length, 40);
+  await close();
 });
 
 Deno.test("all clients of a process leave a paused leader without delay", async () => {

@@ -129,6 +129,11 @@ export const clientLimits = {
   /** The timeout for a dial, including the hello. */
   dialTimeoutMs: 2_000,
   /**
+   * In a process with many clients: the timeout for the hello, and the limit up to which
+   * consecutive timeouts double the timeout for connecting.
+   */
+  dialTimeoutMsMax: 16_000,
+  /**
    * How long to avoid an address whose dial timed out, or a cluster that rejected authentication.
    */
   cooldownMs: 5_000,
