@@ -20,6 +20,7 @@ import type { Connection } from "./connection.ts";
 import { FlowMQError } from "../common/errors.ts";
 import { EventLoop } from "./event_loop.ts";
 import { KeepAlive } from "./keep_alive.ts";
+import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
 import type { ClientSettings } from "../common/options.ts";
 import { resumeInspection } from "../common/warnings.ts";
@@ -42,42 +43,13 @@ export interface PushTarget {
   grown(grown: PushOf<"queueGrown">): void;
 }
 
-/**
- * A part of the client with pending requests, such as a publisher, a consumer or a named producer.
- */
-export interface ClientPart {
-  /** Whether it has pending work, which keeps the process alive. */
-  isBusy(): boolean;
-  /** Handles timeouts. Runs ten times per second, or once per second while `isDormant`. */
-  sweep(nowMs: number): void;
-  /**
-   * Set while no timeout can be pending. It is a field, so that a sweep over thousands of idle
-   * queues reads one object for each.
-   */
-  isDormant?: boolean;
-  /**
-   * Workers only: shuts down gracefully. This is the first step of closing the client, so running
-   * jobs can still publish and ack.
-   *
-   * @param timeoutMs How long until the client abandons the worker; may be `Infinity`.
-   */
-  shutDown?(timeoutMs: number): Promise<void>;
-  /** Waits for pending responses while the client closes. */
-  finish(): Promise<void>;
-  /** Fails whatever is still pending. */
-  abandon(): void;
-}
-
-/** Dormant parts are swept on one in this many sweeps. */
-const DORMANT_SWEEP_RATIO = 10;
-
 export class ClientCore {
   readonly keepAlive: KeepAlive;
   readonly cluster: Cluster;
   readonly shards: Shards;
   readonly queues: QueueCache;
   readonly sessions: SessionPool;
-  readonly parts: Set<ClientPart> = new Set();
+  readonly parts: Parts = new Parts();
   /** Set when `close()` is called: no worker starts after that. */
   isShuttingDown = false;
   /**
@@ -89,7 +61,6 @@ export class ClientCore {
   lastWaitId = 0;
   readonly #pushTargets = new Map<number, PushTarget>();
   #nextConsumerId = 1;
-  #sweepCount = 0;
 
   /** Does not dial yet. */
   constructor(
@@ -181,14 +152,8 @@ export class ClientCore {
   readonly #sweep = (nowMs: number): void => {
     resumeInspection();
     this.cluster.sweep(nowMs);
-    const includesDormant = ++this.#sweepCount % DORMANT_SWEEP_RATIO === 0;
-    for (const part of [...this.parts]) if (includesDormant || !part.isDormant) part.sweep(nowMs);
+    this.parts.sweep(nowMs);
     this.sessions.sweep(this.cluster.closed);
-    if (this.keepAlive.isHeld && !this.#isBusy) this.keepAlive.releaseIfIdle();
+    if (this.keepAlive.isHeld && !this.parts.isBusy()) this.keepAlive.releaseIfIdle();
   };
-
-  get #isBusy(): boolean {
-    for (const part of this.parts) if (part.isBusy()) return true;
-    return false;
-  }
 }

@@ -14,7 +14,8 @@ import {
   type ConsumeOptions,
 } from "./consume_options.ts";
 import { ConsumerBatch } from "./consumer_batch.ts";
-import type { ClientCore, ClientPart } from "../cluster/core.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { ClientPart } from "../cluster/parts.ts";
 import type { Delivery } from "./delivery.ts";
 import { DeliveryBuffer } from "./delivery_buffer.ts";
 import { validateDelivery } from "./schema_validation.ts";
@@ -86,7 +87,8 @@ export class Consumer<Value = unknown>
     returned: (partition) => this.#notDrained.add(partition),
     failed: (partition, error) => this.#failed(partition, error),
     grown: (partitionCount) => void this.#grow(partitionCount),
-    idle: () => this.#part.isDormant = this.#partitions.length === 1,
+    settling: () => this.#core.parts.wake(this.#part),
+    idle: () => this.#part.isDormant ||= this.#partitions.length === 1,
   };
   readonly #part: ClientPart = {
     isBusy: () =>
@@ -354,7 +356,7 @@ export class Consumer<Value = unknown>
   }
 
   #received(delivery: Delivery): void {
-    this.#part.isDormant = false;
+    this.#core.parts.wake(this.#part);
     const waiter = this.#waiters.shift();
     if (waiter === undefined) {
       this.#buffer.push(delivery);

@@ -68,6 +68,8 @@ export interface PartitionConsumerEvents {
   failed(consumer: PartitionConsumer, error: FlowMQError): void;
   /** Called when partitions were added to the queue. */
   grown(partitionCount: number): void;
+  /** Called when a settle begins, which can happen even if no message is leased anymore. */
+  settling?(): void;
   /** Called when the last leased message has been settled. */
   idle?(): void;
 }
@@ -306,6 +308,10 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   sweep(nowMs: number): void {
     this.#extendLeases(nowMs);
     this.#settler.sweep(nowMs);
+  }
+
+  settling(): void {
+    this.#events.settling?.();
   }
 
   timedOut(batch: SettleBatch): void {

@@ -42,6 +42,8 @@ import { atEndOfTurn } from "../common/turn.ts";
 
 /** Callbacks from a settler to its consumer. */
 export interface SettlerEvents {
+  /** Called when a batch is created, which needs sweeps for its timeout. */
+  settling(): void;
   /** Called when the cluster has applied a batch. The consumer must call its `complete()`. */
   settled(batch: SettleBatch, settled: Settled): void;
   /**
@@ -262,6 +264,7 @@ export class Settler {
     publishGroup?: AckPublishGroup,
     deadlineMs = this.#core.nowMs + this.#core.settings.requestTimeoutMs,
   ): SettleBatch {
+    this.#events.settling();
     return new SettleBatch(operation, options, consumerId, deadlineMs, publishGroup);
   }
 

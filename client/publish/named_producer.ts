@@ -14,7 +14,8 @@ import { argumentRangeError, ErrorCode } from "../../wire/mod.ts";
 import type { Batch } from "./batch.ts";
 import { assertNoDedupWindow, type CheckedMessage, checkMessage } from "./checked_message.ts";
 import { type Receipt, SingleCompletion } from "./completions.ts";
-import type { ClientCore, ClientPart } from "../cluster/core.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { ClientPart } from "../cluster/parts.ts";
 import {
   asFlowMQError,
   ClientClosedError,

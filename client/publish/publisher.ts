@@ -34,7 +34,8 @@ import {
   ReceiptCollector,
   SingleCompletion,
 } from "./completions.ts";
-import type { ClientCore, ClientPart } from "../cluster/core.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { ClientPart } from "../cluster/parts.ts";
 import { groupsOf, RedistributedBatches, type Unsent } from "./redistribution.ts";
 import { signalOf } from "../common/deadline.ts";
 import {
@@ -277,7 +278,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     this.#unconfirmedBytes -= bytes;
     if (this.#waiting.length > 0) this.#drain();
     else if (this.#idleWaiters.length > 0) queueMicrotask(() => this.#notifyIdle());
-    this.isDormant = !this.#isInUse;
+    if (!this.#isInUse) this.isDormant = true;
   }
 
   sealed(producer: PartitionProducer): void {
@@ -287,6 +288,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   retired(producer: PartitionProducer, unsent: Batch[]): void {
     this.#core.sessions.replace(producer.session);
     this.#retired.add(producer);
+    this.#core.parts.wake(this);
     const successor = this.#makeProducer(producer.partition, this.#producers.length);
     if (this.#repartition !== undefined) successor.hold();
     this.#producers[producer.partition.number] = successor;
@@ -296,6 +298,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   queueGrown(): void {
     if (this.#repartition !== undefined) return;
     this.#repartition = { isDeleted: false };
+    this.#core.parts.wake(this);
     for (const one of this.#senders) one.hold();
     void this.#pollForPartitions(this.#repartition);
   }
@@ -313,7 +316,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     if (this.#repartition?.isDeleted) return;
     this.#core.queues.evict(this.#queue);
     this.#repartition = { isDeleted: true };
-    this.isDormant = false;
+    this.#core.parts.wake(this);
     for (const one of this.#senders) one.hold();
   }
 
@@ -353,7 +356,7 @@ export class Publisher implements ProducerEvents, ClientPart {
     signalOf(options.signal)?.throwIfAborted();
     if (this.#core.isClosing) throw new ClientClosedError();
     this.#core.keepAlive.acquire();
-    this.isDormant = false;
+    this.#core.parts.wake(this);
   }
 
   #hasCapacity(): boolean {

@@ -14,7 +14,8 @@
 
 import { ErrorCode, parseDeadLetterHeaders, ReplyHeader, RequestHeader } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
-import type { ClientCore, ClientPart } from "../cluster/core.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { ClientPart } from "../cluster/parts.ts";
 import { signalOf } from "../common/deadline.ts";
 import { ClientClosedError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";

@@ -62,6 +62,8 @@ export interface JobSourceEvents {
    * leased.
    */
   received(delivery: Delivery, partition: number): void;
+  /** Called when `isIdle` may have become false. */
+  active(): void;
   /** Called when consuming has failed permanently. */
   failed(error: unknown): void;
 }
@@ -269,6 +271,7 @@ export class JobSource {
       this.#slots.add([...ids.slice(first), ...ids.slice(0, first)], this.#core.nowMs);
     }
     this.#info = info;
+    this.#events.active();
     this.#partitions = new Map(info.partitions.map((partition) => [partition.id, partition]));
     for (const partition of info.partitions) this.#follow(partition);
     this.#rebalance();
@@ -312,6 +315,7 @@ export class JobSource {
         this.#rebalance();
       },
       returned: () => {},
+      settling: () => this.#events.active(),
       failed: (consumer, error) => {
         this.#all.delete(consumer);
         if (!isCurrent(consumer)) return;

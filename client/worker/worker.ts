@@ -22,7 +22,8 @@ import { argumentTypeError } from "../../wire/mod.ts";
 import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
 import { soon } from "../../runtime/soon.ts";
 import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../runtime/waiting.ts";
-import type { ClientCore, ClientPart } from "../cluster/core.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { warnOnce } from "../common/warnings.ts";
@@ -184,12 +185,12 @@ class Worker implements ClientPart, JobHost {
     this.#options = options;
     this.#source = new JobSource(core, queue, options, {
       received: (delivery, partition) => {
+        this.#wake();
         if (this.#isStopping) return delivery.letGo();
-        if (this.isDormant) this.#sweptMs = core.nowMs;
-        this.isDormant = false;
         this.#waiting.push({ delivery, partition, sinceMs: this.#sweptMs });
         this.#startSoon();
       },
+      active: () => this.#wake(),
       failed: (error) => this.#fail(error),
     });
   }
@@ -252,6 +253,11 @@ class Worker implements ClientPart, JobHost {
     this.#abortJobs(new ClientClosedError());
     this.#source.abandon();
     this.#idle.resolve();
+  }
+
+  #wake(): void {
+    if (this.isDormant) this.#sweptMs = this.#core.nowMs;
+    this.#core.parts.wake(this);
   }
 
   #startSoon(): void {
