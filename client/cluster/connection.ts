@@ -284,7 +284,8 @@ export class Connection {
     const timeoutMsMin = this.#eventLoop.timeoutMsMin(this.#addressText);
     const exceeds = (ms: number, limitMs: number) => ms > Math.max(limitMs, timeoutMsMin);
     // Reconnecting is expensive, so allow for a socket that is read much later than the others.
-    if (this.#isPinging && sincePingMs > Math.max(settings.pingTimeoutMs, 5 * timeoutMsMin)) {
+    const pingTimeoutMs = this.#eventLoop.pingTimeoutMs(this.#addressText, settings.pingTimeoutMs);
+    if (this.#isPinging && sincePingMs > Math.max(pingTimeoutMs, 5 * timeoutMsMin)) {
       this.#end(`no response for ${Math.round(silentMs)} ms`);
       return false;
     }

@@ -46,6 +46,8 @@ const RESPONSE_MS_MAX = 15_000;
 
 const MANY_CLIENTS = 20;
 
+const STARVED_PING_FACTOR = 4;
+
 type Sweep = (nowMs: number) => void;
 
 const eventLoops = new WeakMap<Clock, EventLoop>();
@@ -130,6 +132,15 @@ export class EventLoop {
     const { dialTimeoutMs, dialTimeoutMsMax } = clientLimits;
     if (!this.hasManyClients) return dialTimeoutMs;
     return Math.min(dialTimeoutMs * 2 ** timeouts, dialTimeoutMsMax);
+  }
+
+  /**
+   * Extends the ping timeout while the node responds to others of many clients. Their sockets can
+   * be starved for seconds while the measured lag is low, and closing them would start a storm.
+   */
+  pingTimeoutMs(address: string, configuredMs: number): number {
+    const mayBeStarved = this.hasManyClients && this.#liveNodes.has(address);
+    return mayBeStarved ? STARVED_PING_FACTOR * configuredMs : configuredMs;
   }
 
   /** The shortest timeout that the lag allows, at one address or at the slowest. */

@@ -116,3 +116,14 @@ Deno.test("dial timeouts grow up to a limit, and only with many clients", () => 
   for (let i = 0; i < 50; i++) eventLoop.addSweep(() => {});
   assertEquals(timeouts(), [2_000, 4_000, 16_000, 16_000]);
 });
+
+Deno.test("ping timeouts are extended only while the node responds to one of many clients", async () => {
+  const { host, eventLoop } = startEventLoop();
+  eventLoop.addSweep(() => {});
+  eventLoop.recordResponse("node", 1);
+  assertEquals(eventLoop.pingTimeoutMs("node", 5_000), 5_000);
+  for (let i = 0; i < 50; i++) eventLoop.addSweep(() => {});
+  assertEquals(eventLoop.pingTimeoutMs("node", 5_000), 20_000);
+  await host.timers.advance(400);
+  assertEquals(eventLoop.pingTimeoutMs("node", 5_000), 5_000);
+});

@@ -41,7 +41,8 @@ export interface ConnectOptions {
   readonly pingIntervalMs?: number | undefined;
   /**
    * How long the client waits for a ping response before it closes the connection. It waits
-   * longer while other responses to this process are also late. @default {5_000}
+   * longer while other responses to this process are also late, and four times as long while the
+   * node responds to others of 20 or more clients in this process. @default {5_000}
    */
   readonly pingTimeoutMs?: number | undefined;
   /** Replaces the clock, network and random source, for tests. @default {the system runtime} */
