@@ -78,6 +78,8 @@ export class JobSource {
   #info: QueueInfo | undefined;
   /** The queue's partitions, by id. */
   #partitions: ReadonlyMap<number, PartitionInfo> = new Map();
+  /** The incarnation of the cluster in which those ids are valid. */
+  #incarnation = 0;
   /** The consumers of the partitions that have slots, by partition id. */
   readonly #consumers = new Map<number, PartitionConsumer>();
   /** `#consumers`, plus retired consumers that have not closed yet. */
@@ -259,12 +261,9 @@ export class JobSource {
 
   /** Consumes from all partitions that have slots, including new partitions. */
   #consume(info: QueueInfo): void {
-    if (info.id !== this.#info?.id) {
-      for (const id of this.#consumers.keys()) this.#retire(id);
-      this.#slots = new Slots(this.#options.concurrency);
-    }
-    const known = info.id === this.#info?.id ? this.#info.partitions.length : 0;
-    const ids = info.partitions.slice(known).map(({ id }) => id);
+    if (info.id !== this.#info?.id || this.#isClusterReplaced) this.#forgetPartitions();
+    this.#incarnation = this.#core.cluster.incarnation;
+    const ids = info.partitions.slice(this.#partitions.size).map(({ id }) => id);
     // Start at a random partition, to spread workers out.
     const first = Math.floor(this.#core.runtime.random() * ids.length);
     if (ids.length > 0) {
@@ -275,6 +274,22 @@ export class JobSource {
     this.#partitions = new Map(info.partitions.map((partition) => [partition.id, partition]));
     for (const partition of info.partitions) this.#follow(partition);
     this.#rebalance();
+  }
+
+  get #isClusterReplaced(): boolean {
+    return this.#incarnation !== this.#core.cluster.incarnation;
+  }
+
+  /**
+   * Stops using the known partitions. If the cluster was replaced, their ids may belong to other
+   * queues.
+   */
+  #forgetPartitions(): void {
+    for (const id of this.#consumers.keys()) this.#retire(id);
+    this.#partitions = new Map();
+    this.#slots = new Slots(this.#options.concurrency);
+    this.#watch?.over.abort(NO_LONGER_NEEDED);
+    this.#watch = undefined;
   }
 
   /**
@@ -332,6 +347,7 @@ export class JobSource {
     this.#core.queues.evict(this.#queue);
     const isDeleted = error instanceof QueueNotFoundError;
     if (!isDeleted && !isTransient(error)) return this.#events.failed(error);
+    if (isDeleted) this.#forgetPartitions();
     const { runtime: { clock } } = this.#core;
     // Pause before the lookup, because the other partitions of a deleted queue are about to fail
     // too.
@@ -344,6 +360,10 @@ export class JobSource {
    */
   #rebalance(): void {
     if (this.#ending.signal.aborted) return;
+    if (this.#isClusterReplaced && this.#partitions.size > 0) {
+      this.#forgetPartitions();
+      void this.refresh();
+    }
     const nowMs = this.#core.nowMs;
     const candidates = this.#slots.candidates(nowMs);
     const polled = this.#watch?.partitions;
@@ -372,6 +392,7 @@ export class JobSource {
       if (error.code === ErrorCode.partitionNotFound) void this.refresh();
     }
     if (signal.aborted) return;
+    if (this.#isClusterReplaced) return this.#rebalance();
     this.#watch = undefined;
     const nowMs = this.#core.nowMs;
     const changed = this.#slots.grant(nonEmpty, nowMs);

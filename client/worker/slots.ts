@@ -78,7 +78,8 @@ export class Slots {
   ended(partition: number): boolean {
     const state = this.#partitions.get(partition);
     if (state === undefined) return false;
-    state.busy--;
+    // The job may be from before the partitions were looked up again.
+    if (state.busy > 0) state.busy--;
     return state.busy >= state.slots || state.isDrained;
   }
 

@@ -329,6 +329,33 @@ Deno.test("a worker with concurrency 1 leases one message, whichever partitions 
   await client.close();
 });
 
+Deno.test("a worker does not use its partition ids in a cluster that has replaced its own", async () => {
+  await captureWarnings(async () => {
+    const { network, clock, server, client, end } = await startWorker(() => {}, {}, 3);
+    // In the new cluster, the same ids belong to another queue, which has messages.
+    const { partitions, ...orders } = network.queues.get("orders")!;
+    network.queues.clear();
+    network.queues.set("other", { ...orders, name: "other", partitions });
+    network.clusterId = "cluster-2";
+    server.behavior.other = ({ request }) =>
+      request.kind === "awaitMessages"
+        ? { kind: "messagesAwaited", partitions: partitions.map(({ id }) => id) }
+        : undefined;
+    server.dropConnections();
+    const before = server.requestsOf("attachConsumer").length;
+    await clock.advance(10_000);
+    assertEquals(server.requestsOf("attachConsumer").slice(before), []);
+    // The queue comes back with the same id, but with other partitions.
+    const renumbered = partitions.map((partition) => ({ ...partition, id: partition.id + 50 }));
+    network.queues.set("orders", { ...orders, partitions: renumbered });
+    await clock.advance(1_000);
+    const attached = server.requestsOf("attachConsumer").slice(before);
+    assert(attached.length > 0 && attached.every(({ partitionId }) => partitionId >= 150));
+    await end();
+    await client.close();
+  });
+});
+
 Deno.test("with older nodes that cannot report non-empty partitions, each partition gets a turn", async () => {
   const { clock, server, client, end } = await startWorker(() => {}, {}, 3);
   server.behavior.other = ({ request }) =>
