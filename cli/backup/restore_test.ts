@@ -282,6 +282,23 @@ Deno.test("replacing a queue warns of pending fan-out copies", () =>
     })
   ));
 
+Deno.test("replacing a dead-letter queue warns of dead letters in transit", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      await using client = await connect(server);
+      await client.createQueue("jobs.dead", { maxMessages: 1 });
+      const queue = client.queue("jobs");
+      for (const body of ["a", "b", "c"]) await queue.publish(body);
+      for await (const delivery of queue.consume({ drain: true })) {
+        await delivery.reject();
+        while ((await Array.fromAsync(client.queue("jobs.dead").peek())).length === 0);
+      }
+      await call(`backup ${directory}/b`);
+      const { stderr } = await call(`restore ${directory}/b --queue jobs --replace --dry-run`);
+      assertMatch(stderr.join(), /queue "jobs.dead" also gets 2 pending messages/);
+    })
+  ));
+
 Deno.test("a restore warns of tokens that an existing user has and the backup lacks", () =>
   withDirectory((directory) =>
     withNode(async (call, server) => {

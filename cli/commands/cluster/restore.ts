@@ -114,7 +114,7 @@ export const restore = clusterCommand({
       const deletesFirst = replaced.length > 0 && !isAtomic;
       if (deletesFirst) await prepareDeletion(file, terminal);
       const replacedNames = replaced.map(({ name }) => name);
-      const pending = await pendingCopies(client, all, replacedNames);
+      const pending = await messagesInTransit(client, replacedNames);
       const currentUsers = await client.users.list();
       const existing = new Set(currentUsers.map(({ name }) => name));
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
@@ -217,17 +217,10 @@ function extraTokens(
   });
 }
 
-/**
- * Warns about replaced queues with pending fan-out copies, which still arrive after the restore.
- */
-async function pendingCopies(
-  client: Client,
-  all: readonly QueueInfo[],
-  replaced: readonly string[],
-): Promise<string[]> {
-  const targets = new Set(all.flatMap(({ settings }) => settings.feeds.map(({ queue }) => queue)));
+/** Warns about messages in transit to replaced queues, which still arrive after the restore. */
+async function messagesInTransit(client: Client, replaced: readonly string[]): Promise<string[]> {
   const warnings: string[] = [];
-  for (const name of replaced.filter((name) => targets.has(name))) {
+  for (const name of replaced) {
     const { count } = await client.queue(name).incoming({ limit: 0 });
     if (count === 0) continue;
     warnings.push(
