@@ -361,12 +361,13 @@ export class FakeServer {
           protocol: 1,
           version: "test",
           clusterId: this.network.clusterId,
+          ...(this.network.uid === undefined ? {} : { uid: this.network.uid }),
           nodeId: this.nodeId,
           limits: { ...defaultLimits, messageBytesMax: this.network.messageBytesMax },
           shardCount: this.network.shardCount,
         };
       case "ping":
-        return { kind: "pong" };
+        return { kind: "pong", ...(this.network.uid ? { uid: this.network.uid } : {}) };
       case "metadata":
         return { kind: "metadataReply", ...this.network.metadata(this.nodeId) };
       case "publish": {

@@ -30,6 +30,7 @@ export class FakeNetwork {
   /** The addresses that were dialed, in order. */
   readonly dials: string[] = [];
   clusterId = "cluster-1";
+  uid: string | undefined;
   term = 1;
   shardCount: number;
   messageBytesMax = defaultLimits.messageBytesMax;

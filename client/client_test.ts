@@ -96,6 +96,34 @@ Deno.test("connect() can be aborted, and rejects invalid addresses and options i
   await assertRejects(() => connect("a", { requestTimeoutMs: 0 }), RangeError, "requestTimeoutMs");
 });
 
+for (const isUidLate of [false, true]) {
+  const when = isUidLate ? "after the client has reconnected" : "at once";
+  Deno.test(`a recreated cluster with the same id is detected by a uid that it has ${when}`, async () => {
+    const network = new FakeNetwork(1);
+    const server = network.servers[0]!;
+    network.uid = "first";
+    network.addQueue("orders");
+    const client = await network.connect();
+    const lookups = async () => {
+      outcomeOf(client.queue("orders").receive({ waitMs: 0, timeoutMs: 400 }));
+      await network.clock.advance(500);
+      return server.requestsOf("findQueue").length;
+    };
+    assertEquals(await lookups(), 1);
+    server.dropConnections();
+    assertEquals(await lookups(), 1, "a restart keeps the cached partition ids");
+    network.uid = isUidLate ? "" : "second";
+    server.dropConnections();
+    if (isUidLate) {
+      assertEquals(await lookups(), 1);
+      network.uid = "second";
+      await network.clock.advance(100);
+    }
+    assertEquals(await lookups(), 2);
+    await client.close();
+  });
+}
+
 Deno.test("a node of another cluster is not used", async () => {
   const network = new FakeNetwork(2);
   const client = await network.connect();

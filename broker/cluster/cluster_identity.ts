@@ -223,6 +223,11 @@ export function isRecoveredFrom(uid: string, before: string): boolean {
   return uid.startsWith(`${before}.`);
 }
 
+/** The uid before any recovery. */
+export function rootOf(uid: string): string {
+  return uid.split(".", 1)[0]!;
+}
+
 /**
  * The initial shard count of the cluster with this ID; `undefined` if it had other initial members.
  */

@@ -25,7 +25,7 @@ import type { Clock } from "../../runtime/runtime.ts";
 import { asError, messageOf } from "../../runtime/thrown.ts";
 import { type DataDirectory, LeftOutNodeError } from "../../storage/mod.ts";
 import type { NodeStatus, PeerHello, PeerState, RemovalNotice } from "../../wire/mod.ts";
-import { helloUidOf, isRecoveredFrom } from "../cluster/cluster_identity.ts";
+import { helloUidOf, isRecoveredFrom, rootOf } from "../cluster/cluster_identity.ts";
 import type { Members } from "../cluster/members.ts";
 import type { ClusterMember } from "../common/config.ts";
 import { LogThrottle } from "../common/log_throttle.ts";
@@ -281,11 +281,6 @@ export class ClusterSplit {
 /** Whether a cluster with this uid has been recovered at some time: see {@linkcode isRecoveredFrom}. */
 function isRecoveredUid(uid: string): boolean {
   return isRecoveredFrom(uid, rootOf(uid));
-}
-
-/** The uid before any recovery. */
-function rootOf(uid: string): string {
-  return uid.split(".", 1)[0]!;
 }
 
 /** Whether a notice comes from the recorded cluster, or from a later recovery of it. An unknown uid matches any. */

@@ -26,6 +26,8 @@ export interface RequestHost extends ServingHost {
   readonly shards: ShardRunner;
   /** The other members that this node is connected to. */
   connectedPeers(): readonly number[];
+  /** See `uid` in the welcome. */
+  clusterUid(): string;
   /**
    * Answers, relays or rejects a request that no shard of this thread serves.
    *
@@ -71,7 +73,8 @@ export class RequestHandler {
     if (isFromNode && !link.relayed && link.isNode !== true) return rejectUnknownType(link, frame);
     if (frame.type === RequestType.ping) {
       if (readRequest(link, frame) === undefined) return;
-      return respond(link, frame, { kind: "pong", peers: this.#host.connectedPeers() });
+      const peers = this.#host.connectedPeers();
+      return respond(link, frame, { kind: "pong", peers, uid: this.#host.clusterUid() });
     }
     const { shards, shardCount, passOn } = this.#host;
     const shard = shards.get(frame.shard);

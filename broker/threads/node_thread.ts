@@ -12,7 +12,7 @@ import type { NodeId } from "../../raft/mod.ts";
 import type { Address, NodeRuntime } from "../../runtime/runtime.ts";
 import { clientProtocolVersion, defaultLimits, type PeerState } from "../../wire/mod.ts";
 import type { ClientLink, RequestRouter } from "../cluster/client_link.ts";
-import type { KnownCluster } from "../cluster/cluster_identity.ts";
+import { type KnownCluster, rootOf } from "../cluster/cluster_identity.ts";
 import { ClusterView } from "../cluster/cluster_view.ts";
 import { InternalClient } from "../cluster/internal_client.ts";
 import { connectionsMax, DISK_RESERVE_BYTES, type NodeConfig } from "../common/config.ts";
@@ -167,6 +167,7 @@ export class NodeThread {
       autoCreate,
       shards: this.runner,
       connectedPeers: () => members.others.filter(isConnected),
+      clusterUid: () => rootOf(members.list?.uid ?? ""),
       passOn: host.passOn,
     });
     const userShard = () => this.userShard;
@@ -200,6 +201,7 @@ export class NodeThread {
           protocol: clientProtocolVersion,
           version,
           clusterId,
+          uid: rootOf(members.list?.uid ?? ""),
           nodeId,
           limits,
           shardCount: shardCount(),

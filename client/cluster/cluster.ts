@@ -87,6 +87,8 @@ export class Cluster {
   /** A cached authentication failure, and until when not to retry. */
   #authFailure: { readonly error: FlowMQError; readonly untilMs: number } | undefined;
   #clusterId: string | undefined;
+  /** Distinguishes clusters with the same id; empty until a node has reported it. */
+  #uid = "";
   #incarnation = 1;
   #messageBytesMax = 0;
   #onReplaced: ((error: FlowMQError) => void) | undefined;
@@ -485,6 +487,7 @@ export class Cluster {
     const events: ConnectionEvents = {
       pushed: this.#onPush,
       peersListed: (connection, peers) => this.#peersListed(connection, peers),
+      uidReported: (connection, uid) => this.#uidReported(connection, uid),
       ended: (connection) => this.#ended(connection),
     };
     const { signal } = this.#closing;
@@ -514,24 +517,25 @@ export class Cluster {
       this.#lostAddresses.add(addressText);
       throw error;
     });
-    const { nodeId, clusterId, limits, isNew = false } = connection.welcome;
+    const { nodeId, clusterId, limits, isNew = false, uid = "" } = connection.welcome;
     // A new node's cluster id is provisional: it may still learn a different one from its peers.
     if (!isNew) this.#clusterId ??= clusterId;
     const known = this.#clusterId ?? clusterId;
-    if (clusterId !== known) {
+    if (clusterId !== known || this.#isOtherUid(uid)) {
       this.#lostAddresses.add(addressText);
-      if (!isNew && this.#isReplacedAt(addressText)) {
-        this.#clusterId = clusterId;
-        this.resetForNewCluster();
+      if (isNew || !this.#isReplacedAt(addressText)) {
+        connection.close();
+        const difference = clusterId === known
+          ? `uid ${uid}, expected ${this.#uid}`
+          : `cluster id ${clusterId}, expected ${known}`;
+        throw new ConnectionLostError(
+          `Cannot use node ${nodeId} at ${addressText}: it belongs to another cluster (${difference})`,
+        );
       }
+      this.#clusterId = clusterId;
+      this.resetForNewCluster();
     }
-    if (clusterId !== (this.#clusterId ?? clusterId)) {
-      connection.close();
-      throw new ConnectionLostError(
-        `Cannot use node ${nodeId} at ${addressText}: it belongs to another cluster ` +
-          `(cluster id ${clusterId}, expected ${this.#clusterId})`,
-      );
-    }
+    this.#uid ||= uid;
     this.#memberAddresses.add(addressText);
     this.#lostAddresses.delete(addressText);
     const existing = this.#connections.get(nodeId);
@@ -547,6 +551,16 @@ export class Cluster {
     this.#connections.set(nodeId, connection);
     this.#messageBytesMax = limits.messageBytesMax;
     return connection;
+  }
+
+  #isOtherUid(uid: string): boolean {
+    return uid !== "" && this.#uid !== "" && uid !== this.#uid;
+  }
+
+  /** Drops a connection that turns out to lead to another cluster. The next dial handles that. */
+  #uidReported(connection: Connection, uid: string): void {
+    if (this.#isOtherUid(uid)) connection.close();
+    else this.#uid = uid;
   }
 
   /**
@@ -566,6 +580,7 @@ export class Cluster {
       maybeApplied: true,
     });
     this.#incarnation++;
+    this.#uid = "";
     this.#addresses.clear();
     for (const [text, server] of this.#servers) this.#addresses.set(text, server);
     this.#nodeAddress.clear();

@@ -51,6 +51,8 @@ export interface ConnectionEvents {
   pushed(connection: Connection, frame: Frame): void;
   /** Called with the ids of the other nodes that a ping response lists. */
   peersListed(connection: Connection, peers: readonly number[]): void;
+  /** Called with the cluster's uid from a ping response. */
+  uidReported(connection: Connection, uid: string): void;
   /** Called after the connection has ended and all pending requests have failed. */
   ended(connection: Connection): void;
 }
@@ -69,6 +71,9 @@ const PURPOSES: Partial<Record<RequestKind, Purpose>> = {
   ping: "probe",
   metadata: "probe",
 };
+
+/** How many sweeps send a ping to learn a uid that the welcome lacked. */
+const UID_PINGS_MAX = 50;
 
 /** A request that awaits its response. */
 interface Pending {
@@ -98,6 +103,8 @@ export class Connection {
    */
   #silentSinceMs: number;
   #pingedAtMs: number;
+  /** A new cluster gets its uid within moments, but one with older nodes may never have one. */
+  #uidPingsLeft = UID_PINGS_MAX;
   /** Set from a ping until any bytes arrive. */
   #isPinging = false;
   /**
@@ -278,7 +285,8 @@ export class Connection {
     const { stallMs, overdueMs, lookupIntervalMsMax } = clientLimits;
     const silentMs = nowMs - this.#silentSinceMs;
     const sincePingMs = nowMs - this.#pingedAtMs;
-    const isPingDue = silentMs > settings.pingIntervalMs ||
+    const needsUid = this.#welcome?.uid === "" && this.#uidPingsLeft > 0;
+    const isPingDue = needsUid || silentMs > settings.pingIntervalMs ||
       sincePingMs > Math.max(settings.pingIntervalMs, clientLimits.busyPingIntervalMs);
     if (this.#pending.size === 0 && !isPingDue) return false;
     const timeoutMsMin = this.#eventLoop.timeoutMsMin(this.#addressText);
@@ -318,12 +326,18 @@ export class Connection {
   }
 
   #ping(nowMs: number): void {
-    this.request({ kind: "ping" }, 0, ({ peers = [] }) => {
+    this.request({ kind: "ping" }, 0, ({ peers = [], uid }) => {
+      if (uid) {
+        this.#uidPingsLeft = 0;
+        this.#events.uidReported(this, uid);
+        if (this.isEnded) return;
+      }
       this.#isKnownAlive = this.#oldest?.purpose === "work";
       this.#events.peersListed(this, peers);
     }).catch(() => {});
     this.#isPinging = true;
     this.#pingedAtMs = nowMs;
+    this.#uidPingsLeft--;
   }
 
   async #read(): Promise<void> {

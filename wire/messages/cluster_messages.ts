@@ -273,6 +273,11 @@ const welcome = {
    * cluster.
    */
   "isNew?": boolean,
+  /**
+   * Distinguishes clusters that were started with the same flags, and so have the same `clusterId`.
+   * Empty until the node has a member list; a later `pong` then has it.
+   */
+  "uid?": text,
   /** The authenticated user; absent in an open cluster. */
   "user?": text,
 } as const;
@@ -339,7 +344,7 @@ export const clusterRequests = {
 export const clusterReplies = {
   welcome: [129, welcome],
   /** `peers` has the ids of the connected nodes, so that a client notices new ones. */
-  pong: [130, { "peers?": [uint] }],
+  pong: [130, { "peers?": [uint], "uid?": text }],
   metadataReply: [131, metadata],
   nodeStatusReply: [132, nodeStatus],
   /**
