@@ -48,7 +48,10 @@ Deno.test("an exception in one client's sweep is reported and stops no sweep", a
     eventLoop.addSweep(() => assert(false));
     eventLoop.addSweep(() => sweeps++);
     await host.timers.advance(300);
-    await new Promise((resolve) => setTimeout(resolve));
+    // The runtime may report the rejections several turns later.
+    for (let turn = 0; turn < 1_000 && reports < 3; turn++) {
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
   } finally {
     removeEventListener("unhandledrejection", report);
   }
