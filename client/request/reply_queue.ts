@@ -36,6 +36,7 @@ export class ReplyQueue {
   readonly #secret: string;
   #open: { readonly name: string; readonly consumer: PartitionConsumer } | undefined;
   #opening: Promise<string> | undefined;
+  #attemptDeadlineMs = 0;
   #wasOpen = false;
   readonly #unacked: Delivery[] = [];
 
@@ -57,6 +58,11 @@ export class ReplyQueue {
    */
   get isLost(): boolean {
     return this.#wasOpen && this.#open === undefined && this.#opening === undefined;
+  }
+
+  /** When the attempt to create the queue times out; `Infinity` if none is in progress. */
+  get attemptDeadlineMs(): number {
+    return this.#opening === undefined ? Infinity : this.#attemptDeadlineMs;
   }
 
   /** Whether acks await confirmation. */
@@ -113,8 +119,10 @@ export class ReplyQueue {
 
   async #make(timeoutMs: number): Promise<string> {
     const core = this.#core;
+    this.#attemptDeadlineMs = core.nowMs + timeoutMs;
     const name = replyQueueOf(this.#secret, await this.#user(timeoutMs));
-    const info = await this.#create(name, timeoutMs);
+    const leftMs = Math.max(1, Math.ceil(this.#attemptDeadlineMs - core.nowMs));
+    const info = await this.#create(name, leftMs);
     if (core.isClosed) throw new ClientClosedError();
     const { id: partitionId, number, shard } = partitionOf(info, 0);
     const { leaseMs } = info.settings;

@@ -180,11 +180,19 @@ export class Requester implements ClientPart {
     if (nowMs < this.#nextDeadlineMs) return;
     this.#nextDeadlineMs = Infinity;
     for (const [id, one] of this.#waiting) {
-      // While publishing, the publisher reports the timeout, because it knows whether the message
-      // may be stored.
-      if (one.deadlineMs <= nowMs && one.state !== "publishing") this.#timeOut(id, one.lastError);
-      else this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, one.deadlineMs);
+      if (one.deadlineMs <= nowMs && !this.#timesOutElsewhere(one)) {
+        this.#timeOut(id, one.lastError);
+      } else this.#nextDeadlineMs = Math.min(this.#nextDeadlineMs, one.deadlineMs);
     }
+  }
+
+  /**
+   * Whether the step that a request waits for reports its timeout. The publisher knows whether the
+   * message may be stored, and the attempt to create the reply queue knows why it failed.
+   */
+  #timesOutElsewhere({ state, deadlineMs }: Waiting): boolean {
+    if (state !== "new") return state === "publishing";
+    return this.#replies.attemptDeadlineMs <= deadlineMs + clientLimits.sweepIntervalMs;
   }
 
   async finish(): Promise<void> {

@@ -203,6 +203,18 @@ Deno.test("while the reply queue cannot be created, each request has its own tim
   assertEquals(long.error?.message, "The client is closed");
 });
 
+Deno.test("a timeout keeps its cause if a sweep comes just before the attempt's timer", async () => {
+  const { network, server, core, requester, ask, close } = start();
+  server.behavior.createQueue = () => errorReply(ErrorCode.overloaded, "Not yet");
+  const deadlineMs = core.nowMs + 1_000;
+  const outcome = ask("a", { timeoutMs: 1_000 });
+  await network.clock.advance(999);
+  requester.sweep(deadlineMs);
+  await network.clock.advance(2);
+  assertEquals((outcome.error?.cause as FlowMQError | undefined)?.message, "Not yet");
+  await close();
+});
+
 Deno.test("a deleted reply queue is re-created for pending requests", async () => {
   const { network, server, ask, requests, answer, close } = start();
   const asked = ask("a");
