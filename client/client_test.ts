@@ -115,9 +115,11 @@ for (const isUidLate of [false, true]) {
     network.uid = isUidLate ? "" : "second";
     server.dropConnections();
     if (isUidLate) {
+      const receives = server.requestsOf("receive").length;
       assertEquals(await lookups(), 1);
+      assertEquals(server.requestsOf("receive").length, receives, "the old ids are not sent");
       network.uid = "second";
-      await network.clock.advance(100);
+      await network.clock.advance(1_000);
     }
     assertEquals(await lookups(), 2);
     await client.close();

@@ -154,6 +154,7 @@ export class NodeThread {
       send: (to, parts) => peers.sendRaft(to, parts),
       busy: () => this.rounds.wake(),
     });
+    const clusterUid = (): string => rootOf(members.list?.uid ?? "");
     const requests = new RequestHandler({
       nodeId,
       cluster: host.cluster,
@@ -167,7 +168,7 @@ export class NodeThread {
       autoCreate,
       shards: this.runner,
       connectedPeers: () => members.others.filter(isConnected),
-      clusterUid: () => rootOf(members.list?.uid ?? ""),
+      clusterUid,
       passOn: host.passOn,
     });
     const userShard = () => this.userShard;
@@ -201,7 +202,7 @@ export class NodeThread {
           protocol: clientProtocolVersion,
           version,
           clusterId,
-          uid: rootOf(members.list?.uid ?? ""),
+          uid: clusterUid(),
           nodeId,
           limits,
           shardCount: shardCount(),

@@ -51,6 +51,9 @@ import { ThreadConnections } from "./thread_connections.ts";
 /** Receives the pushes of all connections: frames that answer no request, such as deliveries. */
 export type PushListener = (connection: Connection, frame: Frame) => void;
 
+/** How long a client avoids nodes that lack a uid. */
+const UID_WAIT_MS = 2_000;
+
 /** Nodes, leaders and connections of one client. */
 export class Cluster {
   readonly leaders: Leaders = new Leaders();
@@ -89,6 +92,8 @@ export class Cluster {
   #clusterId: string | undefined;
   /** Distinguishes clusters with the same id; empty until a node has reported it. */
   #uid = "";
+  /** Since when only nodes that lack a uid have accepted a dial, although the cluster has one. */
+  #uidMissingSinceMs: number | undefined;
   #incarnation = 1;
   #messageBytesMax = 0;
   #onReplaced: ((error: FlowMQError) => void) | undefined;
@@ -518,6 +523,12 @@ export class Cluster {
       throw error;
     });
     const { nodeId, clusterId, limits, isNew = false, uid = "" } = connection.welcome;
+    if (this.#mustWaitForUid(connection.welcome.uid)) {
+      connection.close();
+      throw new ConnectionLostError(
+        `Cannot use node ${nodeId} at ${addressText} yet: it is new, and has not joined a cluster`,
+      );
+    }
     // A new node's cluster id is provisional: it may still learn a different one from its peers.
     if (!isNew) this.#clusterId ??= clusterId;
     const known = this.#clusterId ?? clusterId;
@@ -551,6 +562,19 @@ export class Cluster {
     this.#connections.set(nodeId, connection);
     this.#messageBytesMax = limits.messageBytesMax;
     return connection;
+  }
+
+  /**
+   * Whether a node may belong to a recreated cluster that has no uid yet. It gets one within
+   * moments, unless it has older nodes, so the wait is limited.
+   */
+  #mustWaitForUid(uid: string | undefined): boolean {
+    if (uid !== "" || this.#uid === "") {
+      this.#uidMissingSinceMs = undefined;
+      return false;
+    }
+    const nowMs = this.runtime.clock.monotonic();
+    return nowMs - (this.#uidMissingSinceMs ??= nowMs) < UID_WAIT_MS;
   }
 
   #isOtherUid(uid: string): boolean {

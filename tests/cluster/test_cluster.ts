@@ -89,6 +89,14 @@ export class TestCluster implements AsyncDisposable {
     await node?.stop();
   }
 
+  /** Restarts a node at the same addresses with an empty data directory. */
+  async recreateNode(id: number): Promise<void> {
+    const listen = this.address(id);
+    await this.stopNode(id);
+    await Deno.remove(this.#configs.get(id)!.dataDirectory, { recursive: true });
+    await this.startNode(id, { listen });
+  }
+
   /** A node's client address. */
   address(id: number): Address {
     return this.nodes.get(id)!.clientAddress;
