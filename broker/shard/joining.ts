@@ -22,6 +22,19 @@ const REQUEST_AGE_MS_MAX = 3_000;
 /** How long all replicas must be lost before the cluster is considered unrecoverable. */
 const ALL_LOST_MS_MAX = 10_000;
 
+/** No node has the data of a shard anymore. */
+export class AllReplicasLostError extends Error {
+  override readonly name = "AllReplicasLostError";
+
+  constructor(shard: number) {
+    super(
+      `Every node has lost its replica of shard ${shard}, so the cluster cannot continue. ` +
+        `Corrupt data, if any, is kept as lost-shard-${shard} in the data directories. ` +
+        "Stop all nodes, move their data directories aside, start them, and restore a backup",
+    );
+  }
+}
+
 export interface JoiningHost {
   readonly clock: Clock;
   readonly log: Logger;
@@ -90,12 +103,6 @@ export class Joining {
     const since = this.#allLostSince.get(shard) ?? nowMs;
     this.#allLostSince.set(shard, since);
     if (nowMs - since < ALL_LOST_MS_MAX) return;
-    this.#host.fail(
-      new Error(
-        `Every node has lost its replica of shard ${shard.id}, so the cluster cannot continue. ` +
-          `The corrupt data is kept as lost-shard-${shard.id} in the data directories`,
-      ),
-      shard,
-    );
+    this.#host.fail(new AllReplicasLostError(shard.id), shard);
   }
 }

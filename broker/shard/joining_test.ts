@@ -70,6 +70,7 @@ Deno.test("Joining fails only when every node is requesting to join", () => {
   pass(JOIN_MS, () => joining.recordJoinRequest(0, 3));
   assertEquals(failures, [
     "Every node has lost its replica of shard 0, so the cluster cannot continue. " +
-    "The corrupt data is kept as lost-shard-0 in the data directories",
+    "Corrupt data, if any, is kept as lost-shard-0 in the data directories. " +
+    "Stop all nodes, move their data directories aside, start them, and restore a backup",
   ]);
 });

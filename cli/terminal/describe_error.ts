@@ -252,6 +252,10 @@ function describe(error: unknown): ErrorDescription {
   if (error instanceof CommandError) return { line: error.message, exitCode: error.exitCode };
   if (error instanceof FlowMQError) return describeClientError(error);
   if (error instanceof Error) {
+    // Matched by name, because an error from another thread arrives as a plain `Error`.
+    if (error.name === "AllReplicasLostError") {
+      return { line: lowerFirst(error.message), exitCode: ExitCode.failed };
+    }
     const storage = describeStorageError(error);
     if (storage !== undefined) return { line: storage, exitCode: ExitCode.dataDirectory };
     const expected = describeSystemError(error) ?? describeArgumentError(error);

@@ -330,7 +330,7 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   #fencedError(cause: FlowMQError): FlowMQError {
     return new FlowMQError(
       `Producer ${JSON.stringify(this.name)} of queue ${JSON.stringify(this.#partition.queue)} ` +
-        "was fenced off: another producer has opened the same name",
+        "was fenced off: another producer has opened the same name, or the cluster has lost its session",
       { code: ErrorCode.sessionNotFound, maybeApplied: true, cause },
     );
   }
