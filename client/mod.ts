@@ -38,6 +38,7 @@ export {
   QueueNotFoundError,
   RequestTimeoutError,
 } from "./common/errors.ts";
+export { JobCanceledError } from "./common/job_canceled.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 export type { Explanation, ExplanationReason } from "./manage/explanation.ts";
 export type {

@@ -44,6 +44,7 @@ const EVENT_LABELS: {
   expired: ["bad", "Expired by"],
   dropped: ["bad", "Dropped by", "the queue was full"],
   removed: ["bad", "Deleted by"],
+  canceled: ["bad", "Canceled by"],
   purged: ["bad", "Purged by"],
   replayed: ["calm", "Replayed by", "a copy was added to the queue"],
 };

@@ -26,6 +26,7 @@ import {
   type HistoryEventsCapture,
 } from "./history_events.ts";
 import { HistoryBudget } from "./history_budget.ts";
+import type { CanceledDelivery } from "../messages/effects.ts";
 import { invariant } from "../structures/invariant.ts";
 import type { HistoryEventsSnapshot, HistoryPart, OffsetRuns } from "../format/machine_snapshot.ts";
 import { OffsetSet } from "../structures/offset_set.ts";
@@ -52,6 +53,7 @@ export interface PartitionShard {
   >;
   readonly sessions: { get(id: number): Pick<Session, "clientName" | "consumer"> | undefined };
   readonly tally: Tally;
+  readonly effects: { readonly canceled: { push(delivery: CanceledDelivery): unknown } };
 }
 
 /** A stub shard, for tests of a single partition. */
@@ -71,6 +73,7 @@ export const NO_SHARD: PartitionShard = {
   },
   sessions: new Map(),
   tally: NULL_TALLY,
+  effects: { canceled: { push: () => {} } },
 };
 
 /** Statistics of a history. */

@@ -38,6 +38,8 @@ export const HistoryEventKind = {
   purged: 13,
   /** A replay sent a copy back to the queue. */
   replayed: 14,
+  /** Canceled, while waiting or leased. */
+  canceled: 15,
 } as const satisfies Record<HappeningName, number>;
 export type HistoryEventKind = (typeof HistoryEventKind)[keyof typeof HistoryEventKind];
 
@@ -56,7 +58,8 @@ export type HappeningName =
   | "dropped"
   | "removed"
   | "purged"
-  | "replayed";
+  | "replayed"
+  | "canceled";
 
 /** A history event. */
 export interface HistoryEvent {

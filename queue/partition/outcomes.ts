@@ -1,6 +1,7 @@
 /**
  * Message outcomes. A message is requeued for another delivery, or it **ends** in a terminal state:
- * acked, dead-lettered, expired, dropped or removed. Each state but acked has a counter.
+ * acked, dead-lettered, expired, dropped, removed or canceled. Each state but acked has a counter,
+ * which the last two share.
  *
  * If the outbox has no capacity for a dead letter, the message is parked until it has
  * (`parked_messages.ts`). Below feature level 3, it is retried shortly afterward instead.
@@ -69,7 +70,7 @@ type OutcomesPart = Pick<
 >;
 
 /** The terminal state of a message. */
-export type TerminalState = "acked" | "dead" | "expired" | "dropped" | "removed";
+export type TerminalState = "acked" | "dead" | "expired" | "dropped" | "removed" | "canceled";
 
 const NOTHING_ENDED: OutcomesPart = {};
 
@@ -79,7 +80,7 @@ export class Outcomes {
   expired = 0;
   /** Messages dropped because the queue was full, or rejected in a dead-letter queue. */
   dropped = 0;
-  /** Messages that were purged or removed by id. */
+  /** Messages that were purged, removed by id or canceled. */
   purged = 0;
   /** Messages that were not stored because of deduplication. */
   repeated = 0;
@@ -151,7 +152,7 @@ export class Outcomes {
   ): void {
     this.#retention.history?.record(HistoryEventKind[state], offset, by, deliveryCount, detail);
     if (state === "acked") this.#partition.tally.acked++;
-    else if (state === "removed") this.purged++;
+    else if (state === "removed" || state === "canceled") this.purged++;
     else {
       this[state]++;
       this.#partition.tally[state]++;

@@ -271,14 +271,21 @@ export class Partition {
 
   /** Removes the leased messages. Later acks for them succeed. */
   #endLeased(): number {
-    const { leases } = this.#messages;
-    const offsets = [...leases.offsets()].sort((a, b) => a - b);
-    for (const offset of offsets) {
-      const holder = leases.holderAt(this.#messages.leaseOf(offset));
-      this.#outcomes.end(offset, "removed");
-      this.refresh(holder);
-    }
+    const offsets = [...this.#messages.leases.offsets()].sort((a, b) => a - b);
+    for (const offset of offsets) this.#revoke(offset, "removed");
     return offsets.length;
+  }
+
+  /** Ends a live message, and returns the credit of its lease holder, if it has one. */
+  #revoke(offset: number, state: "removed" | "canceled"): void {
+    const holder = this.#holderOf(offset);
+    this.#outcomes.end(offset, state);
+    if (holder !== undefined) this.refresh(holder);
+  }
+
+  #holderOf(offset: number): Consumer | undefined {
+    const lease = this.#messages.leaseOf(offset);
+    return lease === NO_SLOT ? undefined : this.#messages.leases.holderAt(lease);
   }
 
   attach(consumer: Consumer, nowMs: number): void {
@@ -399,6 +406,25 @@ export class Partition {
     this.#outcomes.end(offset, "removed");
     this.freeEnded();
     return true;
+  }
+
+  /**
+   * Cancels a message in any live state, and notifies its consumer. Returns the state that it had,
+   * or `undefined` if it is not live. The caller must touch the partition.
+   */
+  cancel(offset: number): "waiting" | "running" | undefined {
+    if (!this.#messages.has(offset)) return undefined;
+    const holder = this.#holderOf(offset);
+    // A reserved poison candidate is leased, but its consumer has not received it.
+    const isRunning = holder !== undefined &&
+      !(holder.isCandidatePending && holder.poisonCandidate === offset);
+    if (isRunning && holder.sessionId !== 0) {
+      const { sessionId, consumerId, partitionId } = holder;
+      this.#shard.effects.canceled.push({ sessionId, consumerId, partitionId, offset });
+    }
+    this.#revoke(offset, "canceled");
+    this.freeEnded();
+    return isRunning ? "running" : "waiting";
   }
 
   /**

@@ -117,6 +117,8 @@ export const ErrorCode = {
   userExists: 64,
   /** The prefix matches none of the user's tokens, or more than one. */
   tokenNotFound: 65,
+  /** The job was canceled. */
+  jobCanceled: 75,
   /** A bug in the broker. */
   internal: 99,
 } as const;

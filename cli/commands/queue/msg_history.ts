@@ -26,6 +26,7 @@ const EVENT_LABELS: Readonly<Record<MessageHappening["what"], string>> = {
   expired: "expired",
   dropped: "dropped",
   removed: "removed by id",
+  canceled: "canceled",
   purged: "purged",
   replayed: "replayed: copy in transit",
 };
