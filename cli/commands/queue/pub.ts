@@ -34,6 +34,7 @@ import {
 import { messageSource } from "../../messages/message_source.ts";
 import { withProperties } from "../../../http/common/published_message.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
+import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 
 const flags = {
@@ -175,6 +176,7 @@ export const pub = clusterCommand({
     "Windows text files are converted: a leading byte order mark (BOM) is removed, and UTF-16 " +
     "with a BOM becomes UTF-8. Other UTF-16 is rejected. With --whole, nothing is " +
     "converted.",
+    "If TRACEPARENT is set, messages without a traceparent header continue that trace.",
   ],
   positionals: [
     { name: "QUEUE", help: "The queue. It is created if it does not exist." },
@@ -214,6 +216,7 @@ export const pub = clusterCommand({
     }
     const source = messageSource(body, values, terminal);
     const options = publishOptions(values, terminal);
+    const trace = inheritedTrace(terminal);
     const timeWarning = values.at && suspiciousTimeWarning(values.at.getTime(), Date.now());
     if (timeWarning !== undefined) terminal.stderr.line(`--at ${timeWarning}`);
     return await withCluster(async (client) => {
@@ -226,7 +229,7 @@ export const pub = clusterCommand({
         queue: name!,
         source,
         publish: (message) => {
-          const all = withProperties(message, options);
+          const all = withTrace(withProperties(message, options), trace);
           return next(message.body, all) ?? queue.publish(message.body, all);
         },
         printsReceipts: values.json,
