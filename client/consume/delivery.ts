@@ -354,6 +354,15 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   }
 
   /**
+   * The id of the partition, which is unique in the cluster and never reused.
+   *
+   * @ignore
+   */
+  get partitionId(): number {
+    return this.#source.partition.partitionId;
+  }
+
+  /**
    * Whether the consumer is still in the incarnation that received the message. If not, the lease
    * is lost and settling fails.
    *

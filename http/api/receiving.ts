@@ -9,7 +9,7 @@ import { COMMAND_BOUNDS, messageTimeMsMax } from "../../wire/format/limits.ts";
 import { httpLimits } from "../common/limits.ts";
 import { rejectionResponse, RequestError } from "../common/problem.ts";
 import { deliveryJson } from "../common/json_forms.ts";
-import { headersTo } from "./message_headers.ts";
+import { deliveryHeaders } from "./message_headers.ts";
 import {
   json,
   jsonBody,
@@ -39,16 +39,10 @@ const leaseMax = COMMAND_BOUNDS.looseLeaseMsMax;
 
 /** Responds with the message body, and puts the metadata in headers. */
 function messageResponse(message: LeasedMessage, warn: Warn): Response {
-  const { id, leaseId, leaseEndsAtMs, deliveryCount, publishedAt, key } = message;
   const headers = {
-    ...headersTo(message.headers, warn),
-    "flowmq-lease": leaseId,
-    "flowmq-lease-ends-at": new Date(leaseEndsAtMs).toISOString(),
-    // Percent-encoded, because queue names and keys can contain non-ASCII characters.
-    "flowmq-id": encodeURI(id),
-    ...(key === undefined ? {} : { "flowmq-key": encodeURIComponent(key) }),
-    "flowmq-delivery-count": String(deliveryCount),
-    "flowmq-published-at": publishedAt.toISOString(),
+    ...deliveryHeaders(message, warn),
+    "flowmq-lease": message.leaseId,
+    "flowmq-lease-ends-at": new Date(message.leaseEndsAtMs).toISOString(),
   };
   return new Response(message.body as Uint8Array<ArrayBuffer>, { headers });
 }

@@ -87,7 +87,7 @@ Deno.test("flowmq sub --exec rejects printing flags, and creates its queue unles
     await refused("--exec", "cat", "--raw"),
     "flowmq: --exec and --raw are mutually exclusive",
   );
-  assertEquals(await refused("--concurrency", "3"), "flowmq: --concurrency needs --exec");
+  assertEquals(await refused("--concurrency", "3"), "flowmq: --concurrency needs --exec or --post");
   assertMatch((await refused("--exec", " "))!, /--exec needs a shell command/);
   await withNode(async (call) => {
     assertEquals((await call("sub missing --exec cat --no-create")).code, ExitCode.notFound);

@@ -105,7 +105,9 @@ export async function runShellJob(
     const status = await child.status;
     // After an abort, the shell may exit before its children. Wait until they exit or are killed,
     // so that none still runs when the message is redelivered.
-    if (killed !== undefined) await Promise.race([output, killed]);
+    if (killed !== undefined) {
+      await Promise.race([output.then(() => groupExit(child, ended.signal)), killed]);
+    }
     ended.abort();
     await Promise.all([
       stdout.flush(),
@@ -127,13 +129,20 @@ export async function runShellJob(
   }
 }
 
-/** Sends a signal to a command's process group. */
-function signalGroup(child: Deno.ChildProcess, signal: Deno.Signal): void {
+/** Waits until a command's process group is empty. Its members may have closed their output. */
+async function groupExit(child: Deno.ChildProcess, signal: AbortSignal): Promise<void> {
+  // SIGCONT is the probe, because it is harmless and lets a stopped process handle its SIGTERM.
+  while (!isWindows && !signal.aborted && signalGroup(child, "SIGCONT")) await sleep(20, signal);
+}
+
+/** Sends a signal to a command's process group. Returns false if the group is empty. */
+function signalGroup(child: Deno.ChildProcess, signal: Deno.Signal): boolean {
   try {
     if (isWindows) child.kill(signal);
     else Deno.kill(-child.pid, signal);
+    return true;
   } catch {
-    // The process has just exited.
+    return false;
   }
 }
 
@@ -146,6 +155,7 @@ function variablesOf(
   terminal: Pick<Terminal, "stderr" | "variableNames">,
 ): Record<string, string> {
   const { id, queue, key = "", headers, deliveryCount, publishedAt } = job;
+  const { traceparent, tracestate = "" } = headers;
   const prefix = "MESSAGE_HEADER_";
   const variables = Object.entries({
     // Clear inherited header variables, in case this process was itself started by `sub --exec`.
@@ -158,6 +168,8 @@ function variablesOf(
         value,
       ]),
     ),
+    // An inherited trace state belongs to the inherited parent, so both are replaced together.
+    ...(traceparent === undefined ? {} : { TRACEPARENT: traceparent, TRACESTATE: tracestate }),
     MESSAGE_QUEUE: queue,
     MESSAGE_ID: id,
     MESSAGE_KEY: key,
