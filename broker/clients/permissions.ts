@@ -111,6 +111,7 @@ export const PERMISSIONS: {
   emptyPartition: ["partition", "manage"],
   removeMessage: ["partition", "manage"],
   promoteMessage: ["partition", "manage"],
+  cancelJob: ["partition", "manage"],
   replay: ["partition", "manage"],
 
   addSchedule: ["partition", "publish"],

@@ -156,6 +156,7 @@ function requestsOf(
     emptyPartition: { kind: "emptyPartition", partitionId },
     removeMessage: { kind: "removeMessage", partitionId, offset: 0 },
     promoteMessage: { kind: "promoteMessage", partitionId, offset: 0 },
+    cancelJob: { kind: "cancelJob", partitionId, offset: 0, token: 1 },
     replay: { kind: "replay", partitionId, sinceMs: 0, untilIndex: 1 },
     addSchedule: { kind: "addSchedule", partitionId, id: "daily", timing, message },
     ensureSchedule: {
@@ -249,6 +250,7 @@ Deno.test("each request is allowed for exactly the users with its permission", (
     emptyPartition: "manage admin",
     removeMessage: "manage admin",
     promoteMessage: "manage admin",
+    cancelJob: "manage admin",
     replay: "manage admin",
     addSchedule: "publish admin",
     ensureSchedule: "publish admin",
@@ -453,6 +455,7 @@ Deno.test("a reply queue is accessible only to the user in its name, and for rep
     emptyPartition: callerName,
     removeMessage: callerName,
     promoteMessage: callerName,
+    cancelJob: callerName,
     replay: callerName,
     addSchedule: "admin",
     ensureSchedule: "admin",

@@ -237,6 +237,16 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
     call.propose(request);
   },
 
+  cancelJob(call, request) {
+    if (!hasFeature(call.shard.machine.level, "cancellations")) {
+      return rejectUnsupported(call.link, call.frame, call.shard, "cancellations");
+    }
+    call.propose(request, ({ reply }) => {
+      if (reply.kind !== "cancellation") return call.rejectWithReply(reply);
+      call.respond(reply);
+    });
+  },
+
   peek: handleInspection,
   findMessage: handleInspection,
   messageHistory: handleInspection,

@@ -44,6 +44,9 @@ export class ShardClients {
     for (const { sessionId, consumerId, partitionId } of effects.drained) {
       this.deliveries.drained(sessionId, consumerId, partitionId);
     }
+    for (const { offset, ...consumer } of effects.canceled) {
+      this.deliveries.canceled(consumer, offset);
+    }
     for (const { sessionId } of effects.sessionsMoved) {
       // A partition of this session has moved. The session stays valid: the notice makes its client
       // reattach it with all of its consumers.
@@ -99,7 +102,7 @@ export class ShardClients {
   }
 
   /**
-   * Resends the leased deliveries that a reattached consumer has not received.
+   * Resends the leased deliveries, and the cancellations, that a reattached consumer has not received.
    *
    * @param held The deliveries that the consumer reports having.
    */
@@ -119,6 +122,10 @@ export class ShardClients {
       ) has.set(deliveries.offset[i]!, deliveries.deliveryCount[i]!);
     }
     const partition = this.#shard.machine.partition(partitionId);
+    for (const offset of has.keys()) {
+      if (!partition?.isCanceled(offset)) continue;
+      this.deliveries.canceled({ sessionId, consumerId, partitionId }, offset);
+    }
     for (const lease of partition?.leases(sessionId, consumerId) ?? []) {
       if (has.get(lease.offset) === lease.deliveryCount) continue;
       this.deliveries.addOne(sessionId, consumerId, partitionId, lease);

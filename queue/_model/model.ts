@@ -65,6 +65,7 @@ export class Model implements ModelShard {
     if (command.kind === "beginTerm") {
       this.sessions.detachAll();
       for (const { consumers } of this.partitions) consumers.renewAll();
+      for (const { cancellations } of this.partitions) cancellations.renew(this.nowMs);
     }
     this.#advanceTime();
     const reply = this.#execute(meta, command);
@@ -255,12 +256,14 @@ export class Model implements ModelShard {
       case "deletePartition":
         this.#deletePartition(command.partitionId);
         return { kind: "ok" };
+      case "cancelJob":
       case "removeMessage":
       case "promoteMessage": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         const message = partition.messages[command.offset];
         if (message === undefined) return refused("messageNotFound");
+        if (command.kind === "cancelJob") return partition.cancelJob(message, command.token);
         if (!isLive(message)) return refused("messageGone");
         if (!isWaiting(message)) return refused("messageLeased");
         if (command.kind === "promoteMessage") return partition.promote(message);
@@ -452,9 +455,13 @@ export class Model implements ModelShard {
     if (partition === undefined) return refused("partitionNotFound");
     const consumer = partition.consumers.find(sessionId, consumerId);
     const statuses = offsets.map((offset, at) =>
-      partition.isHeld(consumer, offset, deliveryCounts[at]!) ? 2 : 1
+      partition.isHeld(consumer, offset, deliveryCounts[at]!)
+        ? 2
+        : partition.cancellations.find(offset)
+        ? 3
+        : 1
     );
-    if (statuses.includes(1)) return { kind: "settled", statuses };
+    if (statuses.some((status) => status !== 2)) return { kind: "settled", statuses };
     if (!this.outbox.hasCapacityFor(targets.length)) return refused("overloaded");
     const isForDead = partition.queueName.endsWith(".dead") || partition.settings.forDeadLetters;
     const comesBack = isForDead && this.level >= 2 ? { as: "return" } as const : {};

@@ -8,6 +8,7 @@
 import type { CommandMeta, CommandOf, PublishDetails, SettleCommand } from "../format/commands.ts";
 import { HistoryEventKind } from "../partition/history_events.ts";
 import type { QueueState } from "../partition/partition.ts";
+import { CancellationsModel } from "./cancellations_model.ts";
 import { ConsumersModel } from "./consumers_model.ts";
 import { CopiesModel } from "./copies_model.ts";
 import { DispatcherModel } from "./dispatcher_model.ts";
@@ -71,6 +72,7 @@ export class PartitionModel {
   readonly taken = new Map<number, number>();
   readonly history = new HistoryModel();
   readonly copies = new CopiesModel();
+  readonly cancellations = new CancellationsModel();
   /** The partition count of each fan-out target. */
   feedPartitions: readonly number[];
   readonly dispatcher: DispatcherModel;
@@ -178,6 +180,7 @@ export class PartitionModel {
       ...this.#pendingRanges.map(({ expiresAtMs }) => expiresAtMs),
       ...this.keys.rests.values(),
       this.#texts.firstDeadlineMs,
+      this.cancellations.firstDeadlineMs,
       this.dispatcher.restsUntilMs,
     );
   }
@@ -188,6 +191,7 @@ export class PartitionModel {
    */
   advanceTime(countMax: number): number {
     const count = this.#advanceHistory(countMax);
+    this.cancellations.dropExpired(this.#shard.nowMs);
     return count + this.#texts.dropExpired(countMax - count);
   }
 
@@ -306,6 +310,7 @@ export class PartitionModel {
     const { operation, offsets, deliveryCounts, reason, delayMs, leaseMs } = command;
     const statuses = offsets.map((offset, at) => {
       const message = this.messages[offset];
+      if (this.cancellations.find(offset)) return 3;
       if (message !== undefined && (!isLive(message) || isParked(message))) return 0;
       if (!this.isHeld(consumer, offset, deliveryCounts[at]!)) return 1;
       const held = message!;
@@ -345,6 +350,7 @@ export class PartitionModel {
     return offsets.map((offset, at) => {
       const message = this.messages[offset];
       if (message === undefined) return 1;
+      if (this.cancellations.find(offset)) return 3;
       if (!isLive(message) || isParked(message)) return operation === 0 || operation === 3 ? 0 : 1;
       const { state, deliveryCount: newest, holder } = message;
       const deliveryCount = deliveryCounts[at]!;
@@ -432,10 +438,38 @@ export class PartitionModel {
     return waiting.length + held.length;
   }
 
-  remove(message: ModelMessage): void {
+  remove(message: ModelMessage, kind: HistoryEventKind = HistoryEventKind.removed): void {
     message.state = "purged";
     this.#outcomes.wakeKey(message);
-    this.note(HistoryEventKind.removed, message);
+    this.note(kind, message);
+  }
+
+  /** Cancels a message, and returns the state that it had if it was live. */
+  cancel(offset: number, token = 0): "waiting" | "running" | undefined {
+    const message = this.messages[offset];
+    if (message === undefined || !isLive(message)) return undefined;
+    const holder = message.state === "leased" ? message.holder : undefined;
+    const outcome = holder !== undefined && !message.isPending ? "running" : "waiting";
+    if (outcome === "running" && holder!.sessionId !== 0) {
+      const { sessionId, consumerId, partitionId } = holder!;
+      this.#shard.effects.canceled.push({ sessionId, consumerId, partitionId, offset });
+    }
+    this.cancellations.add(
+      { offset, outcome, token, wasDelivered: message.deliveryCount > 0 },
+      Math.max(this.#shard.nowMs, outcome === "running" ? message.deadlineMs : 0),
+    );
+    this.#outcomes.takeOut(message);
+    this.remove(message, HistoryEventKind.canceled);
+    if (holder !== undefined) this.consumers.updateTurn(holder);
+    return outcome;
+  }
+
+  cancelJob({ offset }: ModelMessage, token: number): ModelReply {
+    const earlier = this.cancellations.find(offset);
+    const isRetry = token !== 0 && earlier?.token === token;
+    const outcome = this.cancel(offset, token) ??
+      (earlier === undefined ? "finished" : isRetry ? earlier.outcome : "alreadyCanceled");
+    return { kind: "cancellation", outcome };
   }
 
   /** Ends the delay of a waiting message. */
@@ -540,6 +574,7 @@ export class PartitionModel {
       this.consumers.updateTurn(consumer);
     }
     this.consumers.renewAll();
+    this.cancellations.renew(this.#shard.nowMs);
   }
 
   /** Enables or disables the history. */

@@ -102,6 +102,13 @@ export const COMMANDS = {
     level: FEATURES.promotions,
     fields: { partitionId: "uint", offset: "uint" },
   },
+  /** End a message in any live state. `token` is random, and identifies a retry. */
+  cancelJob: {
+    code: 135,
+    from: ["client"],
+    level: FEATURES.cancellations,
+    fields: { partitionId: "uint", offset: "uint", token: "uint" },
+  },
   /** Remove all unleased messages of a partition. */
   purgePartition: {
     code: 18,

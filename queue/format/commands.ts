@@ -149,6 +149,8 @@ export const SettleStatus = {
   leaseLost: 1,
   /** Not applied, because another lease in the same command was lost. This lease is still valid. */
   notDone: 2,
+  /** Not applied, because the message was canceled. Older clients treat it as `leaseLost`. */
+  canceled: 3,
 } as const;
 export type SettleStatus = (typeof SettleStatus)[keyof typeof SettleStatus];
 

@@ -106,6 +106,8 @@ export const FEATURES = {
   settleGroups: 3,
   /** A delayed message can be made ready by its id (`promoteMessage`). */
   promotions: 3,
+  /** A job can be canceled in any state (`cancelJob`). */
+  cancellations: 3,
   /** A dead letter has the stack trace of its last error (`outcomes.ts`). */
   errorStacks: 3,
   /** Replies within shard 0 bypass the outbox (`outbox_commands.ts`). */

@@ -347,6 +347,8 @@ export interface PartitionPart extends PartitionIdentity {
   readonly bytesHeld?: number;
   /** Pairs of a message's offset and its number of deliveries that ended without a failure. */
   readonly unfailed?: Float64Array;
+  /** Recent cancellations: see `cancellations.ts`. */
+  readonly canceled?: Float64Array;
   /** Poison candidates, ascending: see `outcomes.ts`. */
   readonly suspects?: Float64Array;
   readonly dead?: number;

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { CancelReply } from "./cancellation.ts";
 import type { UserRecord } from "../format/users.ts";
 import type { ListedNode } from "./member_list.ts";
 import type { QueueInfo } from "./queue_info.ts";
@@ -179,6 +180,7 @@ export type Reply =
     /** For a named producer: its next sequence number for each partition. */
     readonly producers?: readonly ProducerPosition[];
   }
+  | CancelReply
   | { readonly kind: "purged"; readonly count: number }
   /** The number of messages being replayed. */
   | { readonly kind: "replayed"; readonly count: number }

@@ -549,6 +549,7 @@ export class ShardMachine {
         return raiseLevel(tables, command.level);
       case "setCalendar":
         return setCalendar(tables, command.aheadMs);
+      case "cancelJob":
       case "removeMessage":
       case "promoteMessage":
         return changeMessage(tables, command);

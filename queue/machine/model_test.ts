@@ -370,6 +370,7 @@ function plainEffects(effects: Effects): ModelEffects {
     sessionsEnded: [...sessionsEnded],
     consumersEnded: [...consumersEnded],
     queuesGrown: [...queuesGrown],
+    canceled: [...effects.canceled],
     loginsEnded: [...loginsEnded],
   };
   for (let at = 0; at < deliveries.count; at++) {

@@ -49,7 +49,7 @@ export function settleAndPublish(
   for (let at = 0; at < offsets.length; at++) {
     const isHeld = consumer !== undefined &&
       partition.isHeld(consumer, offsets[at]!, deliveryCounts[at]!);
-    statuses[at] = isHeld ? SettleStatus.notDone : SettleStatus.leaseLost;
+    statuses[at] = isHeld ? SettleStatus.notDone : partition.lostStatus(offsets[at]!);
     isLost ||= !isHeld;
   }
   if (isLost) return { kind: "settled", statuses };

@@ -5,6 +5,7 @@
  */
 
 import { publishRejection } from "./admission.ts";
+import { cancelJob } from "./cancel_commands.ts";
 import type { CommandMeta, CommandOf, PublishCommand, SettleCommand } from "../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
@@ -154,10 +155,10 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   return { kind: "settled", statuses: partition.settle(consumer, command, tables.nowMs) };
 }
 
-/** Removes or promotes one message, unless it is leased. */
+/** Cancels one message, or removes or promotes it unless it is leased. */
 export function changeMessage(
   tables: ShardTables,
-  command: CommandOf<"removeMessage" | "promoteMessage">,
+  command: CommandOf<"cancelJob" | "removeMessage" | "promoteMessage">,
 ): Reply {
   const { partitionId, offset } = command;
   const isRemoval = command.kind === "removeMessage";
@@ -172,6 +173,7 @@ export function changeMessage(
       `Message ${id} not found: the next published message gets offset ${nextOffset}`,
     );
   }
+  if (command.kind === "cancelJob") return cancelJob(tables, partition, offset, command.token);
   if (partition.isLeased(offset)) {
     return refused(
       "messageLeased",

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { shiftCancellations } from "../partition/cancellations.ts";
 import { translateId } from "../tables/foreign_ids.ts";
 import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
 
@@ -73,6 +74,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       const { movingTo: _, expiredToMs, rateFullAtMs, restsUntilMs, ...rest } = part;
       return {
         ...rest,
+        ...(part.canceled && { canceled: shiftCancellations(part.canceled, shiftMs) }),
         ...(expiredToMs === undefined ? {} : { expiredToMs: expiredToMs + shiftMs }),
         ...(rateFullAtMs === undefined ? {} : { rateFullAtMs: rateFullAtMs + shiftMs }),
         ...(restsUntilMs === undefined ? {} : { restsUntilMs: restsUntilMs + shiftMs }),

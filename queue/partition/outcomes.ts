@@ -16,6 +16,7 @@
 
 import { type SettleCommand, SettleOperation, SHARED_CONSUMER_ID } from "../format/commands.ts";
 import { backoffMs } from "../messages/backoff.ts";
+import { Cancellations } from "./cancellations.ts";
 import type { Consumer } from "../messages/consumer.ts";
 import type { Copies } from "./copies.ts";
 import { HistoryEventKind } from "./history_events.ts";
@@ -66,7 +67,7 @@ export type Failure = "leaseExpired" | "sessionTimedOut";
 /** The fields of the partition's snapshot header for failures and ended messages. */
 type OutcomesPart = Pick<
   PartitionPart,
-  "unfailed" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects"
+  "unfailed" | "dead" | "expired" | "dropped" | "purged" | "repeated" | "suspects" | "canceled"
 >;
 
 /** The terminal state of a message. */
@@ -86,6 +87,8 @@ export class Outcomes {
   repeated = 0;
   /** The offsets of the poison candidates. */
   poisonCandidates: Set<number> = NO_SET;
+  /** Set while there are recent cancellations. */
+  cancellations: Cancellations | undefined;
   /**
    * By offset: the number of deliveries that were released without a failure. Few messages have
    * any.
@@ -360,6 +363,7 @@ export class Outcomes {
       ...(purged === 0 ? {} : { purged }),
       ...(repeated === 0 ? {} : { repeated }),
       ...(suspects.size === 0 ? {} : { suspects: Float64Array.from(suspects).sort() }),
+      ...(this.cancellations && { canceled: this.cancellations.capture() }),
     };
   }
 
@@ -370,6 +374,7 @@ export class Outcomes {
       this.#setReleaseCount(unfailed[at]!, unfailed[at + 1]!);
     }
     for (const offset of suspects) this.#markPoisonCandidate(offset);
+    if (part.canceled !== undefined) this.cancellations = Cancellations.restore(part.canceled);
     this.dead = dead;
     this.expired = expired;
     this.dropped = dropped;

@@ -15,6 +15,7 @@ import {
   SettleStatus,
 } from "../format/commands.ts";
 import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
+import { CanceledStage, Cancellations } from "./cancellations.ts";
 import type { Copies } from "./copies.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { MessageLabels } from "../format/feeds.ts";
@@ -137,6 +138,11 @@ export class Partition {
     return this.#retention.history;
   }
 
+  /** Set while there are recent cancellations. */
+  get cancellations(): Cancellations | undefined {
+    return this.#outcomes.cancellations;
+  }
+
   /** The fan-out state, if any. */
   get copies(): Copies | undefined {
     return this.#retention.copies;
@@ -187,6 +193,7 @@ export class Partition {
       this.#messages.firstDeadlineMs,
       this.history?.firstDeadlineMs ?? Infinity,
       this.#dedup.firstDeadlineMs,
+      this.cancellations?.firstDeadlineMs ?? Infinity,
       this.dispatcher.rate.restsUntilMs,
     );
     return first === Infinity ? undefined : first;
@@ -341,17 +348,24 @@ export class Partition {
       const offset = offsets[at]!;
       const deliveryCount = deliveryCounts[at]!;
       if (consumer === undefined || !this.isHeld(consumer, offset, deliveryCount)) {
-        const isOk = isSessionless
-          ? this.#outcomes.settleSessionless(offset, deliveryCount, request, nowMs)
-          : this.#outcomes.isSettled(offset);
+        const status = this.lostStatus(offset);
+        const isOk = status !== SettleStatus.canceled &&
+          (isSessionless
+            ? this.#outcomes.settleSessionless(offset, deliveryCount, request, nowMs)
+            : this.#outcomes.isSettled(offset));
         if (isOk) continue;
         statuses ??= new Uint8Array(offsets.length);
-        statuses[at] = SettleStatus.leaseLost;
+        statuses[at] = status;
       } else this.#outcomes.settle(offset, consumer, deliveryCount, request, nowMs);
     }
     if (consumer !== undefined) this.refresh(consumer);
     if (operation !== SettleOperation.extend || isSessionless) this.freeEnded();
     return statuses ?? allOk(offsets.length);
+  }
+
+  /** The status of a settle whose sender does not hold the lease. */
+  lostStatus(offset: number): SettleStatus {
+    return this.cancellations?.get(offset) ? SettleStatus.canceled : SettleStatus.leaseLost;
   }
 
   /** Whether a consumer holds exactly this delivery. */
@@ -391,6 +405,8 @@ export class Partition {
     }
     count += this.#retention.advanceTime(countMax - count);
     count += this.#dedup.dropExpired(nowMs, countMax - count);
+    this.cancellations?.dropExpired(nowMs);
+    if (this.cancellations?.firstDeadlineMs === Infinity) this.#outcomes.cancellations = undefined;
     this.freeEnded();
     return count;
   }
@@ -398,6 +414,7 @@ export class Partition {
   /** Restarts the leases of all consumers. Sessionless leases keep their deadlines. */
   renewLeases(nowMs: number): void {
     this.#messages.leases.extendAll(nowMs);
+    this.cancellations?.renew(nowMs);
   }
 
   /** Removes a waiting message. Returns `false` if it is not waiting. */
@@ -411,8 +428,10 @@ export class Partition {
   /**
    * Cancels a message in any live state, and notifies its consumer. Returns the state that it had,
    * or `undefined` if it is not live. The caller must touch the partition.
+   *
+   * @param token Identifies the request, so that its retry can get the same reply.
    */
-  cancel(offset: number): "waiting" | "running" | undefined {
+  cancel(offset: number, token = 0): "waiting" | "running" | undefined {
     if (!this.#messages.has(offset)) return undefined;
     const holder = this.#holderOf(offset);
     // A reserved poison candidate is leased, but its consumer has not received it.
@@ -422,9 +441,21 @@ export class Partition {
       const { sessionId, consumerId, partitionId } = holder;
       this.#shard.effects.canceled.push({ sessionId, consumerId, partitionId, offset });
     }
+    this.#recordCancellation(offset, isRunning, token);
     this.#revoke(offset, "canceled");
     this.freeEnded();
     return isRunning ? "running" : "waiting";
+  }
+
+  #recordCancellation(offset: number, isRunning: boolean, token: number): void {
+    const messages = this.#messages;
+    const wasDelivered = messages.deliveryCountOf(offset) > 0;
+    if (!wasDelivered && token === 0) return;
+    const { running, requeued, undelivered } = CanceledStage;
+    const stage = isRunning ? running : wasDelivered ? requeued : undelivered;
+    const leaseEndMs = isRunning ? messages.leases.deadlineAt(messages.leaseOf(offset)) : 0;
+    const fromMs = Math.max(this.#shard.nowMs, leaseEndMs);
+    (this.#outcomes.cancellations ??= new Cancellations()).add(offset, stage, token, fromMs);
   }
 
   /**
@@ -549,7 +580,7 @@ export class Partition {
     if (this.#consumers.ring.head !== undefined) return undefined;
     if (this.#messages.count > 0 || this.consumers.size > 0) return undefined;
     const { growingFrom, movingTo } = this.#identity;
-    if (this.#dedup.hasWindows) return undefined;
+    if (this.#dedup.hasWindows || this.cancellations !== undefined) return undefined;
     if (growingFrom !== undefined || movingTo !== undefined) return undefined;
     const parts = partsOfPartition(this.capture(this.#shard.nowMs));
     const part = parts.next().value as PartitionPart;

@@ -35,6 +35,7 @@ import { flowOf, type PartitionStats } from "./partition_stats.ts";
 import type { PartitionIdentity } from "../format/queue_info.ts";
 import type { DedupWindow } from "../messages/dedup_windows.ts";
 import type { Deduplicator, DedupScope } from "../messages/deduplicator.ts";
+import type { Cancellations } from "./cancellations.ts";
 import { PARKED_DUE_MS, type ParkedMessages } from "./parked_messages.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
@@ -65,7 +66,10 @@ interface VisiblePartition {
 export interface VisibleTables {
   readonly ranges: MessageRanges;
   readonly messages: Messages;
-  readonly outcomes: { readonly parked: ParkedMessages | undefined };
+  readonly outcomes: {
+    readonly parked: ParkedMessages | undefined;
+    readonly cancellations: Cancellations | undefined;
+  };
   readonly uniques: Deduplicator;
   readonly sessions: PartitionShard["sessions"];
 }
@@ -94,6 +98,11 @@ export class PartitionView {
 
   stats(): PartitionStats {
     return this.#partition.stats();
+  }
+
+  /** Whether a message was canceled recently. */
+  isCanceled(offset: number): boolean {
+    return this.#tables.outcomes.cancellations?.get(offset) !== undefined;
   }
 
   /** The number of dead letters that wait for outbox capacity. */

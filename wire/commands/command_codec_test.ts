@@ -159,6 +159,7 @@ const commands: EncodableCommand[] = [
   { kind: "planSchedule", partitionId: 6, number: 12, fromMs: 5, aheadMs: -5, nextMs: 10 },
   { kind: "removeMessage", partitionId: 6, offset: 7 },
   { kind: "promoteMessage", partitionId: 6, offset: 7 },
+  { kind: "cancelJob", partitionId: 6, offset: 7, token: 8 },
   { kind: "replay", partitionId: 6, sinceMs: 1_800_000_000_000, untilIndex: 9 },
   { kind: "transferDone", ids: [1, 2 ** 40] },
   { kind: "answerRequest", id: 7, queue: "answers" },

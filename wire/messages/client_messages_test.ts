@@ -212,6 +212,7 @@ const requests: ClientRequest[] = [
   { kind: "findMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "removeMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "promoteMessage", partitionId: 3, offset: 2 ** 40 },
+  { kind: "cancelJob", partitionId: 3, offset: 2 ** 40, token: 2 ** 48 },
   { kind: "messageHistory", partitionId: 3, offset: 2 ** 40 },
   { kind: "replay", partitionId: 3, sinceMs: 2 ** 40, untilIndex: 2 ** 41 },
   { kind: "inspect", partitionIds: [4, 5] },
@@ -342,6 +343,7 @@ const replies: ServerReply[] = [
     index: 2,
   },
   { kind: "done", term: 1, index: 2 },
+  { kind: "cancellation", outcome: "finished", isUncertain: true },
   { kind: "purged", count: 2 ** 40, term: 1, index: 2 },
   {
     kind: "published",
@@ -640,6 +642,7 @@ Deno.test("every push round-trips through encodePush() and decodePush()", () => 
     { kind: "sessionEnded", sessionId: 2 ** 44, reason: "timedOut" },
     { kind: "consumerEnded", consumerId: 3, partitionId: 4, reason: "queueDeleted" },
     { kind: "queueGrown", consumerId: 3, partitionId: 4, partitionCount: 16 },
+    { kind: "jobCanceled", consumerId: 3, partitionId: 4, offset: 2 ** 40 },
   ];
   for (const push of pushes) {
     const frame = decodeFrame(encodePush(push, 2));

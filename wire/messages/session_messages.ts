@@ -71,4 +71,6 @@ export const sessionPushes = {
   }],
   /** The consumer's queue has gained partitions that its client may not know about. */
   queueGrown: [204, { consumerId: uint, partitionId: uint, partitionCount: uint }],
+  /** A message that was delivered to the consumer has been canceled. */
+  jobCanceled: [205, { consumerId: uint, partitionId: uint, offset: uint }],
 } as const;

@@ -468,6 +468,7 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#moves.broughtState(entry, command, reply);
       case "leavePartition":
         return this.#moves.left(command);
+      case "cancelJob":
       case "removeMessage":
         if (this.partition(entry, command.partitionId).remove(command.offset)) return;
         return this.violated("only waiting messages are removed", entry, JSON.stringify(command));
