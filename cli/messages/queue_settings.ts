@@ -88,6 +88,10 @@ const ROWS: { readonly [N in Name]: Row<QueueSettings[N]> } = {
     flag: "rateBurst",
     show: (count) => count === 0 ? "no bursts" : `bursts of ${count}`,
   },
+  maxConcurrency: {
+    flag: "maxConcurrency",
+    show: (count) => count === 0 ? "no concurrency limit" : `concurrency limit ${count}`,
+  },
   deadLetterQueue: {
     flag: "deadLetterQueue",
     show: (name) => name === "" ? "default dead-letter queue" : `dead-letter queue ${name}`,

@@ -30,6 +30,7 @@ const SUGGESTED_FIXES: {
   keyLeased: seeConsumers,
   keyRate: changeSettings,
   queueRate: changeSettings,
+  queueConcurrency: changeSettings,
   noQuorum: seeNodes,
   noLeader: seeNodes,
   heldBack: seeConsumers,

@@ -39,6 +39,7 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   retroactiveDelay: { group: "delivery", name: "Retroactive delay" },
   ratePerSecond: { group: "delivery", name: "Rate limit", example: "5/m" },
   rateBurst: { group: "delivery", name: "Burst" },
+  maxConcurrency: { group: "delivery", name: "Concurrency limit" },
   receiveWaitMs: { group: "delivery", name: "Long-poll time" },
   maxDeliveries: { group: "failure", name: "Max deliveries" },
   backoffFirstMs: { group: "failure", name: "Initial backoff" },

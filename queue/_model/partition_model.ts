@@ -379,7 +379,7 @@ export class PartitionModel {
       this.noteLease(HistoryEventKind.rejected, shared, reason);
       this.#outcomes.reject(message, reason);
     } else if (operation === 2) {
-      if (this.#isKeyBusy(message)) return 1;
+      if (this.#isKeyBusy(message) || this.dispatcher.isAtConcurrencyLimit) return 1;
       this.#outcomes.takeOut(message);
       this.#outcomes.requeue(message);
       const looseMs = leaseMs ?? this.settings.leaseMs;

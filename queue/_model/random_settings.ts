@@ -13,6 +13,7 @@ export const leaseMs = fc.constantFrom(100, 250, 1_000);
 export const limits = {
   maxMessages: fc.constantFrom(0, 0, 0, 3, 8),
   maxBytes: fc.constantFrom(0, 0, 0, 25, 90),
+  maxConcurrency: fc.constantFrom(0, 0, 0, 0, 2, 3, 7),
   overflow: fc.constantFrom<"reject" | "dropOldest">("reject", "dropOldest"),
 };
 /**

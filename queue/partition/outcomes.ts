@@ -45,6 +45,7 @@ interface Owner {
   readonly storesStacks: boolean;
   /** Whether dead letters are parked while the outbox is full. */
   readonly parksDeadLetters: boolean;
+  readonly dispatcher: { readonly isAtConcurrencyLimit: boolean };
   readonly tally: Tally;
 }
 
@@ -259,7 +260,7 @@ export class Outcomes {
 
   /**
    * Extends, nacks or releases an expired shared lease. Its delivery is not counted a second time.
-   * An extension fails if the limits of the message's key do not allow another lease now.
+   * An extension fails if the limits of the queue or the message's key do not allow another lease now.
    */
   #settleWaiting(offset: number, request: SettleRequest, nowMs: number): boolean {
     const messages = this.#messages;
@@ -267,6 +268,7 @@ export class Outcomes {
     const { operation, delayMs, reason, leaseMs = this.#partition.identity.settings.leaseMs } =
       request;
     if (operation === SettleOperation.extend) {
+      if (this.#partition.dispatcher.isAtConcurrencyLimit) return false;
       if (messages.keyed?.mayLeaseAgain(offset) === false) return false;
       messages.makeReady(offset, messages.deliveryCountOf(offset) - 1);
       messages.lease(offset, sharedHolder, nowMs, leaseMs);

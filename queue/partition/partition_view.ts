@@ -57,7 +57,10 @@ interface VisiblePartition {
   readonly copies: Copies | undefined;
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
-  readonly dispatcher: { readonly rate: { readonly freeAtMs: number } };
+  readonly dispatcher: {
+    readonly rate: { readonly freeAtMs: number };
+    readonly concurrencyShare: number;
+  };
   stats(): PartitionStats;
   capture(nowMs: number): PartitionState;
 }
@@ -103,6 +106,12 @@ export class PartitionView {
   /** Whether a message was canceled recently. */
   isCanceled(offset: number): boolean {
     return this.#tables.outcomes.cancellations?.get(offset) !== undefined;
+  }
+
+  /** Its leases, and its share of the queue's concurrency limit; `undefined` if there is none. */
+  get concurrency(): { readonly leased: number; readonly share: number } | undefined {
+    const share = this.#partition.dispatcher.concurrencyShare;
+    return share === Infinity ? undefined : { leased: this.#tables.messages.leases.size, share };
   }
 
   /** The number of dead letters that wait for outbox capacity. */

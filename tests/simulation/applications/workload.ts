@@ -420,6 +420,7 @@ async function manageQueues(application: Application, client: Client): Promise<v
               purgeDeduplication: true,
             },
             { ratePerSecond: random.pick([0, 0, 300]) },
+            { maxConcurrency: random.pick([0, 0, 30]) },
             { changeTags: { [random.pick(["a", "b"])]: random.pick(["1", "2", null]) } },
             { feeds: drawFanOutTargets(random, own.indexOf(name), own.length) },
           ]);

@@ -31,6 +31,7 @@ export type QueuePlan =
     | "historyMs"
     | "delayMs"
     | "ratePerSecond"
+    | "maxConcurrency"
     | "deadLetterQueue"
     | "feeds"
     | "feedsOnly"
@@ -145,6 +146,7 @@ export function drawWorkload(random: Random, faultsMs: number): WorkloadSettings
     // The rate limit is high enough to drain the final backlog within a minute or two, even from
     // one partition.
     ratePerSecond: random.chance(0.2) ? Math.ceil(messages / 15) : 0,
+    maxConcurrency: random.chance(0.15) ? Math.max(8, Math.ceil(messages / 50)) : 0,
     deadLetterQueue: random.chance(0.15) ? SHARED_DEAD_QUEUE : "",
     feeds: drawFanOutTargets(random, i, count),
     feedsOnly: random.chance(0.3),

@@ -176,6 +176,14 @@ export class ModelPartition {
     return this.growingFrom !== undefined && this.number >= this.growingFrom;
   }
 
+  /** Whether the partition has no capacity left in its share of the queue's concurrency limit. */
+  get isAtConcurrencyLimit(): boolean {
+    const { maxConcurrency, partitions } = this.settings;
+    if (maxConcurrency === 0) return false;
+    if (this.isHolding && this.texts.inheritedFrom.size < this.growingFrom!) return true;
+    return this.leased.size >= Math.ceil((maxConcurrency - this.number) / partitions);
+  }
+
   /** Whether a message must wait because older messages with its key may be in other partitions. */
   isHeldBack({ offset, isInOrder }: ModelMessage): boolean {
     return this.isHolding && (isInOrder || this.keys.has(offset));

@@ -77,8 +77,17 @@ export class SettleModel {
       const ok = reply.statuses[i] === SettleStatus.ok;
       // Extending an expired lease may be refused while other messages with the same key are in
       // flight.
-      const mayBeRefused = command.operation === SettleOperation.extend &&
-        held?.lease === undefined && held !== undefined && partition.keys.areOthersUnderWay(held);
+      const leasesAgain = command.operation === SettleOperation.extend &&
+        held !== undefined && held.lease === undefined;
+      if (leasesAgain && partition.isAtConcurrencyLimit) {
+        if (!ok) return this.#host.count("queue: partitions too busy for an old lease");
+        this.#host.violated(
+          "a partition respects its concurrency limit",
+          entry,
+          `offset ${offset}`,
+        );
+      }
+      const mayBeRefused = leasesAgain && partition.keys.areOthersUnderWay(held);
       if (!ok && mayBeRefused) return this.#host.count("queue: keys too busy for an old lease");
       if (ok !== allowed) {
         const { state, deliveryCount, lease } = message ?? {};
