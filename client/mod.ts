@@ -50,6 +50,13 @@ export type {
 export type { ClusterNode, DrainOptions, EditClusterOptions } from "./manage/members.ts";
 export { formatMessageId, type MessagePlace, parseMessageId } from "./common/message_id.ts";
 export type { ConnectOptions, WaitOptions } from "./common/options.ts";
+export type {
+  Telemetry,
+  TelemetryContext,
+  TelemetrySpan,
+  TelemetrySpanContext,
+  TelemetryTracer,
+} from "./common/telemetry.ts";
 export { ChunkError } from "./publish/message_writer.ts";
 export {
   NamedProducer,

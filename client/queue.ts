@@ -189,7 +189,8 @@ export class Queue<
    */
   writable(options: PublishMessageOptions = {}): WritableStream<Body> {
     const encode = (body: Body) => this.#schema?.encode(body) ?? body as MessageBody;
-    return messageWriter(encode, () => this.#host.publisher(this.name), options);
+    const publisher = () => this.#host.publisher(this.name);
+    return messageWriter(encode, publisher, options, this.#host.core.tracing);
   }
 
   /**
@@ -328,6 +329,12 @@ export class Queue<
    * ```
    */
   async receive(options: ReceiveOptions = {}): Promise<LeasedMessage<Value>[]> {
+    const { tracing } = this.#host.core;
+    if (tracing === undefined) return await this.#receive(options);
+    return await tracing.receive(this.name, this.#receive.bind(this, options));
+  }
+
+  async #receive(options: ReceiveOptions): Promise<LeasedMessage<Value>[]> {
     const leases = this.#host.leases(this.name);
     return this.#schema === undefined
       ? await leases.receiver.receive(options) as LeasedMessage<Value>[]
@@ -351,7 +358,40 @@ export class Queue<
    * @throws {RequestTimeoutError} when the request times out. Messages may have been settled.
    */
   settle(settles: readonly LeaseSettle[], options: WaitOptions = {}): Promise<SettleResult[]> {
-    return this.#host.leases(this.name).settler.settle(settles, options);
+    const { settler } = this.#host.leases(this.name);
+    const span = this.#host.core.tracing?.startSettleAll(this.name, settles?.length);
+    if (span === undefined) return settler.settle(settles, options);
+    return span.endWith(settler.settle.bind(settler, settles, options));
+  }
+
+  /**
+   * Runs a handler in an OpenTelemetry process span, as {@linkcode work} does for each job. Use it
+   * for messages from {@linkcode consume} and {@linkcode receive}. It does not settle them. Without
+   * the `telemetry` option of `connect()`, it only calls the handler.
+   *
+   * @param messages One message, or a batch.
+   * @param handler Runs with the span as the active one.
+   * @returns The result of the handler.
+   * @throws The error of the handler, after recording it.
+   *
+   * @example Usage
+   * ```ts ignore
+   * for await (const delivery of queue.consume()) {
+   *   await queue.trace(delivery, async () => {
+   *     await send(delivery.value);
+   *     await delivery.ack();
+   *   });
+   * }
+   * ```
+   */
+  async trace<Result>(
+    messages: ReceivedMessage | Iterable<ReceivedMessage>,
+    handler: () => Result | PromiseLike<Result>,
+  ): Promise<Result> {
+    const { tracing } = this.#host.core;
+    return await (tracing === undefined
+      ? handler()
+      : tracing.process(this.name, messages, handler));
   }
 
   /** The recurring schedules of the queue; see {@linkcode Schedules}. */

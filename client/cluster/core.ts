@@ -24,6 +24,7 @@ import { Parts } from "./parts.ts";
 import { QueueCache } from "./queue_cache.ts";
 import type { ClientSettings } from "../common/options.ts";
 import { resumeInspection } from "../common/warnings.ts";
+import { Tracing } from "../tracing/tracing.ts";
 import { SessionPool } from "./session_pool.ts";
 import { Shards } from "./shards.ts";
 
@@ -50,6 +51,8 @@ export class ClientCore {
   readonly queues: QueueCache;
   readonly sessions: SessionPool;
   readonly parts: Parts = new Parts();
+  /** Set only with the `telemetry` option. */
+  readonly tracing: Tracing | undefined;
   /** Set when `close()` is called: no worker starts after that. */
   isShuttingDown = false;
   /**
@@ -68,6 +71,7 @@ export class ClientCore {
     readonly settings: ClientSettings,
     readonly runtime: ClientRuntime,
   ) {
+    this.tracing = settings.telemetry && new Tracing(settings.telemetry, settings.name, servers[0]);
     this.keepAlive = new KeepAlive(runtime);
     this.cluster = new Cluster(servers, settings, runtime, (connection, frame) => {
       this.#pushed(connection, frame);

@@ -52,6 +52,7 @@ import {
   type SettleOptions,
   unsettled,
 } from "./settle_batch.ts";
+import { traceSettleAll } from "./settle_spans.ts";
 import { Settler, type SettlerEvents } from "./settler.ts";
 
 /** Callbacks from a partition consumer to the queue consumer. */
@@ -194,6 +195,18 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     incarnation: number,
     options: SettleOptions = plainSettle,
   ): Promise<AckResult> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#settle(operation, delivery, incarnation, options);
+    const settle = this.#settle.bind(this, operation, delivery, incarnation, options);
+    return tracing.settle(operation, delivery, settle);
+  }
+
+  #settle(
+    operation: SettleOperation,
+    delivery: Delivery,
+    incarnation: number,
+    options: SettleOptions,
+  ): Promise<AckResult> {
     if (this.#isStale(incarnation)) return Promise.reject(this.#staleError(delivery));
     return this.#addToBatch(operation, delivery, options);
   }
@@ -220,6 +233,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
       parts.push({ deliveries: part, position: batch.count, outcome: batch.outcome });
       for (const { offset, deliveryCount } of part) batch.add(offset, deliveryCount);
     }
+    const { tracing } = this.#core;
+    if (tracing !== undefined) traceSettleAll(tracing, this.partition.queue, operation, parts);
     return parts;
   }
 
@@ -244,7 +259,18 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   }
 
   /** Acks a delivery and publishes messages atomically; see `Delivery`. */
-  async ackAndPublish(
+  ackAndPublish(
+    delivery: Delivery,
+    incarnation: number,
+    messages: readonly MessageToQueue<MessageBody>[],
+  ): Promise<AckResult> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#ackAndPublish(delivery, incarnation, messages);
+    const ack = this.#ackAndPublish.bind(this, delivery, incarnation);
+    return tracing.ackAndPublish(delivery, messages, ack);
+  }
+
+  async #ackAndPublish(
     delivery: Delivery,
     incarnation: number,
     messages: readonly MessageToQueue<MessageBody>[],

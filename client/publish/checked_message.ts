@@ -70,7 +70,11 @@ export function checkMessage(
   }
   const bytesMax = core.cluster.messageBytesMax;
   const bytes = measureMessage(body, key, headers, bytesMax);
-  if (bytes > bytesMax) throw new MessageTooLargeError(bytes, bytesMax);
+  if (bytes > bytesMax) {
+    const untraced = core.tracing?.untraced(properties);
+    if (untraced === undefined) throw new MessageTooLargeError(bytes, bytesMax);
+    return checkMessage(core, body, untraced, request);
+  }
   const options = encodeProperties(properties, core.runtime.clock);
   const time = uniqueTimeOf(properties);
   const isUnique = unique !== undefined && time?.uniqueForMs === undefined;

@@ -185,6 +185,12 @@ export class NamedProducer<Body = string | Uint8Array> implements AsyncDisposabl
   }
 
   #publish(body: MessageBody, properties: NumberedProperties): Promise<Receipt | undefined> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#send(body, properties);
+    return tracing.publish(this.#partition.queue, properties, this.#send.bind(this, body));
+  }
+
+  #send(body: MessageBody, properties: NumberedProperties): Promise<Receipt | undefined> {
     return new Promise((resolve, reject) => {
       if (this.#ended !== undefined) throw this.#asUnsent(this.#ended);
       if (this.#isClosing) throw new ClientClosedError();

@@ -140,6 +140,12 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   /** Publishes one message; see `Queue.publish`. */
   publish(body: MessageBody, options: PublishMessageOptions): Promise<Receipt> {
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#publish(body, options);
+    return tracing.publish(this.#queue, options, this.#publish.bind(this, body));
+  }
+
+  #publish(body: MessageBody, options: PublishMessageOptions): Promise<Receipt> {
     return new Promise((resolve, reject) => this.send(body, options, resolve, reject));
   }
 
@@ -176,6 +182,15 @@ export class Publisher implements ProducerEvents, ClientPart {
       return Promise.reject(argumentTypeError("Cannot publish a batch that is not an array"));
     }
     if (messages.length === 0) return Promise.resolve([]);
+    const { tracing } = this.#core;
+    if (tracing === undefined) return this.#publishBatch(options, messages);
+    return tracing.publishBatch(this.#queue, messages, this.#publishBatch.bind(this, options));
+  }
+
+  #publishBatch(
+    options: PublishOptions,
+    messages: readonly OutgoingMessage<MessageBody>[],
+  ): Promise<Receipt[]> {
     return new Promise((resolve, reject) => {
       this.#checkCall(options);
       checkOptionNames("publish a batch", options, publishOptionNames);

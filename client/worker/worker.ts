@@ -32,6 +32,7 @@ import { validationFailureOf } from "../consume/schema_validation.ts";
 import type { MessageSchema } from "../typed/message_schema.ts";
 import { Job, type JobHost, type JobResult, unwindMs } from "./job.ts";
 import { isTransient, JobSource } from "./job_source.ts";
+import { JobSpans } from "./job_spans.ts";
 import {
   type CheckedWorkOptions,
   checkWorkOptions,
@@ -134,6 +135,7 @@ class Worker implements ClientPart, JobHost {
   /** Messages that wait for a job to end, oldest first. Nearly always empty. */
   #waiting: WaitingMessage[] = [];
   readonly #jobs = new Set<Job>();
+  readonly #spans: JobSpans | undefined;
   readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0 };
   /** The number of aborted jobs whose messages stay leased until the worker detaches. */
   #unreleased = 0;
@@ -182,6 +184,7 @@ class Worker implements ClientPart, JobHost {
     this.#core = core;
     this.#sweptMs = core.nowMs;
     this.#handler = handler;
+    this.#spans = core.tracing && new JobSpans(core.tracing);
     this.#options = options;
     this.#source = new JobSource(core, queue, options, {
       received: (delivery, partition) => {
@@ -278,7 +281,8 @@ class Worker implements ClientPart, JobHost {
     const job = new Job(this, delivery, partition, aborter, nowMs);
     this.#jobs.add(job);
     if (++this.#begun === this.#options.maxJobs) this.#stop();
-    job.run(this.#handler);
+    if (this.#spans === undefined) job.run(this.#handler);
+    else this.#spans.run(job, this.#handler);
   }
 
   handled(): void {
@@ -289,6 +293,7 @@ class Worker implements ClientPart, JobHost {
   ended(job: Job, result: JobResult): void {
     const { aborter, delivery, partition } = job;
     this.#jobs.delete(job);
+    this.#spans?.end(job, result);
     if (this.sharesSignals && !job.isAborted) this.#unusedAborters.push(aborter);
     if (result.awaitsDetach) this.#unreleased++;
     else this.#counts[result.count]++;
