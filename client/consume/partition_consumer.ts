@@ -38,6 +38,7 @@ import {
   withMaybeApplied,
 } from "../common/errors.ts";
 import { LeasedOffsets } from "./leased_offsets.ts";
+import type { LeaseHolder, LeaseWatchingRuntime } from "./lease_holder.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import { prepareMessages } from "./messages_with_ack.ts";
@@ -101,7 +102,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   partition: PartitionLocation;
   readonly #core: ClientCore;
   #session: Session;
-  readonly #options: PartitionConsumerOptions;
+  #options: PartitionConsumerOptions;
   readonly #events: PartitionConsumerEvents;
   readonly #held = new LeasedOffsets();
   /**
@@ -151,6 +152,24 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#session = core.sessions.get(partition.shard, "consumers");
     this.#settler = new Settler(core, this.#session, partition, this);
     this.#session.add(this);
+    const { leaseMs, renewer } = options;
+    if (leaseMs === undefined || renewer.extendForMs === 0) return;
+    (core.runtime as LeaseWatchingRuntime).watchLeases?.(this.#asLeaseHolder(leaseMs));
+  }
+
+  #asLeaseHolder(leaseMs: number): LeaseHolder {
+    return {
+      queue: this.partition.queue,
+      leaseMs,
+      extendForMs: this.#options.renewer.extendForMs,
+      held: this.#held,
+      isClosed: () => this.#isStale(this.#incarnation),
+      setLeaseMs: (leaseMs) => {
+        this.#options = { ...this.#options, leaseMs };
+        const { connection } = this.#session;
+        if (connection && !this.#isStale(this.#incarnation)) void this.#attach(connection);
+      },
+    };
   }
 
   /** Whether a settle is awaiting its response. */
