@@ -28,6 +28,10 @@ export function requestHeaders(
     delete headers["flowmq-key"];
     warn("the key is too large for an HTTP header, and is omitted");
   }
+  const { baggage = "" } = job.headers;
+  if (baggage.length <= httpLimits.headerBytesMax && /^[ -~]+$/.test(baggage)) {
+    headers["baggage"] = baggage;
+  }
   // The client sets no content type when it publishes a value, but body parsers need one.
   const hasType = Object.keys(job.headers).some((name) => /^content-(type|encoding)$/i.test(name));
   if (!hasType && isJson(job)) headers["content-type"] = "application/json";

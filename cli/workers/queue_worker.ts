@@ -87,7 +87,7 @@ export async function runQueueWorker(
       if (error instanceof ReleaseError) {
         const { message: reason, delayMs } = error;
         if (delayMs > 0) {
-          stderr.line(`flowmq: ${job.id} released for ${formatMs(delayMs)}: ${reason}`);
+          stderr.line(`flowmq: ${job.id} released for ${writeDuration(delayMs)}: ${reason}`);
         }
         if ((await job.release({ reason, delayMs })).failure === undefined) released++;
         return undefined;

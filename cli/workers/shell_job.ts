@@ -7,6 +7,7 @@
 
 import type { Delivery } from "../../mod.ts";
 import { reasonBytesMax } from "../../wire/format/limits.ts";
+import { traceVariables } from "../messages/trace_variables.ts";
 import { formatCount } from "../terminal/format.ts";
 import type { Output, Terminal } from "../terminal/terminal.ts";
 import { sleep } from "../terminal/waiting.ts";
@@ -155,7 +156,6 @@ function variablesOf(
   terminal: Pick<Terminal, "stderr" | "variableNames">,
 ): Record<string, string> {
   const { id, queue, key = "", headers, deliveryCount, publishedAt } = job;
-  const { traceparent, tracestate = "" } = headers;
   const prefix = "MESSAGE_HEADER_";
   const variables = Object.entries({
     // Clear inherited header variables, in case this process was itself started by `sub --exec`.
@@ -168,8 +168,7 @@ function variablesOf(
         value,
       ]),
     ),
-    // An inherited trace state belongs to the inherited parent, so both are replaced together.
-    ...(traceparent === undefined ? {} : { TRACEPARENT: traceparent, TRACESTATE: tracestate }),
+    ...traceVariables(headers),
     MESSAGE_QUEUE: queue,
     MESSAGE_ID: id,
     MESSAGE_KEY: key,

@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
+import { exists } from "../../terminal/paths.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { until } from "../../../tests/waiting.ts";
 
@@ -209,3 +210,26 @@ Deno.test("SIGTERM to a command is a failed attempt, unless sub is shutting down
     assertEquals(alone.stderr, ["flowmq: jobs/0/0 failed: killed by SIGTERM"]);
   });
 });
+
+Deno.test("--job-timeout stops a command's process group before the attempt fails", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      await call("pub jobs x");
+      // The child has closed its output, and outlives the shell.
+      const child = `trap 'sleep 0.2; touch ${directory}/stopped; exit' TERM; sleep 9 & wait`;
+      const command = `(${child}) >/dev/null 2>&1 & wait`;
+      const flags = ["--count", "1", "--job-timeout", "300ms"];
+      const { code, stderr } = await call(["sub", "jobs", "--exec", command, ...flags]);
+      assertEquals(code, ExitCode.ok);
+      assertEquals(stderr, ["flowmq: jobs/0/0 failed: The job timed out after 300 ms"]);
+      assert(exists(`${directory}/stopped`));
+    })
+  ));
+
+Deno.test("a command gets the trace context of its message", () =>
+  withNode(async (call) => {
+    await call("pub jobs x --header traceparent:parent --header tracestate:a=1");
+    const command = 'echo "$TRACEPARENT $TRACESTATE"';
+    const { stdout } = await call(["sub", "jobs", "--exec", command, "--count", "1"]);
+    assertEquals(stdout, "parent a=1\n");
+  }));
