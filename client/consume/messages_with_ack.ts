@@ -11,9 +11,10 @@ import {
   isReplyQueue,
   partitionOfKey,
   PublishBatch,
+  type QueueInfo,
   type TransferTarget,
 } from "../../wire/mod.ts";
-import { assertNoDedupWindow, checkMessage } from "../publish/checked_message.ts";
+import { assertNoDedupWindow, checkMessage, fitted } from "../publish/checked_message.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import type { MessageToQueue } from "./delivery.ts";
@@ -47,11 +48,18 @@ export async function prepareMessages(
         `current count is ${outgoing.length}`,
     );
   }
-  const messages = new PublishBatch(ackPublishArena);
   const checked = outgoing.map((message) => {
     checkFieldNames("publish a message with an ack", message, messageNames);
     return assertNoDedupWindow(checkMessage(core, message.body, message), "with an ack");
   });
+  if (core.tracing !== undefined) {
+    for (const [i, { queue, create }] of outgoing.entries()) {
+      if (isReplyQueue(queue)) continue;
+      const { settings } = await findTarget(core, queue, create);
+      checked[i] = fitted(checked[i]!, settings.messageBytesMax);
+    }
+  }
+  const messages = new PublishBatch(ackPublishArena);
   for (const { body, key, headers, options } of checked) messages.add(body, key, headers, options);
   if (messages.bytes > clientLimits.batchBytesMax) {
     throw argumentRangeError(
@@ -60,18 +68,14 @@ export async function prepareMessages(
     );
   }
   const targets: TransferTarget[] = [];
-  for (const [i, { queue, create = true }] of outgoing.entries()) {
+  for (const [i, { queue, create }] of outgoing.entries()) {
     if (isReplyQueue(queue)) {
       // No lookup is needed: a reply queue has one partition, and the ack succeeds even if the
       // requester has left and its queue is deleted.
       targets.push({ queue, partition: 0 });
       continue;
     }
-    // Refetch old queue info, because the queue may have gained partitions or been deleted since.
-    core.queues.evict(queue, cacheAgeMsMax);
-    const { partitions, settings: { messageBytesMax } } = create
-      ? await core.queues.findOrCreate(queue)
-      : await core.queues.find(queue);
+    const { partitions, settings: { messageBytesMax } } = await findTarget(core, queue, create);
     const bytes = messages.contentBytesAt(i);
     if (messageBytesMax > 0 && bytes > messageBytesMax) {
       throw new MessageTooLargeError(bytes, messageBytesMax, queue);
@@ -83,4 +87,10 @@ export async function prepareMessages(
     targets.push({ queue, partition });
   }
   return { targets, messages };
+}
+
+function findTarget(core: ClientCore, queue: string, create = true): Promise<QueueInfo> {
+  // Refetch old queue info, because the queue may have gained partitions or been deleted since.
+  core.queues.evict(queue, cacheAgeMsMax);
+  return create ? core.queues.findOrCreate(queue) : core.queues.find(queue);
 }

@@ -37,6 +37,8 @@ export interface CheckedMessage {
   readonly isUnique: boolean;
   /** The deduplication options, if the message has `uniqueForMs` or `uniqueUntil`. */
   readonly time: DedupWindowOptions | undefined;
+  /** The same message without the trace headers that the client has added, if it has any. */
+  readonly untraced?: CheckedMessage;
 }
 
 /**
@@ -53,10 +55,14 @@ export function checkMessage(
   properties: MessageProperties,
   request?: ReplyAddress,
 ): CheckedMessage {
-  const { key, headers: plain, unique } = properties;
-  let headers: Uint8Array | undefined;
-  if (request !== undefined) headers = encodeHeaders(withRequestNote(plain ?? {}, request));
-  else if (plain !== undefined) headers = encodeHeaders(withoutRequestHeaders(plain));
+  const own = core.tracing?.untraced(properties);
+  if (own !== undefined) {
+    const untraced = checkMessage(core, given, own, request);
+    const traced = { ...untraced, headers: headersOf(properties, request), untraced };
+    return fitted(traced, core.cluster.messageBytesMax);
+  }
+  const { key, unique } = properties;
+  const headers = headersOf(properties, request);
   const body = encodeBody(given);
   if (key !== undefined && typeof key !== "string") {
     throw argumentTypeError(
@@ -70,15 +76,27 @@ export function checkMessage(
   }
   const bytesMax = core.cluster.messageBytesMax;
   const bytes = measureMessage(body, key, headers, bytesMax);
-  if (bytes > bytesMax) {
-    const untraced = core.tracing?.untraced(properties);
-    if (untraced === undefined) throw new MessageTooLargeError(bytes, bytesMax);
-    return checkMessage(core, body, untraced, request);
-  }
+  if (bytes > bytesMax) throw new MessageTooLargeError(bytes, bytesMax);
   const options = encodeProperties(properties, core.runtime.clock);
   const time = uniqueTimeOf(properties);
   const isUnique = unique !== undefined && time?.uniqueForMs === undefined;
   return { body, key, headers, options, place: key ?? unique, isUnique, time };
+}
+
+/** Drops the added trace headers of a message that exceeds a size limit with them. 0 is no limit. */
+export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessage {
+  const { untraced } = message;
+  if (untraced === undefined || bytesMax === 0) return message;
+  const { body, key, headers } = message;
+  return measureMessage(body, key, headers, bytesMax) > bytesMax ? untraced : message;
+}
+
+function headersOf(
+  { headers }: MessageProperties,
+  request: ReplyAddress | undefined,
+): Uint8Array | undefined {
+  if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));
+  return headers === undefined ? undefined : encodeHeaders(withoutRequestHeaders(headers));
 }
 
 function withRequestNote(headers: MessageHeaders, note: ReplyAddress): MessageHeaders {

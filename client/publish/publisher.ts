@@ -26,7 +26,7 @@ import {
 } from "../../wire/mod.ts";
 import { Backoff, sleep } from "../../runtime/waiting.ts";
 import { Batch } from "./batch.ts";
-import { type CheckedMessage, checkMessage } from "./checked_message.ts";
+import { type CheckedMessage, checkMessage, fitted } from "./checked_message.ts";
 import {
   AbortableCompletion,
   type Completion,
@@ -95,6 +95,8 @@ export class Publisher implements ProducerEvents, ClientPart {
   /** Whether the queue keeps no copy of the messages that it fans out, as of the last lookup. */
   feedsOnly = false;
   isDormant = false;
+  /** The size limit of the queue, as of the last lookup. */
+  #messageBytesMax = 0;
   #producers: PartitionProducer[] = [];
   /** Retired producers that still await responses. */
   readonly #retired = new Set<PartitionProducer>();
@@ -393,6 +395,7 @@ export class Publisher implements ProducerEvents, ClientPart {
 
   /** Adds one message to the open batch of its partition. */
   #put(message: CheckedMessage, call: Completion, leftMs = call.timeoutMs): void {
+    message = fitted(message, this.#messageBytesMax);
     const { body, place } = message;
     if (this.feedsOnly && message.isUnique) this.#warnOfUnique();
     const partition = place === undefined
@@ -409,6 +412,9 @@ export class Publisher implements ProducerEvents, ClientPart {
   /** Adds the messages of one call to batches, if possible one for each partition. */
   #place(messages: readonly CheckedMessage[], call: Completion, leftMs = call.timeoutMs): void {
     if (messages.length === 1) return this.#put(messages[0]!, call, leftMs);
+    if (this.#core.tracing !== undefined) {
+      messages = messages.map((one) => fitted(one, this.#messageBytesMax));
+    }
     if (this.feedsOnly && messages.some(({ isUnique }) => isUnique)) this.#warnOfUnique();
     const held = this.#heldBack;
     if (held !== undefined && messages.some((one) => held.concerns(one))) {
@@ -521,6 +527,7 @@ export class Publisher implements ProducerEvents, ClientPart {
   }
 
   #bind({ partitions, growingFrom, settings }: QueueInfo): void {
+    this.#messageBytesMax = settings.messageBytesMax;
     this.feedsOnly = settings.feedsOnly && settings.feeds.length > 0;
     this.#heldBack = growingFrom === undefined
       ? undefined

@@ -76,9 +76,13 @@ export class RecordingTelemetry implements Telemetry {
 
   /** Runs `task` in a span of the application. */
   inSpan<T>(name: string, task: () => T): T {
+    const { faulty } = this;
+    this.faulty = undefined;
     const span = this.#startSpan(name);
     span.end();
-    return this.#storage.run(this.trace.setSpan(this.context.active(), span), task);
+    const context = this.trace.setSpan(this.context.active(), span);
+    this.faulty = faulty;
+    return this.#storage.run(context, task);
   }
 
   named(name: string): RecordedSpan[] {

@@ -1,0 +1,256 @@
+/**
+ * Tracing in failures and edge cases. tests/runtimes/tracing.ts covers the real SDKs.
+ *
+ * @module
+ */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { captureWarnings } from "../../client/_testing.ts";
+import { RecordingTelemetry, traceparentOf } from "../../client/tracing/_testing.ts";
+import { type Client, connect, MessageTooLargeError } from "../../mod.ts";
+import { coreOf } from "../../client/client.ts";
+import { until } from "../waiting.ts";
+import { TestCluster } from "./test_cluster.ts";
+
+let cluster: TestCluster;
+Deno.test.beforeAll(async () => {
+  cluster = await TestCluster.start(1);
+});
+Deno.test.afterAll(() => cluster[Symbol.asyncDispose]());
+
+function test(name: string, run: (client: Client, telemetry: RecordingTelemetry) => Promise<void>) {
+  Deno.test({
+    name,
+    // The node is shared, and outlives each test.
+    sanitizeOps: false,
+    sanitizeResources: false,
+    async fn() {
+      const telemetry = new RecordingTelemetry();
+      await using client = await connect(cluster.server(), { telemetry, name: "shop" });
+      await run(client, telemetry);
+    },
+  });
+}
+
+async function headersIn(client: Client, queue: string, count = 1): Promise<unknown[]> {
+  const peek = () => Array.fromAsync(client.queue(queue).peek());
+  await until(`${queue} has ${count} messages`, async () => (await peek()).length === count);
+  return (await peek()).map(({ headers }) => headers);
+}
+
+const FOREIGN = { traceId: "f".repeat(32), spanId: "f".repeat(16) };
+
+test("spans have the names, kinds and attributes of the conventions", async (client, telemetry) => {
+  const queue = client.queue("plain");
+  await telemetry.inSpan("order", () => queue.publish("x", { unique: "u" }));
+  await queue.publish("x", { unique: "u" });
+  await telemetry.inSpan(
+    "startup",
+    () => queue.work(() => telemetry.inSpan("query", () => {}), { maxJobs: 1 }),
+  );
+  assertEquals(telemetry.paths, [
+    "order",
+    "order > publish plain",
+    "order > publish plain > process plain",
+    "order > publish plain > process plain > ack plain",
+    "order > publish plain > process plain > query",
+    "publish plain",
+    "startup",
+  ]);
+  const [, publish, duplicate, startup, process, , ack] = telemetry.spans;
+  assertEquals([publish!.kind, process!.kind, ack!.kind], [3, 4, 2]);
+  const common = {
+    "messaging.system": "flowmq",
+    "messaging.client.id": "shop",
+    "messaging.destination.name": "plain",
+    "messaging.destination.partition.id": "0",
+    "messaging.message.id": "plain/0/0",
+    "server.address": cluster.address(1).hostname,
+    "server.port": cluster.address(1).port,
+  };
+  assertEquals(publish!.attributes, {
+    ...common,
+    "messaging.operation.name": "publish",
+    "messaging.operation.type": "send",
+  });
+  assertEquals(duplicate!.attributes["messaging.flowmq.message.duplicate"], true);
+  assertEquals(process!.attributes, {
+    ...common,
+    "messaging.operation.name": "process",
+    "messaging.operation.type": "process",
+    "messaging.flowmq.message.delivery_count": 1,
+    "messaging.flowmq.job.outcome": "acked",
+  });
+  assertEquals(process!.links.map(({ context }) => context.spanId), [
+    publish!.spanId,
+    startup!.spanId,
+  ]);
+});
+
+test("a message keeps its own context, unless it copies the job's", async (client, telemetry) => {
+  const headers = { traceparent: traceparentOf(FOREIGN), tracestate: "a=1", tenant: "7" };
+  await client.queue("first").publish("x", Object.freeze({ headers: Object.freeze(headers) }));
+  assertEquals(await headersIn(client, "first"), [headers]);
+  assertEquals([telemetry.spans[0]!.kind, telemetry.spans[0]!.links], [2, [{ context: FOREIGN }]]);
+  const own = { traceparent: traceparentOf({ ...FOREIGN, spanId: "e".repeat(16) }) };
+  await client.queue("first").work(async (job) => {
+    await client.queue("second").publishBatch([job, { body: "own", headers: own }]);
+    await job.ack({ publish: [{ queue: "third", body: "x", headers: job.headers }] });
+  }, { maxJobs: 1 });
+  const renewed = (queue: string) => ({
+    traceparent: traceparentOf(telemetry.named(`publish ${queue}`)[0]!),
+    tenant: "7",
+  });
+  assertEquals(await headersIn(client, "second", 2), [renewed("second"), own]);
+  assertEquals(await headersIn(client, "third"), [renewed("third")]);
+  assertEquals(telemetry.named("publish third")[0]!.traceId, FOREIGN.traceId);
+});
+
+test("trace headers are omitted if the message would be too large", async (client) => {
+  const { messageBytesMax } = coreOf(client).cluster;
+  const queue = client.queue("large");
+  await queue.publish(new Uint8Array(messageBytesMax - 20), { headers: { a: "b" } });
+  assertEquals(await headersIn(client, "large"), [{ a: "b" }]);
+  const tooLarge = () => queue.publish(new Uint8Array(messageBytesMax + 1));
+  assertEquals((await assertRejects(tooLarge, MessageTooLargeError)).bytes, messageBytesMax + 1);
+});
+
+test("trace headers are omitted if they exceed the queue's size limit", async (client) => {
+  await using other = await cluster.connect();
+  await other.createQueue("small", { messageBytesMax: 1_024 });
+  const queue = client.queue("small");
+  const body = "x".repeat(1_000);
+  await queue.publish(body);
+  await queue.publishBatch([{ body, headers: { a: "b" } }, { body: "fits" }]);
+  await using producer = await queue.producer("importer");
+  await producer.publish(body);
+  await client.queue("to-small").publish("x");
+  await client.queue("to-small").work(
+    (job) => job.ack({ publish: [{ queue: "small", body }] }),
+    { maxJobs: 1 },
+  );
+  const names = (await headersIn(client, "small", 5)).map((one) => Object.keys(one as object));
+  assertEquals(names, [[], ["a"], ["traceparent"], [], []]);
+  await assertRejects(() => queue.publish(body + body), MessageTooLargeError);
+});
+
+test("a failed publish ends its span with the error", async (client, telemetry) => {
+  const queue = client.queue("missing");
+  const abort = new AbortController();
+  const aborted = queue.publish("x", { signal: abort.signal, create: false });
+  abort.abort();
+  await assertRejects(() => aborted);
+  await assertRejects(() => queue.publish("x", { create: false }));
+  await assertRejects(() => queue.publish("x", { headers: new Map() as never }), TypeError);
+  await assertRejects(() => queue.publishBatch([null as never]), TypeError);
+  await assertRejects(() => client.queue("silent").request("x", { timeoutMs: 50 }));
+  assertEquals(telemetry.paths, [
+    "publish missing (AbortError)",
+    "publish missing (QueueNotFoundError)",
+    "publish missing (TypeError)",
+    "publish missing (TypeError)",
+    "request silent (RequestTimeoutError)",
+  ]);
+  assertEquals(telemetry.spans.map(({ status }) => status?.code), [2, 2, 2, 2, 2]);
+});
+
+test("a job's span ends once, however the job ends", async (client, telemetry) => {
+  const aborted = (signal: AbortSignal) =>
+    new Promise((resolve) => signal.addEventListener("abort", resolve));
+  for (const name of ["throws", "slow", "stopped", "lost"]) await client.queue(name).publish("x");
+  class PaymentError extends Error {}
+  const stop = new AbortController();
+  await Promise.all([
+    client.queue("throws").work(() => Promise.reject(new PaymentError()), { maxJobs: 1 }),
+    client.queue("slow").work((_job, signal) => aborted(signal), { maxJobs: 1, timeoutMs: 1 }),
+    client.queue("stopped").work((_job, signal) => {
+      stop.abort();
+      return aborted(signal);
+    }, { signal: stop.signal, graceMs: 1 }),
+    client.queue("lost").work(async (_job, signal) => {
+      await client.deleteQueue("lost");
+      await aborted(signal);
+    }, { maxJobs: 1 }),
+  ]);
+  assertEquals(telemetry.paths.filter((path) => path.includes(">")), [
+    "publish lost > process lost (LeaseExpiredError)",
+    "publish slow > process slow (TimeoutError)",
+    "publish slow > process slow > nack slow",
+    "publish stopped > process stopped (AbortError)",
+    "publish throws > process throws (PaymentError)",
+    "publish throws > process throws > nack throws",
+  ]);
+});
+
+test("trace() creates process spans for consume() and receive()", async (client, telemetry) => {
+  const queue = client.queue("manual");
+  await queue.publishBatch(["a", "b", "c", "d", "e"].map((body) => ({ body })));
+  const [message] = await queue.receive();
+  const settle = () => queue.settle([{ leaseId: message!.leaseId, operation: "ack" }]);
+  await telemetry.inSpan("GET /", () => queue.trace(message!, settle));
+  await using consumer = queue.consume();
+  const next = async () => (await consumer.next()).value!;
+  const [first, second] = [await next(), await next()];
+  await assertRejects(() => queue.trace(first, () => Promise.reject("no")));
+  await first.reject();
+  await second.ack();
+  for await (const batch of consumer.batches(10)) {
+    await queue.trace(batch, () => batch.ack());
+    break;
+  }
+  assertEquals(telemetry.paths, [
+    "GET /",
+    "GET / > process manual",
+    "GET / > process manual > settle manual",
+    "process manual",
+    "process manual > ack manual",
+    "publish manual",
+    "publish manual > ack manual",
+    "publish manual > process manual (_OTHER)",
+    "publish manual > process manual > reject manual",
+    "receive manual",
+  ]);
+  const linked = [...telemetry.named("receive manual"), ...telemetry.named("process manual")];
+  const { spanId } = telemetry.spans[0]!;
+  assertEquals(
+    linked.map(({ links }) => links.map(({ context }) => context.spanId)),
+    [[spanId], [spanId], [spanId], [spanId, spanId]],
+  );
+});
+
+test("a faulty SDK neither fails, loses nor repeats a message", async (client, telemetry) => {
+  const queue = client.queue("faulty");
+  const exercise = async () => {
+    const handled: unknown[] = [];
+    const reply = telemetry.inSpan("order", () => queue.request("ask"));
+    await queue.publishBatch([{ body: "fail" }]);
+    await queue.work(async (job) => {
+      handled.push(job.value);
+      if (job.value === "ask") return "answer";
+      await job.reject();
+      throw new Error("no");
+    }, { maxJobs: 2 });
+    await queue.publish("pull");
+    const [message] = await queue.receive();
+    await queue.trace(message!, () => handled.push(message!.value));
+    await queue.settle([{ leaseId: message!.leaseId, operation: "ack" }]);
+    assertEquals([handled.sort(), (await reply).value], [["ask", "fail", "pull"], "answer"]);
+  };
+  await exercise();
+  assert(telemetry.called.size >= 14, [...telemetry.called].join());
+  const warnings = await captureWarnings(async () => {
+    for (const name of [...telemetry.called]) {
+      telemetry.faulty = name;
+      await exercise();
+    }
+  });
+  assertEquals(warnings.length, 1);
+  const leaked = telemetry.spans.filter(({ endCount }) => endCount !== 1);
+  // A `startSpan` that throws does not return its span.
+  assert(leaked.length <= telemetry.spans.length / telemetry.called.size);
+});
+
+Deno.test("connect() rejects a telemetry option that is not the API", async () => {
+  const telemetry = new RecordingTelemetry().trace as never;
+  await assertRejects(() => connect(cluster.server(), { telemetry }), TypeError, "import * as");
+});
