@@ -21,6 +21,7 @@ import { Deadline } from "./common/deadline.ts";
 import { awaitRemoval, hasCode, QueueNotFoundError } from "./common/errors.ts";
 import { explain } from "./manage/explain.ts";
 import type { Explanation } from "./manage/explanation.ts";
+import { cancelJob, type Cancellation } from "./manage/cancel_job.ts";
 import {
   findMessage,
   messageHistory,
@@ -518,6 +519,30 @@ export class Client implements AsyncDisposable {
   ): Promise<Removal> {
     const place = typeof message === "string" ? messagePlace(message) : message;
     return await removeMessage(this.#core, place, options);
+  }
+
+  /**
+   * Cancels a job, whether it is waiting or running. It is never retried or dead-lettered. The
+   * signal of its handler aborts with a `JobCanceledError`, and a later ack fails. Idempotent.
+   * Needs the `manage` permission.
+   *
+   * @param job The id, `QUEUE/PARTITION/OFFSET`, or its parts.
+   * @param options Timeout and abort signal.
+   * @returns Whether this call canceled the job, and in which state.
+   * @throws {TypeError} when the string is not a job id.
+   * @throws {FlowMQError} with code `messageNotFound` when the job was never published. The call
+   *   also fails while any node is older than 0.4.0.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   * @throws {RequestTimeoutError} when the request times out. The job may have been canceled.
+   *
+   * @example Usage
+   * ```ts ignore
+   * const { id } = await client.queue("videos").publish("intro.mp4");
+   * if (await client.cancelJob(id) === "finished") console.log("Too late: the job has finished");
+   * ```
+   */
+  async cancelJob(job: string | MessagePlace, options: WaitOptions = {}): Promise<Cancellation> {
+    return await cancelJob(this.#core, typeof job === "string" ? messagePlace(job) : job, options);
   }
 
   /**

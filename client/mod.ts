@@ -39,6 +39,7 @@ export {
   RequestTimeoutError,
 } from "./common/errors.ts";
 export { JobCanceledError } from "./common/job_canceled.ts";
+export type { Cancellation } from "./manage/cancel_job.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 export type { Explanation, ExplanationReason } from "./manage/explanation.ts";
 export type {

@@ -124,7 +124,14 @@ test("a running job keeps its lease and its session, while other jobs run", asyn
   gate.resolve();
   await broker.idle();
   stop.abort();
-  assertEquals(await worker, { acked: 2, nacked: 0, rejected: 0, returned: 0, lost: 0 });
+  assertEquals(await worker, {
+    acked: 2,
+    nacked: 0,
+    rejected: 0,
+    returned: 0,
+    lost: 0,
+    canceled: 0,
+  });
 });
 
 test("the timeouts of jobs and requests follow the clock", async () => {

@@ -28,6 +28,7 @@ import { dev } from "./dev.ts";
 import { explain } from "./queue/explain.ts";
 import { exportQueue } from "./queue/export.ts";
 import { importQueue } from "./queue/import.ts";
+import { jobCancel } from "./queue/job_cancel.ts";
 import { logDump } from "./log_dump.ts";
 import { logInspect } from "./log_inspect.ts";
 import { logVerify } from "./log_verify.ts";
@@ -74,6 +75,7 @@ export const commandSections: readonly HelpSection[] = [
     title: "Inspect and manage messages",
     commands: [queuePeek, msgGet, msgHistory, ...messageChangeCommands, queueReplay],
   },
+  { title: "Jobs", commands: [jobCancel] },
   { title: "Dead letters", commands: [...deadLetterCommands, ...redriveCommands] },
   { title: "Schedules", commands: scheduleCommands },
   { title: "Monitor and troubleshoot", commands: [top, explain, clusterStatus, ping, verify] },

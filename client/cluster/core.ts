@@ -42,6 +42,8 @@ export interface PushTarget {
   ended(ended: PushOf<"consumerEnded">): void;
   /** Called when partitions were added to the queue. */
   grown(grown: PushOf<"queueGrown">): void;
+  /** Called when a delivered message was canceled. */
+  canceled(canceled: PushOf<"jobCanceled">): void;
 }
 
 export class ClientCore {
@@ -138,6 +140,8 @@ export class ClientCore {
         return this.#target(frame, push.consumerId)?.ended(push);
       case "queueGrown":
         return this.#target(frame, push.consumerId)?.grown(push);
+      case "jobCanceled":
+        return this.#target(frame, push.consumerId)?.canceled(push);
       case "sessionEnded":
         return this.sessions.find(frame.shard, push.sessionId)?.detached(
           connection,

@@ -92,6 +92,8 @@ export interface DeliverySource {
   isCurrent(incarnation: number): boolean;
   holds(incarnation: number, delivery: Delivery): boolean;
   letGo(delivery: Delivery): void;
+  isCanceled(offset: number): boolean;
+  cancelSignalOf(offset: number): AbortSignal;
   settle(
     operation: SettleOperation,
     delivery: Delivery,
@@ -184,6 +186,19 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
     return this.#source.partition.number;
   }
 
+  /** Whether the message was canceled with `Client.cancelJob()`, as far as this client knows. */
+  get isCanceled(): boolean {
+    return this.#source.isCanceled(this.offset);
+  }
+
+  /**
+   * Aborts with a `JobCanceledError` when the message is canceled while it is leased. A handler of
+   * `work()` does not need it, because its own signal aborts too.
+   */
+  get cancelSignal(): AbortSignal {
+    return this.#source.cancelSignalOf(this.offset);
+  }
+
   /**
    * Acks the message. Once this resolves, the message is never redelivered.
    *
@@ -197,6 +212,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *   wrong type, or the reply is not JSON-serializable.
    * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered, and nothing
    *   was published.
+   * @throws {JobCanceledError} when the message was canceled. Nothing was published.
    * @throws {RequestTimeoutError} when the request times out. The message may have been acked.
    * @throws {MessageTooLargeError} when a message to publish exceeds the size limit.
    * @throws {QueueNotFoundError} when a target queue does not exist and `create` is false.
@@ -325,6 +341,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *   UTF-8.
    * @returns The log position of the rejection.
    * @throws {LeaseExpiredError} when the lease has expired.
+   * @throws {JobCanceledError} when the message was canceled.
    * @throws {RequestTimeoutError} when the request times out.
    */
   reject(reason?: unknown): Promise<AckResult> {
@@ -347,6 +364,7 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
    *
    * @returns The log position of the extension.
    * @throws {LeaseExpiredError} when the lease has expired. The message is redelivered.
+   * @throws {JobCanceledError} when the message was canceled.
    * @throws {RequestTimeoutError} when the request times out.
    */
   extendLease(): Promise<AckResult> {

@@ -22,10 +22,12 @@ import {
   type PushOf,
   type Settled,
   SettleOperation,
+  SettleStatus,
   visitDeliveries,
 } from "../../wire/mod.ts";
 import type { Connection } from "../cluster/connection.ts";
 import type { ClientCore, PushTarget } from "../cluster/core.ts";
+import { CanceledDeliveries } from "./canceled_deliveries.ts";
 import { Delivery, type MessageToQueue, type SettlePart } from "./delivery.ts";
 import {
   asFlowMQError,
@@ -37,9 +39,11 @@ import {
   RequestTimeoutError,
   withMaybeApplied,
 } from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
 import { LeasedOffsets } from "./leased_offsets.ts";
 import type { LeaseHolder, LeaseWatchingRuntime } from "./lease_holder.ts";
 import type { LeaseRenewer } from "./lease_renewer.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { MessageMemory } from "../common/message_memory.ts";
 import { prepareMessages } from "./messages_with_ack.ts";
 import { clientLimits } from "../common/options.ts";
@@ -70,6 +74,8 @@ export interface PartitionConsumerEvents {
   failed(consumer: PartitionConsumer, error: FlowMQError): void;
   /** Called when partitions were added to the queue. */
   grown(partitionCount: number): void;
+  /** Called when a delivery was canceled. */
+  canceled?(): void;
   /** Called when a settle begins, which can happen even if no message is leased anymore. */
   settling?(): void;
   /** Called when the last leased message has been settled. */
@@ -110,6 +116,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
    * will never reach the application.
    */
   #surplus: Map<number, number> | undefined;
+  #canceled: CanceledDeliveries | undefined;
   #share: ConsumerShare;
   #consumerId: number;
   #incarnation = 1;
@@ -198,6 +205,25 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     return this.isCurrent(incarnation) && this.#held.get(offset) === deliveryCount;
   }
 
+  /** Whether a message was canceled, as far as the client knows. */
+  isCanceled(offset: number): boolean {
+    return this.#canceled?.has(offset) ?? false;
+  }
+
+  /** See `Delivery.cancelSignal`. */
+  cancelSignalOf(offset: number): AbortSignal {
+    return this.#ownCanceled.signalOf(offset, (offset) => this.#canceledError(offset));
+  }
+
+  get #ownCanceled(): CanceledDeliveries {
+    return this.#canceled ??= new CanceledDeliveries(this.#held, this.#options.share.prefetch);
+  }
+
+  #canceledError(offset: number): JobCanceledError {
+    const { queue, number: partition } = this.partition;
+    return new JobCanceledError(formatMessageId({ queue, partition, offset }));
+  }
+
   /**
    * Marks a delivery that will not reach the application. It is released when the consumer
    * detaches.
@@ -226,7 +252,9 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     incarnation: number,
     options: SettleOptions,
   ): Promise<AckResult> {
-    if (this.#isStale(incarnation)) return Promise.reject(this.#staleError(delivery));
+    if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
+      return Promise.reject(this.#staleError(delivery));
+    }
     return this.#addToBatch(operation, delivery, options);
   }
 
@@ -237,7 +265,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     options: SettleOptions,
   ): SettlePart[] {
     const parts: SettlePart[] = [];
-    const canSettle = (delivery: Delivery) => !this.#core.isClosed && delivery.isCurrent;
+    const canSettle = (delivery: Delivery) =>
+      !this.#core.isClosed && delivery.isCurrent && !this.isCanceled(delivery.offset);
     let current = deliveries;
     if (!deliveries.every(canSettle)) {
       const late = deliveries.filter((delivery) => !canSettle(delivery));
@@ -263,6 +292,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
 
   /** The error for a delivery that can no longer be settled. */
   #staleError({ offset }: Delivery): FlowMQError {
+    if (this.isCanceled(offset)) return this.#canceledError(offset);
     if (this.#core.isClosed) return new ClientClosedError();
     return new LeaseExpiredError(this.partition.queue, this.partition.number, offset, this.#end);
   }
@@ -294,7 +324,9 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     incarnation: number,
     messages: readonly MessageToQueue<MessageBody>[],
   ): Promise<AckResult> {
-    if (this.#isStale(incarnation)) throw this.#staleError(delivery);
+    if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
+      throw this.#staleError(delivery);
+    }
     let result: Promise<AckResult>;
     this.#preparing++;
     try {
@@ -521,6 +553,24 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     if (partitionId === this.partition.partitionId) this.#events.grown(partitionCount);
   }
 
+  canceled({ partitionId, offset }: PushOf<"jobCanceled">): void {
+    if (partitionId !== this.partition.partitionId) return;
+    this.#surplus?.delete(offset);
+    // The broker drops a delivery that is canceled before it is sent, so this one may be unknown.
+    if (this.#held.get(offset) === undefined) return;
+    this.#cancel(offset);
+    if (this.#state === "lingering" && this.#held.size === 0) void this.close();
+    if (this.isIdle) this.#events.idle?.();
+  }
+
+  /** Stops extending the lease of a canceled message. If it is still buffered, it is dropped. */
+  #cancel(offset: number): void {
+    const deliveryCount = this.#held.get(offset);
+    if (deliveryCount !== undefined) this.#held.remove(offset, deliveryCount);
+    this.#ownCanceled.add(offset, (offset) => this.#canceledError(offset));
+    this.#events.canceled?.();
+  }
+
   /** Reattaches with a new share of the prefetch. */
   setShare(share: ConsumerShare): void {
     this.#share = share;
@@ -538,6 +588,9 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   }
 
   settled(batch: SettleBatch, settled: Settled): void {
+    for (let i = 0; i < batch.count; i++) {
+      if (settled.statuses[i] === SettleStatus.canceled) this.#cancel(batch.offsets[i]!);
+    }
     if (batch.operation !== SettleOperation.extend) {
       for (let i = 0; i < batch.count; i++) {
         this.#held.remove(batch.offsets[i]!, batch.deliveryCounts[i]!);
@@ -674,6 +727,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#settler.seal();
     this.#incarnation++;
     this.#held.clear();
+    // Offsets may be reused if the cluster was restored meanwhile.
+    this.#canceled = undefined;
     this.#core.unregister(this.#consumerId);
     if (this.#state === "open") {
       this.#consumerId = this.#core.register(this);

@@ -14,6 +14,8 @@ import {
   utf8Length,
 } from "../../wire/mod.ts";
 import { type FlowMQError, LeaseExpiredError } from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
+import { formatMessageId } from "../common/message_id.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { hasMessage, reasonOf, stackOf } from "./failure_reason.ts";
 import type { AckPublishGroup } from "./ack_publish_group.ts";
@@ -176,13 +178,17 @@ export class SettleBatch {
   ): void {
     const { offsets, deliveryCounts } = this;
     const mayBeAlreadyApplied = this.#mayBeAlreadyApplied();
-    const isSettled = (status: number) => mayBeAlreadyApplied || status === SettleStatus.ok;
-    const errorOf = (position: number) =>
-      isSettled(statuses[position]!)
-        ? undefined
-        : new LeaseExpiredError(queue, number, offsets[position]!, {
-          detail: expiryReason(offsets[position]!, deliveryCounts[position]!),
-        });
+    const isSettled = (status: number) =>
+      status === SettleStatus.ok || mayBeAlreadyApplied && status !== SettleStatus.canceled;
+    const errorOf = (position: number) => {
+      if (isSettled(statuses[position]!)) return undefined;
+      const offset = offsets[position]!;
+      if (statuses[position] === SettleStatus.canceled) {
+        return new JobCanceledError(formatMessageId({ queue, partition: number, offset }));
+      }
+      const detail = expiryReason(offset, deliveryCounts[position]!);
+      return new LeaseExpiredError(queue, number, offset, { detail });
+    };
     const resultOf = (position: number) => {
       const error = errorOf(position);
       if (error !== undefined) throw error;

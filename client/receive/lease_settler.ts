@@ -79,9 +79,9 @@ export interface SettleResult extends AckResult {
    * `leaseLost`: the lease had expired, and the message is being redelivered or is leased to
    * another receiver; or the operation was to extend or requeue a message that is gone. A shared
    * lease is lost only while the message has a non-shared lease, or other messages with its key are
-   * leased.
+   * leased. `canceled`: the message was canceled with `Client.cancelJob()`.
    */
-  readonly status: "ok" | "leaseLost";
+  readonly status: "ok" | "leaseLost" | "canceled";
 }
 
 /** A validated `LeaseSettle`. */
@@ -189,7 +189,8 @@ export class LeaseSettler {
     const at = batch.offsets.push(offset) - 1;
     batch.deliveryCounts.push(deliveryCount);
     const { term, index, statuses } = await batch.outcome.promise;
-    const status = statuses[at] === SettleStatus.ok ? "ok" : "leaseLost";
+    const lost = statuses[at] === SettleStatus.canceled ? "canceled" : "leaseLost";
+    const status = statuses[at] === SettleStatus.ok ? "ok" : lost;
     return { leaseId, status, partition: partition.number, offset, term, index };
   }
 
@@ -218,7 +219,9 @@ export class LeaseSettler {
       }
       const isDone = isRepeated && !isIdempotent(operation);
       const { term, index, statuses } = settled;
-      outcome.resolve({ term, index, statuses: isDone ? statuses.map(() => 0) : statuses });
+      const unlessLost = (status: number) =>
+        status === SettleStatus.leaseLost ? SettleStatus.ok : status;
+      outcome.resolve({ term, index, statuses: isDone ? statuses.map(unlessLost) : statuses });
     } catch (error) {
       outcome.reject(error);
     }

@@ -15,7 +15,7 @@ import type { JobHandler, WorkReport } from "./work_options.ts";
 export const unwindMs = 5_000;
 
 /** Why the signal of a job was aborted. */
-export type JobEnd = "leaseLost" | "timeUp" | "workerEnds";
+export type JobEnd = "canceled" | "leaseLost" | "timeUp" | "workerEnds";
 
 /** How a handler ended. */
 type Outcome =
@@ -81,6 +81,10 @@ export class Job implements SettleObserver {
 
   get isAborted(): boolean {
     return this.#end !== undefined;
+  }
+
+  get isCanceled(): boolean {
+    return this.#end === "canceled" || this.delivery.isCanceled;
   }
 
   /** Runs the handler, then settles the message unless the handler has. Never throws. */

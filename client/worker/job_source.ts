@@ -62,6 +62,8 @@ export interface JobSourceEvents {
    * leased.
    */
   received(delivery: Delivery, partition: number): void;
+  /** Called when a message that the worker has received is canceled. */
+  canceled(): void;
   /** Called when `isIdle` may have become false. */
   active(): void;
   /** Called when consuming has failed permanently. */
@@ -330,6 +332,7 @@ export class JobSource {
         this.#rebalance();
       },
       returned: () => {},
+      canceled: () => this.#events.canceled(),
       settling: () => this.#events.active(),
       failed: (consumer, error) => {
         this.#all.delete(consumer);

@@ -102,6 +102,8 @@ export interface WorkReport {
    * their acks were confirmed.
    */
   readonly lost: number;
+  /** Jobs that were canceled while they ran. They are not reported to `onFailure`. */
+  readonly canceled: number;
 }
 
 /** Validated worker options, with defaults. */

@@ -25,6 +25,7 @@ import { NO_LONGER_NEEDED, sleep, withTimeout } from "../../runtime/waiting.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { ClientPart } from "../cluster/parts.ts";
 import { ClientClosedError } from "../common/errors.ts";
+import { JobCanceledError } from "../common/job_canceled.ts";
 import { withResolvers } from "../common/node_20.ts";
 import { warnOnce } from "../common/warnings.ts";
 import type { Delivery } from "../consume/delivery.ts";
@@ -136,7 +137,7 @@ class Worker implements ClientPart, JobHost {
   #waiting: WaitingMessage[] = [];
   readonly #jobs = new Set<Job>();
   readonly #spans: JobSpans | undefined;
-  readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0 };
+  readonly #counts = { acked: 0, nacked: 0, rejected: 0, returned: 0, lost: 0, canceled: 0 };
   /** The number of aborted jobs whose messages stay leased until the worker detaches. */
   #unreleased = 0;
   /** Calls of `onFailure` that have not finished. */
@@ -158,6 +159,8 @@ class Worker implements ClientPart, JobHost {
   /** The time of the last sweep. Cheaper than reading the clock for each message. */
   #sweptMs: number;
   #isStarting = false;
+  /** Set while `#endCanceled` is scheduled. */
+  #isCanceling = false;
   /** Set while checking whether the queue is empty. */
   #isDraining = false;
   /** The number of running handlers. `#jobs` also includes jobs that await their acks. */
@@ -192,6 +195,11 @@ class Worker implements ClientPart, JobHost {
         if (this.#isStopping) return delivery.letGo();
         this.#waiting.push({ delivery, partition, sinceMs: this.#sweptMs });
         this.#startSoon();
+      },
+      canceled: () => {
+        // One pass for all notices that arrive together, as when a batch is canceled.
+        if (!this.#isCanceling) this.#context.run(() => this.#endCanceled());
+        this.#isCanceling = true;
       },
       active: () => this.#wake(),
       failed: (error) => this.#fail(error),
@@ -285,6 +293,19 @@ class Worker implements ClientPart, JobHost {
     else this.#spans.run(job, this.#handler);
   }
 
+  /** Aborts the canceled jobs. Each keeps its slot until its handler has ended. */
+  #endCanceled(): void {
+    this.#isCanceling = false;
+    const { nowMs } = this.#core;
+    for (const job of this.#jobs) {
+      if (job.isAborted || !job.delivery.isCanceled) continue;
+      job.end("canceled", new JobCanceledError(job.delivery.id), nowMs);
+    }
+    const dropped = this.#waiting.filter(({ delivery }) => delivery.isCanceled);
+    this.#waiting = this.#waiting.filter(({ delivery }) => !delivery.isCanceled);
+    for (const { partition } of dropped) this.#source.ended(partition);
+  }
+
   handled(): void {
     this.#running--;
     if (this.#waiting.length > 0) this.#startSoon();
@@ -292,6 +313,8 @@ class Worker implements ClientPart, JobHost {
 
   ended(job: Job, result: JobResult): void {
     const { aborter, delivery, partition } = job;
+    // However its handler has ended, a canceled job has not failed.
+    if (result.count !== "acked" && job.isCanceled) result = { count: "canceled" };
     this.#jobs.delete(job);
     this.#spans?.end(job, result);
     if (this.sharesSignals && !job.isAborted) this.#unusedAborters.push(aborter);

@@ -63,9 +63,9 @@ const SETTLE_OPTIONS = [
 const settleResult = record<SettleResult>({
   leaseId: string,
   status: annotate(
-    word("ok", "leaseLost"),
+    word("ok", "leaseLost", "canceled"),
     "leaseLost: the message will be redelivered or is leased to another receiver, or it no longer exists " +
-      "and the operation needs it.",
+      "and the operation needs it. canceled: the job was canceled.",
   ),
   partition: uint,
   offset: uint,
@@ -206,6 +206,9 @@ export const receivingOperations = [
       if (lost < results.length) {
         if (lost > 0) warn("partial-failure", `${lost} of ${results.length} leases were lost`);
         return json({ results });
+      }
+      if (results.every(({ status }) => status === "canceled")) {
+        return rejectionResponse(409, "jobCanceled", "The job was canceled: stop working on it");
       }
       return rejectionResponse(
         409,

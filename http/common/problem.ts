@@ -52,6 +52,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   tokenNotFound: 404,
   queueExists: 409,
   leaseLost: 409,
+  jobCanceled: 409,
   messageLeased: 409,
   messageGone: 409,
   messageReady: 409,

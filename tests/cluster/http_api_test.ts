@@ -47,6 +47,7 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
   explainMessage: ["GET /v1/queues/orders/messages/0/0/explanation", 200],
   promoteMessage: ["POST /v1/queues/orders/messages/0/0:promote", 200],
   removeMessage: ["DELETE /v1/queues/orders/messages/0/0", 200],
+  cancelJob: ["POST /v1/queues/orders/messages/0/0:cancel", 200],
   makeRequest: ["POST /v1/queues/orders/requests?timeout=300ms", 504, { body: "one" }],
   listQueues: ["GET /v1/queues?tag=team=bar", 200],
   getQueue: ["GET /v1/queues/orders", 200],

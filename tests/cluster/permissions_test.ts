@@ -52,6 +52,7 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.message": [({ name }, client) => client.message(`${name}/0/0`), "consume"],
   "Client.messageHistory": [({ name }, client) => client.messageHistory(`${name}/0/0`), "consume"],
   "Client.promoteMessage": [({ name }, client) => client.promoteMessage(`${name}/0/0`), "manage"],
+  "Client.cancelJob": [({ name }, client) => client.cancelJob(`${name}/0/0`), "manage"],
   "Client.removeMessage": [({ name }, client) => client.removeMessage(`${name}/0/0`), "manage"],
   "Client.explain": [({ name }, client) => client.explain(name), ...ALL],
 

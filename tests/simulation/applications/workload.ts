@@ -437,14 +437,16 @@ async function manageQueues(application: Application, client: Client): Promise<v
   }
 }
 
-/** Removes a confirmed message, usually a recent one. */
+/** Removes or cancels a confirmed message, usually a recent one. */
 async function removeOne({ random, workload, world }: Application, client: Client): Promise<void> {
   const { queueChecker } = workload.cluster;
   const confirmed = queueChecker.publishes.filter(({ place }) => place !== undefined);
   if (confirmed.length === 0) return;
   const back = Math.floor(random.magnitude(1, confirmed.length + 1));
   const { id, queue, place } = confirmed.at(-back)!;
-  const removal = await client.removeMessage({ queue, ...place! });
+  const message = { queue, ...place! };
+  const removal =
+    await (back % 2 === 0 ? client.removeMessage(message) : client.cancelJob(message));
   queueChecker.removed(queue, { ...place!, id });
   world.counters.add(`client: messages removed: ${removal}`);
 }

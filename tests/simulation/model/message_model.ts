@@ -66,6 +66,12 @@ export interface ModelMessage
   state: MessageState;
   /** The entry that moved it to a terminal state. */
   goneIndex: number;
+  /** Set if it was canceled: when, by which request, and the outcomes that the request may get. */
+  canceled?: {
+    readonly atMs: number;
+    readonly token: number;
+    readonly outcomes: readonly string[];
+  };
   deliveryCount: number;
   /** Number of deliveries that ended without a failure. */
   unfailed: number;

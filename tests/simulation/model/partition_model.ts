@@ -7,6 +7,7 @@
  * @module
  */
 
+import { CANCELLATION_BOUNDS } from "../../../queue/format/cancellation.ts";
 import { isDeadLetterQueue, type QueueSettings, SHARED_CONSUMER_ID } from "../../../queue/mod.ts";
 import { backoffMs } from "../../../queue/messages/backoff.ts";
 import type { DeathReason } from "../../../queue/format/transfer.ts";
@@ -549,6 +550,29 @@ export class ModelPartition {
     this.#become(message, "purged");
     this.#host.count("queue: messages removed");
     return true;
+  }
+
+  /** Cancels a message. Returns the outcomes that the reply may have. */
+  cancel(offset: number, token = 0): readonly string[] {
+    const message = this.messages[offset]!;
+    if (isAlive(message)) {
+      // The first outcome of a leased message applies to a poison candidate that is only reserved.
+      const outcomes = message.state === "leased" ? ["waiting", "running"] : ["waiting"];
+      this.#host.count(`queue: ${message.state} messages canceled`);
+      this.#become(message, "purged");
+      message.canceled = { atMs: this.#host.nowMs, token, outcomes };
+      return outcomes;
+    }
+    const { canceled } = message;
+    if (canceled === undefined) return ["finished"];
+    const outcomes = canceled.token === token ? canceled.outcomes : ["alreadyCanceled"];
+    return this.remembersCanceled(offset) ? outcomes : [...outcomes, "finished"];
+  }
+
+  /** Whether a cancellation must still be on record. The margin allows for the time shift of a move. */
+  remembersCanceled(offset: number): boolean {
+    const atMs = this.messages[offset]?.canceled?.atMs ?? -Infinity;
+    return this.#host.nowMs - atMs < CANCELLATION_BOUNDS.retentionMs / 2;
   }
 
   /** A delayed message becomes ready, unless it would overtake an earlier one of its key. */

@@ -468,7 +468,15 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#moves.broughtState(entry, command, reply);
       case "leavePartition":
         return this.#moves.left(command);
-      case "cancelJob":
+      case "cancelJob": {
+        const found = this.partition(entry, command.partitionId).cancel(
+          command.offset,
+          command.token,
+        );
+        if (reply.kind === "cancellation" && found.includes(reply.outcome)) return;
+        const what = `${JSON.stringify(reply)} instead of ${found}`;
+        return this.violated("a cancellation reports what it found", entry, what);
+      }
       case "removeMessage":
         if (this.partition(entry, command.partitionId).remove(command.offset)) return;
         return this.violated("only waiting messages are removed", entry, JSON.stringify(command));

@@ -69,6 +69,13 @@ export class SettleModel {
     const partition = this.#host.partition(entry, command.partitionId);
     command.offsets.forEach((offset, i) => {
       const message = partition.messages[offset];
+      const isCanceled = reply.statuses[i] === SettleStatus.canceled;
+      const wasDelivered = message !== undefined && message.deliveryCount > 0;
+      if (isCanceled ? !message?.canceled : wasDelivered && partition.remembersCanceled(offset)) {
+        const what = `offset ${offset} got status ${reply.statuses[i]}`;
+        this.#host.violated("a settle reports a cancellation", entry, what);
+      }
+      if (isCanceled) return this.#host.count("queue: settles of canceled messages");
       const isShared = command.sessionId === 0 && command.consumerId === SHARED_CONSUMER_ID;
       const held = isShared ? sharedOf(partition, command, i) : holdsOf(partition, command, i);
       const isDone = command.sessionId > 0 || endings.has(command.operation);

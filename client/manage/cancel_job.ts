@@ -1,0 +1,60 @@
+/**
+ * Cancels a job by its id.
+ *
+ * @module
+ */
+
+import { CANCELLATION_BOUNDS } from "../../queue/format/cancellation.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { MessagePlace } from "../common/message_id.ts";
+import type { WaitOptions } from "../common/options.ts";
+import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
+
+/**
+ * The result of canceling a job.
+ *
+ * - `canceledWaiting`: this call canceled it while it was ready, delayed or waiting for a retry.
+ * - `canceledRunning`: this call canceled it while it was leased. Its handler may still be running.
+ * - `alreadyCanceled`: another call canceled it recently.
+ * - `finished`: it had already left the queue, for example because it was acked or dead-lettered.
+ * - `unknown`: it has left the queue, but a response was lost, and the cluster no longer has a
+ *   record of whether this call canceled it.
+ */
+export type Cancellation =
+  | "canceledWaiting"
+  | "canceledRunning"
+  | "alreadyCanceled"
+  | "finished"
+  | "unknown";
+
+/** Cancels a job; see `Client.cancelJob()`. */
+export async function cancelJob(
+  core: ClientCore,
+  place: MessagePlace,
+  options: WaitOptions,
+  precondition?: MessagePrecondition,
+): Promise<Cancellation> {
+  const { what, shard, ...message } = await locateMessage(
+    core,
+    place,
+    "cancel",
+    options,
+    precondition,
+  );
+  // The token lets the cluster recognize a retry of this request. 0 would mean none.
+  const token = 1 + Math.floor(core.runtime.random() * 2 ** 48);
+  const sentMs = core.nowMs;
+  let isRetry = false;
+  const { outcome, isUncertain } = await core.shards.request(
+    what,
+    { kind: "cancelJob", ...message, token },
+    options,
+    shard,
+    { retriedInDoubt: () => isRetry = true },
+  );
+  if (outcome === "waiting") return "canceledWaiting";
+  if (outcome === "running") return "canceledRunning";
+  if (outcome === "alreadyCanceled") return outcome;
+  const mayBeForgotten = isUncertain || core.nowMs - sentMs >= CANCELLATION_BOUNDS.retentionMs;
+  return isRetry && mayBeForgotten ? "unknown" : "finished";
+}
