@@ -48,6 +48,8 @@ import { clusterMetadata, nodeStatus, type WhoAmI, whoAmI } from "./manage/nodes
 import { checkOptionNames, type OptionNames } from "./common/option_names.ts";
 import { waitOf, type WaitOptions } from "./common/options.ts";
 import { warnOnce } from "./common/warnings.ts";
+import { startRelay } from "./outbox/relay.ts";
+import type { Relay, RelayOptions } from "./outbox/relay_options.ts";
 import { Queue } from "./queue.ts";
 import { QueueHost } from "./queue_host.ts";
 import { type QueueReport, queueReports } from "./manage/queue_report.ts";
@@ -620,6 +622,25 @@ export class Client implements AsyncDisposable {
    */
   async compareReplicas(options: WaitOptions = {}): Promise<ShardComparison[]> {
     return await this.#core.keepAlive.during(() => compareReplicas(this.#core, options));
+  }
+
+  /**
+   * Starts a transactional outbox relay, which publishes each row of a PostgreSQL or SQLite table
+   * once, and then deletes it. docs/DATABASE_OUTBOX.md defines the table and the guarantee.
+   *
+   * @param options The application's query function, the SQL dialect, and optional settings.
+   * @returns A promise that resolves when `signal` or {@linkcode close} has stopped the relay. Its
+   *   `wake()` method checks the table at once.
+   * @throws {TypeError} when an option has the wrong type or is misspelled.
+   * @throws {RangeError} when an option is out of range.
+   *
+   * @example Usage
+   * ```ts ignore
+   * await client.relay({ dialect: "postgres", query: (sql, values) => pool.query(sql, values) });
+   * ```
+   */
+  relay(options: RelayOptions): Relay {
+    return startRelay(this.#core, (queue) => this.#queues.publisher(queue), options);
   }
 
   /**

@@ -58,6 +58,13 @@ export type {
   TelemetrySpanContext,
   TelemetryTracer,
 } from "./common/telemetry.ts";
+export type {
+  OutboxFailure,
+  OutboxQuery,
+  Relay,
+  RelayOptions,
+  RelayReport,
+} from "./outbox/relay_options.ts";
 export { ChunkError } from "./publish/message_writer.ts";
 export {
   NamedProducer,

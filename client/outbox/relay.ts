@@ -1,0 +1,268 @@
+/**
+ * The outbox relay: moves rows from a table in the application's database to their queues.
+ * docs/design/database-outbox.md explains why each row is published once, and in order.
+ *
+ * ```text
+ *  list the head row of each queue ─▶ claim ─▶ a round per queue: read ─▶ publish ─▶ delete
+ * ```
+ *
+ * Rounds run concurrently, so a full queue does not delay the others. Statements run one at a time,
+ * so the relay takes one connection from the application's pool.
+ *
+ * @module
+ */
+
+import { addAbortCallback, removeAbortCallback } from "../../runtime/abort_signals.ts";
+import { messageOf } from "../../runtime/thrown.ts";
+import { Backoff, NO_LONGER_NEEDED, sleep, untilAborted } from "../../runtime/waiting.ts";
+import type { ClientCore } from "../cluster/core.ts";
+import type { ClientPart } from "../cluster/parts.ts";
+import { Deadline } from "../common/deadline.ts";
+import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
+import { withResolvers } from "../common/node_20.ts";
+import type { Publisher } from "../publish/publisher.ts";
+import { OutboxRound, type RoundHost } from "./outbox_round.ts";
+import { type OutboxHead, OutboxTable } from "./outbox_table.ts";
+import {
+  type CheckedRelayOptions,
+  checkRelayOptions,
+  type OutboxFailure,
+  type Relay,
+  type RelayOptions,
+  type RelayReport,
+} from "./relay_options.ts";
+
+/** The most concurrent rounds that read a whole batch. */
+const BATCHES_MAX = 8;
+
+/** The most concurrent rounds, including those that retry a blocked queue with a single row. */
+const ROUNDS_MAX = 128;
+
+/** A round reads no further row once it has this many bytes. */
+const ROUND_BYTES = 2 * 1024 * 1024;
+
+/** A driver can wait forever on a dead connection. */
+const STATEMENT_TIMEOUT_MS = 30_000;
+
+const BACKOFF = { msMin: 50, msMax: 5_000, factor: 2 } as const;
+
+/** Starts a relay; see `Client.relay()`. */
+export function startRelay(
+  core: ClientCore,
+  publisher: (queue: string) => Publisher,
+  options: RelayOptions,
+): Relay {
+  const checked = checkRelayOptions(options);
+  if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
+  const relay = new OutboxRelay(core, publisher, checked);
+  return Object.assign(core.keepAlive.during(() => relay.run()), { wake: relay.wake });
+}
+
+class OutboxRelay implements ClientPart, RoundHost {
+  readonly isDormant = true;
+  readonly #table: OutboxTable;
+  readonly #counts = { published: 0, failed: 0 };
+  /** The running rounds, by queue. */
+  readonly #rounds = new Map<string, Promise<void>>();
+  #batchCount = 0;
+  /** With `drain`: the queues that were blocked. Their retries could keep each other going. */
+  readonly #skipped = new Set<string>();
+  /** Heads that were listed, and wait for a free round. */
+  #heads: OutboxHead[] = [];
+  /** Set if the table may have changed since the heads were last listed. */
+  #mustList = true;
+  #endPause: (() => void) | undefined;
+  #lastStatement: Promise<unknown> = Promise.resolve();
+  #warnedAtMs = -Infinity;
+  readonly #stopping = new AbortController();
+  readonly #abandoned = new AbortController();
+  readonly #done = withResolvers<void>();
+
+  constructor(
+    readonly core: ClientCore,
+    readonly publisher: (queue: string) => Publisher,
+    readonly options: CheckedRelayOptions,
+  ) {
+    this.#table = new OutboxTable(options.query, options.dialect, options.table);
+  }
+
+  get abandoned(): AbortSignal {
+    return this.#abandoned.signal;
+  }
+
+  readonly wake = (): void => {
+    this.#mustList = true;
+    this.#endPause?.();
+  };
+
+  async run(): Promise<RelayReport> {
+    const { signal } = this.options;
+    if (signal?.aborted) return this.#counts;
+    const onAbort = () => void this.shutDown(Infinity);
+    addAbortCallback(signal, onAbort);
+    this.core.parts.add(this);
+    try {
+      await this.#poll();
+    } finally {
+      void this.shutDown(Infinity);
+      await Promise.all(this.#rounds.values());
+      this.abandon();
+      removeAbortCallback(signal, onAbort);
+      this.core.parts.delete(this);
+      this.#done.resolve();
+    }
+    return this.#counts;
+  }
+
+  isBusy(): boolean {
+    return true;
+  }
+
+  sweep(): void {}
+
+  shutDown(timeoutMs: number): Promise<void> {
+    this.#stopping.abort(NO_LONGER_NEEDED);
+    this.wake();
+    // Long enough for a publish to time out, and for its error to be recorded.
+    const graceMs = Math.min(timeoutMs, 2 * this.options.timeoutMs);
+    sleep(this.core.runtime.clock, graceMs, this.abandoned).then(() => this.abandon(), () => {});
+    return this.#done.promise;
+  }
+
+  finish(): Promise<void> {
+    return this.#done.promise;
+  }
+
+  abandon(): void {
+    this.#stopping.abort(NO_LONGER_NEEDED);
+    this.#abandoned.abort(new Error("The relay stopped before it had finished its claimed rows"));
+    this.wake();
+  }
+
+  async #poll(): Promise<void> {
+    const { clock, random } = this.core.runtime;
+    const backoff = new Backoff(BACKOFF, random);
+    const { signal: stopping } = this.#stopping;
+    while (!stopping.aborted) {
+      const free = Math.min(BATCHES_MAX - this.#batchCount, ROUNDS_MAX - this.#rounds.size);
+      if (free > 0 && (this.#mustList || this.#heads.length > 0)) {
+        try {
+          await this.#startRounds(free);
+          backoff.reset();
+        } catch (error) {
+          if (this.options.drain && !stopping.aborted) throw error;
+          this.#report(error);
+          this.#mustList = true;
+          await sleep(clock, backoff.next(), stopping).catch(() => {});
+        }
+      } else if (this.options.drain && this.#rounds.size === 0) {
+        return;
+      } else {
+        const timer = clock.setTimeout(this.wake, this.options.pollMs);
+        await new Promise<void>((resolve) => this.#endPause = resolve);
+        clock.clearTimeout(timer);
+      }
+    }
+  }
+
+  async #startRounds(countMax: number): Promise<void> {
+    if (this.#heads.length === 0) {
+      this.#mustList = false;
+      const heads = await this.#execute(() => this.#table.heads(2 * ROUNDS_MAX));
+      this.#heads = heads.filter(({ queue }) =>
+        !this.#rounds.has(queue) && !this.#skipped.has(queue)
+      );
+    }
+    const heads = this.#heads.splice(0, countMax);
+    if (heads.length === 0 || this.#stopping.signal.aborted) return;
+    for (const head of await this.#execute(() => this.#table.claim(heads, this.options.leaseMs))) {
+      // A blocked queue is retried with one row, so that it holds little memory while it waits.
+      const isBatch = Number(head.attempts) === 0;
+      if (isBatch) this.#batchCount++;
+      const round = this.#runRound(head, isBatch ? this.options.batchSize : 1)
+        .catch((error) => this.#report(error))
+        .finally(() => {
+          if (isBatch) this.#batchCount--;
+          this.#rounds.delete(head.queue);
+          this.wake();
+        });
+      this.#rounds.set(head.queue, round);
+    }
+  }
+
+  async #runRound(head: OutboxHead, countMax: number): Promise<void> {
+    const { queue } = head;
+    const table = this.#table;
+    const { round, rows } = await this.#retry(async () => {
+      const round = new OutboxRound(this, queue);
+      return { round, rows: await table.read(head, countMax, ROUND_BYTES) };
+    });
+    await round.publish(rows);
+    const { published, invalid, blocked } = round;
+    this.#counts.published += published.length;
+    if (published.length > 0) await this.#retry(() => table.delete(published));
+    if (invalid.length > 0) await this.#retry(() => table.fail(invalid));
+    this.#counts.failed += invalid.length;
+    for (const { token, error } of invalid) this.#report(error, { token, queue, willRetry: false });
+    if (blocked !== undefined) {
+      if (this.options.drain) this.#skipped.add(queue);
+      const { msMin, msMax, factor } = BACKOFF;
+      const delayMs = Math.min(msMin * factor ** Number(head.attempts), msMax);
+      await this.#retry(() => table.postpone(blocked, delayMs));
+      this.#report(blocked.error, { token: blocked.token, queue, willRetry: true });
+    }
+    // With a synchronous driver, a run of invalid rows would never yield to the event loop.
+    if (published.length === 0) await sleep(this.core.runtime.clock, 0);
+  }
+
+  /**
+   * Repeats a statement until it succeeds. The round keeps its queue meanwhile, so this relay does
+   * not publish a confirmed row again, however long the database is down.
+   */
+  async #retry<T>(statement: () => Promise<T>): Promise<T> {
+    const { clock, random } = this.core.runtime;
+    const backoff = new Backoff(BACKOFF, random);
+    for (;;) {
+      try {
+        return await this.#execute(statement);
+      } catch (error) {
+        this.abandoned.throwIfAborted();
+        this.#report(error);
+        await sleep(clock, backoff.next(), this.abandoned);
+      }
+    }
+  }
+
+  /** Runs a statement after the previous one has finished or timed out. */
+  #execute<T>(statement: () => Promise<T>): Promise<T> {
+    const result = this.#lastStatement.then(async () => {
+      this.abandoned.throwIfAborted();
+      const { clock } = this.core.runtime;
+      const deadline = new Deadline(clock, STATEMENT_TIMEOUT_MS, NO_LONGER_NEEDED, this.abandoned);
+      try {
+        return await untilAborted(statement(), deadline.signal);
+      } catch (error) {
+        if (error !== NO_LONGER_NEEDED) throw error;
+        const what = `query table ${this.options.table}`;
+        throw new RequestTimeoutError(what, STATEMENT_TIMEOUT_MS, { maybeApplied: true });
+      } finally {
+        deadline.end();
+      }
+    });
+    this.#lastStatement = result.then(() => {}, () => {});
+    return result;
+  }
+
+  #report(error: unknown, row?: OutboxFailure): void {
+    const { onError } = this.options;
+    if (onError === undefined) return this.#warn(error, row);
+    new Promise((resolve) => resolve(onError(error, row))).catch((thrown) => this.#warn(thrown));
+  }
+
+  #warn(error: unknown, row?: OutboxFailure): void {
+    if (this.core.nowMs - this.#warnedAtMs < 1_000) return;
+    this.#warnedAtMs = this.core.nowMs;
+    const where = row === undefined ? "" : `, row ${row.token}`;
+    console.warn(`FlowMQ relay of table ${this.options.table}${where}: ${messageOf(error)}`);
+  }
+}
