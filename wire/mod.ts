@@ -45,6 +45,7 @@ export {
   encodeSettle,
   encodeSettleFrame,
   encodeSettleGroup,
+  hasResults,
   isReturn,
 } from "./commands/settle_codec.ts";
 export * from "./peers/snapshot_messages.ts";
@@ -65,3 +66,5 @@ export type { Duplicate, ProducerPosition } from "../queue/format/replies.ts";
 export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
 export { QUEUE_SETTINGS, type QueueSettings, queueSettings } from "../queue/format/settings.ts";
 export type { TransferTarget } from "../queue/format/transfer.ts";
+export * from "./commands/job_results.ts";
+export { JOB_ID_HEADER, originOfId } from "../queue/format/job_record.ts";

@@ -93,6 +93,7 @@ export const PERMISSIONS: {
   settle: ["partition", "consume"],
   settleAndPublish: ["partition", "consume"],
   receive: ["partition", "consume"],
+  reportProgress: ["partition", "consume"],
   awaitMessages: ["partition", "consume"],
   endWait: ["login"],
 
@@ -127,6 +128,7 @@ export const PERMISSIONS: {
   listRedrives: ["partition", "consume", "manage"],
 
   peek: ["partition", "consume"],
+  findJob: ["partition", "publish", "consume"],
   findMessage: ["partition", "consume"],
   messageHistory: ["partition", "consume"],
   incoming: ["queue", "consume"],
@@ -154,6 +156,7 @@ const NOT_AUDITED: ReadonlySet<ClientRequest["kind"]> = new Set([
   "publish",
   "settle",
   "settleAndPublish",
+  "reportProgress",
   "attachConsumer",
   "receive",
   "awaitMessages",

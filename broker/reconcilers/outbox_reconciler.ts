@@ -41,8 +41,9 @@ import {
   parseRequestHeaders,
   PublishArena,
   PublishBatch,
+  redrivenHeaders,
   withDeadLetterHeaders,
-  withoutDeadLetterHeaders,
+  withoutJobId,
   withoutRequestHeaders,
   withReplayHeader,
 } from "../../wire/mod.ts";
@@ -316,7 +317,7 @@ export function addTransferred(
   data: Uint8Array,
   { start, end }: MessageBounds,
 ): void {
-  if (as === "redrive") return addRedriven(messages, data, { start, end });
+  if (as === "redrive") return addRedriven(messages, target.queue, data, { start, end });
   const isUnchanged = death === undefined && replayOf === undefined;
   if (isUnchanged && as !== "copy") {
     return void messages.addRecord(data.subarray(start, end), scheduledUniqueTime(data));
@@ -350,7 +351,7 @@ export function addTransferred(
     const annotated = encodeHeaders(withDeadLetterHeaders(headers, death, was));
     messages.add(body, key, annotated, encodeMessageOptions({ priority }));
   } else {
-    const annotated = encodeHeaders(withReplayHeader(headers, replayOf!));
+    const annotated = encodeHeaders(withReplayHeader(withoutJobId(headers), replayOf!));
     const ttl = ttlMs === undefined ? {} : { ttlMs };
     messages.add(body, key, annotated, encodeMessageOptions({ priority, ...ttl }));
   }
@@ -367,11 +368,12 @@ function scheduledUniqueTime(data: Uint8Array): { uniqueUntil: "delivery" } | un
 /** Adds a dead letter in its original form. */
 function addRedriven(
   messages: PublishBatch,
+  queue: string,
   data: Uint8Array,
   { start, end }: MessageBounds,
 ): void {
   const { key, headers, options: { priority = 0 }, body } = decodeMessage(data, start, end);
-  const own = withoutDeadLetterHeaders(headers);
+  const own = redrivenHeaders(headers, queue);
   const ttlMs = parseDeadLetterHeaders(headers)?.ttlMs;
   messages.add(
     body,

@@ -26,11 +26,13 @@ import {
   type Frame,
   hasDedupWindows,
   hashToken,
+  hasResults,
   type InspectRequest,
   isReturn,
   publishBaseSequence,
   publishCount,
   publishDetails,
+  publishesWithResults,
   publishPartitionCount,
   publishSessionId,
   type RequestOf,
@@ -83,6 +85,7 @@ import {
   type ServingHost,
   ShardCall,
 } from "./shard_call.ts";
+import { findJob, reportProgress } from "./job_requests.ts";
 
 /** Requests that any node answers itself. All others have a row in {@linkcode HANDLERS}. */
 export const NODE_REQUESTS = [
@@ -268,6 +271,11 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
       const page = await listIncoming(call.shard, request, call.host.clock);
       call.respond({ kind: "incomingReply", ...page });
     }),
+
+  // Jobs.
+
+  findJob,
+  reportProgress,
 
   // Schedules.
 
@@ -549,6 +557,7 @@ function limitsFor({ machine }: Shard, partitionId: number, limits: WireLimits):
 function settle(link: ClientLink, frame: Frame, shard: Shard): void {
   if (shard.full) return rejectOverloaded(link, frame);
   checkSettleCommand(frame.payload);
+  if (hasResults(frame.payload) && rejectResults(link, frame, shard)) return;
   if (!hasFeature(shard.machine.level, "sessionlessLeases")) {
     // Older versions support neither sessionless leases nor releasing a message without a failed
     // attempt.
@@ -569,7 +578,15 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (rejectWithoutCapacity(link, frame, shard, host)) return;
   const tooLarge = checkSettleAndPublish(frame.payload, host.limits);
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
+  if (publishesWithResults(frame.payload) && rejectResults(link, frame, shard)) return;
   proposeSettle(link, frame, shard);
+}
+
+/** Rejects acks with results while older nodes could not read them. Returns whether it did. */
+function rejectResults(link: ClientLink, frame: Frame, shard: Shard): boolean {
+  if (hasFeature(shard.machine.level, "jobRecords")) return false;
+  rejectUnsupported(link, frame, shard, "jobRecords");
+  return true;
 }
 
 /** Rejects a publish if the shard is overloaded or disks are full. Returns whether it did. */

@@ -63,6 +63,8 @@ export const SETTINGS: { readonly [N in SettingName]: Row } = {
   feeds: { group: "others", name: "Fan-out", example: "invoices,mails?key=eu-*" },
   feedsOnly: { group: "others", name: "Fan-out only" },
   historyMs: { group: "memory", name: "History" },
+  resultTtlMs: { group: "memory", name: "Keep job results" },
+  resultBytesMax: { group: "memory", name: "Max result size" },
   purgeDeduplication: { group: "memory", name: "Purge resets deduplication" },
   removeUnusedMs: { group: "memory", name: "Delete when unused" },
   tags: { group: "notes", name: "Tags", example: "team=mail,cost=12" },

@@ -270,6 +270,8 @@ export class Model implements ModelShard {
         partition.remove(message);
         return { kind: "ok" };
       }
+      case "reportProgress":
+        throw new Error(`The model does not know ${command.kind}`);
       case "replay": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");

@@ -109,6 +109,22 @@ export const COMMANDS = {
     level: FEATURES.cancellations,
     fields: { partitionId: "uint", offset: "uint", token: "uint" },
   },
+  /** Store the progress of leased jobs. Idempotent. */
+  reportProgress: {
+    code: 130,
+    from: ["client"],
+    level: FEATURES.jobRecords,
+    fields: {
+      partitionId: "uint",
+      /** Absent for sessionless leases. */
+      sessionId: "uint?",
+      consumerId: "uint",
+      offsets: "uints",
+      deliveryCounts: "uints",
+      /** JSON. */
+      values: "texts",
+    },
+  },
   /** Remove all unleased messages of a partition. */
   purgePartition: {
     code: 18,

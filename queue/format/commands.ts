@@ -130,6 +130,8 @@ export interface SettleCommand {
    * duration.
    */
   readonly leaseMs?: number;
+  /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
+  readonly results?: readonly Uint8Array[];
 }
 
 /**
@@ -172,6 +174,8 @@ export interface SettleAndPublishCommand {
   readonly answeredBelow: number;
   /** The target partition of each message in the entry. */
   readonly targets: readonly TransferTarget[];
+  /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
+  readonly results?: readonly Uint8Array[];
   /** Set if all messages go to one reply queue, and none has a key or options. */
   readonly replies?: { readonly bytes: number; readonly labels: MessageLabels };
 }
@@ -199,6 +203,8 @@ export interface TransferCommand {
   readonly labels?: MessageLabels;
   /** Maps the messages' keys to partitions; absent if `details` is. */
   readonly keys?: MessageKeys;
+  /** The headers of messages that return to a queue, which may name the jobs that they continue. */
+  readonly returning?: Pick<MessageLabels, "headersOf">;
 }
 
 /**

@@ -118,6 +118,8 @@ export const FEATURES = {
   largeTransfers: 3,
   /** A concurrency limit for a whole queue (`concurrency_limit.ts`). */
   queueConcurrency: 3,
+  /** Job records, results and progress (`job_table.ts`). */
+  jobRecords: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -59,6 +59,11 @@ export interface MachineLimits {
    * 50 characters. @default {268_435_456}
    */
   readonly rememberedBytes: number;
+  /**
+   * The approximate memory limit for the records of a shard's completed jobs. Other job state gets
+   * up to half as much in addition. @default {268_435_456}
+   */
+  readonly jobRecordBytes: number;
 }
 
 export const DEFAULT_LIMITS: MachineLimits = {
@@ -80,6 +85,7 @@ export const DEFAULT_LIMITS: MachineLimits = {
   historyBytes: 64 * 1024 * 1024,
   replaying: 1_000_000,
   rememberedBytes: 256 * 1024 * 1024,
+  jobRecordBytes: 256 * 1024 * 1024,
 };
 
 /**
@@ -108,6 +114,8 @@ export const COMMAND_BOUNDS = {
   prefetchMax: 65_536,
   /** Priorities start at 0, the default. */
   priorityMax: 9,
+  /** Bytes of a job's progress, as JSON. */
+  progressBytesMax: 1_024,
   /** Bytes of a deduplication key. */
   uniqueBytesMax: 1_024,
   /** The longest deduplication window: one week. */

@@ -21,6 +21,7 @@ import type { PartitionIdentity, PartitionInfo, QueueInfo } from "./queue_info.t
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
 import type { DeathCause, Transfer } from "./transfer.ts";
+import type { JobNote } from "./job_record.ts";
 
 /** The version of the layout below. */
 export const SNAPSHOT_VERSION = 3;
@@ -119,6 +120,13 @@ export type PartitionContent =
   | OffsetRuns & { readonly kind: "dated" }
   /** The delayed messages that wait to be dead-lettered (`parked_messages.ts`), oldest group first. */
   | OffsetRuns & { readonly kind: "parked"; readonly cause: DeathCause }
+  /** The errors, progress and origins of live jobs. Sorted by offset. */
+  | {
+    readonly kind: "jobNotes";
+    readonly notes: readonly (JobNote & { readonly offset: number })[];
+  }
+  /** Finished jobs as in `job_record.ts`, in the order in which they ended. */
+  | { readonly kind: "jobRecords"; readonly records: Uint8Array }
   /** Only if the partition has a history. A long client list spans several of these parts. */
   | HistoryPart & { readonly kind: "history" }
   /** Oldest first. */

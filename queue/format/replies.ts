@@ -37,6 +37,10 @@ export type RejectionReason =
   | "messageReady"
   /** The message would overtake an earlier one of its key. */
   | "messageBlocked"
+  /** The result of a job exceeds its queue's limit. */
+  | "messageTooLarge"
+  | "noJobRecords"
+  | "jobRecordsFull"
   /** The queue keeps no history. */
   | "noHistory"
   | "sequenceGap"

@@ -126,6 +126,13 @@ export interface QueueSettings {
   /** A purge also ends all deduplication windows. @default {false} */
   readonly purgeDeduplication: boolean;
   /**
+   * How long the status and result of a finished job are kept. A change also applies to existing records. 0 disables
+   * job records. @default {0}
+   */
+  readonly resultTtlMs: number;
+  /** Maximum size of a job's result in bytes. @default {65536} */
+  readonly resultBytesMax: number;
+  /**
    * Maximum number of leased messages in the whole queue, across all consumers. It is split evenly across the
    * partitions, and must be at least their number. 0 means no limit. @default {0}
    */
@@ -184,6 +191,8 @@ export const QUEUE_SETTINGS = {
   retroactiveTtl: since("retroactiveSettings", booleanSetting()),
   retroactiveDelay: since("retroactiveSettings", booleanSetting()),
   purgeDeduplication: since("retroactiveSettings", booleanSetting()),
+  resultTtlMs: since("jobRecords", integerSetting({ default: 0, min: 0, max: 366 * DAY_MS })),
+  resultBytesMax: since("jobRecords", integerSetting({ default: 65_536, min: 1, max: 1_048_576 })),
   maxConcurrency: since("queueConcurrency", integerSetting({ default: 0, min: 0, max: 1_000_000 })),
 } satisfies { readonly [K in keyof QueueSettings]: Setting<QueueSettings[K]> };
 

@@ -53,6 +53,8 @@ export interface DeadLetterRecord {
   readonly detail?: string;
   /** The stack trace of `detail`. Needs the feature `errorStacks`. */
   readonly stack?: string;
+  /** In a queue with job records: the job's first message (`jobOrigin`). */
+  readonly origin?: number;
   /** When it was dead-lettered. */
   readonly atMs: number;
 }

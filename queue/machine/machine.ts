@@ -89,6 +89,7 @@ import { ShardTables } from "./shard_tables.ts";
 import { NULL_TALLY, type Tally } from "../partition/tally.ts";
 import { hashAll } from "./state_hash.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { reportProgress } from "./job_commands.ts";
 
 /** A pending move of a partition to another shard. */
 export interface PartitionMove {
@@ -553,6 +554,8 @@ export class ShardMachine {
       case "removeMessage":
       case "promoteMessage":
         return changeMessage(tables, command);
+      case "reportProgress":
+        return reportProgress(tables, command);
       case "replay":
         return replay(tables, command);
       case "createPartition":

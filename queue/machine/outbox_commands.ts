@@ -20,6 +20,7 @@ import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { ackRejection } from "./job_commands.ts";
 
 /**
  * Atomically acks messages and publishes others. Does nothing if any lease is lost.
@@ -53,6 +54,8 @@ export function settleAndPublish(
     isLost ||= !isHeld;
   }
   if (isLost) return { kind: "settled", statuses };
+  const rejection = partition.jobs && ackRejection(tables, partition, command);
+  if (rejection !== undefined) return rejection;
   const { outbox } = tables;
   if (outbox.freeCapacity < targets.length) {
     return refused(
@@ -74,7 +77,12 @@ export function settleAndPublish(
     kind: "settled",
     statuses: partition.settle(
       consumer,
-      { operation: SettleOperation.ack, offsets, deliveryCounts },
+      {
+        operation: SettleOperation.ack,
+        offsets,
+        deliveryCounts,
+        ...command.results && { results: command.results },
+      },
       tables.nowMs,
     ),
   };
@@ -137,6 +145,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
     0,
     command.labels,
   );
+  if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   tables.transferMarks.set(partitionId, sourceShard, lastId);
   tables.touch(partition);
   return { kind: "transferred", takenId: lastId, firstOffset };

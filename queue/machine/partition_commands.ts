@@ -6,7 +6,13 @@
 
 import { publishRejection } from "./admission.ts";
 import { cancelJob } from "./cancel_commands.ts";
-import type { CommandMeta, CommandOf, PublishCommand, SettleCommand } from "../format/commands.ts";
+import {
+  type CommandMeta,
+  type CommandOf,
+  type PublishCommand,
+  type SettleCommand,
+  SettleOperation,
+} from "../format/commands.ts";
 import { unreachable } from "../structures/invariant.ts";
 import { COMMAND_BOUNDS, isIntegerIn } from "../format/limits.ts";
 import { entriesOf } from "../messages/dedup_windows.ts";
@@ -24,6 +30,7 @@ import { queueSettingsProblem, sharedSettings } from "../format/settings.ts";
 import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { ackRejection, announceJobSettings } from "./job_commands.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */
 export function publish(tables: ShardTables, meta: CommandMeta, command: PublishCommand): Reply {
@@ -150,6 +157,10 @@ export function settle(tables: ShardTables, command: SettleCommand): Reply {
   const partition = tables.partition(partitionId);
   if (partition === undefined) return tables.absentRejection(partitionId);
   tables.touch(partition);
+  if (partition.jobs !== undefined && operation === SettleOperation.ack) {
+    const rejection = ackRejection(tables, partition, command);
+    if (rejection !== undefined) return rejection;
+  }
   // A closed consumer has no leases, but its retried acks still get the right response.
   const consumer = session?.consumer(consumerId, partitionId);
   return { kind: "settled", statuses: partition.settle(consumer, command, tables.nowMs) };
@@ -257,10 +268,12 @@ export function updatePartition(tables: ShardTables, command: CommandOf<"updateP
   // Ignore a late command from a former leader of shard 0.
   if (revision <= partition.identity.revision) return OK;
   const settings = sharedSettings(command.settings);
-  const hasGrown = settings.partitions > partition.identity.settings.partitions;
+  const before = partition.identity.settings;
+  const hasGrown = settings.partitions > before.partitions;
   partition.update({ settings, paused, revision, ...extrasOf(command) }, tables.nowMs);
   tables.watchChanges(partition);
   tables.touch(partition);
+  announceJobSettings(tables, partition, before);
   if (!hasGrown) return OK;
   for (const { sessionId, consumerId } of partition.consumers) {
     tables.effects.queuesGrown.push({ sessionId, consumerId, partitionId });

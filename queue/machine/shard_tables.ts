@@ -52,6 +52,7 @@ import { NULL_TALLY } from "../partition/tally.ts";
 import { TransferMarks } from "../moves/transfer_marks.ts";
 import { TermHistory } from "./term_history.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { JobBudget } from "../partition/job_table.ts";
 
 export class ShardTables {
   readonly shard: number;
@@ -69,6 +70,8 @@ export class ShardTables {
   readonly historyBudget: HistoryBudget;
   /** The memory budget for deduplication windows. */
   readonly dedupBudget: DedupBudget;
+  /** The memory budget for job records. */
+  readonly jobBudget: JobBudget;
   /** The queues of the cluster. Only in shard 0. */
   readonly catalog: Catalog | undefined;
   /** The cluster's shard count. Only in shard 0. */
@@ -113,6 +116,7 @@ export class ShardTables {
     this.outbox = new Outbox(limits.outboxTransfers, limits.outboxDeadLetters);
     this.historyBudget = new HistoryBudget(limits.historyBytes);
     this.dedupBudget = new DedupBudget(limits.rememberedBytes);
+    this.jobBudget = new JobBudget(limits.jobRecordBytes);
     this.catalog = shard === 0 ? new Catalog(limits, this) : undefined;
     this.shardNumbers = shard === 0 ? new ShardCount() : undefined;
     this.members = shard === 0 ? new MemberTable() : undefined;

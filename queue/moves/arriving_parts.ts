@@ -10,6 +10,7 @@
 import { shiftCancellations } from "../partition/cancellations.ts";
 import { translateId } from "../tables/foreign_ids.ts";
 import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
+import { shiftRecords } from "../format/job_record.ts";
 
 /** How the target shard of a move differs from the source shard. */
 export interface ShardDifference {
@@ -106,6 +107,8 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       return { ...part, deadlineMs: later(part.deadlineMs) };
     case "delayed":
       return { ...part, dueMs: later(part.dueMs) };
+    case "jobRecords":
+      return { ...part, records: shiftRecords(part.records, shiftMs) };
     case "history":
       return {
         ...part,
@@ -130,6 +133,7 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
     case "returned":
     case "dated":
     case "parked":
+    case "jobNotes":
     case "replayable":
     case "replaying":
     case "copies":

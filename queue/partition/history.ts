@@ -34,6 +34,7 @@ import { FULL_RETRY_MS, type Outbox } from "../tables/outbox.ts";
 import { DedupBudget } from "../messages/dedup_windows.ts";
 import type { Session } from "../sessions/session_table.ts";
 import { NULL_TALLY, type Tally } from "./tally.ts";
+import { JobBudget, type JobShard } from "./job_table.ts";
 
 /** The shard state that a partition and its history depend on. */
 export interface PartitionShard {
@@ -47,13 +48,16 @@ export interface PartitionShard {
   readonly calendarAheadMs: number;
   readonly historyBudget: HistoryBudget;
   readonly dedupBudget: DedupBudget;
+  readonly jobBudget: JobBudget;
   readonly outbox: Pick<
     Outbox,
     "deadLetter" | "admitsDeadLetter" | "replay" | "copy" | "isFullAbove"
   >;
   readonly sessions: { get(id: number): Pick<Session, "clientName" | "consumer"> | undefined };
   readonly tally: Tally;
-  readonly effects: { readonly canceled: { push(delivery: CanceledDelivery): unknown } };
+  readonly effects: JobShard["effects"] & {
+    readonly canceled: { push(delivery: CanceledDelivery): unknown };
+  };
 }
 
 /** A stub shard, for tests of a single partition. */
@@ -64,6 +68,7 @@ export const NO_SHARD: PartitionShard = {
   calendarAheadMs: 0,
   historyBudget: new HistoryBudget(0),
   dedupBudget: new DedupBudget(Infinity),
+  jobBudget: new JobBudget(Infinity),
   outbox: {
     deadLetter: () => true,
     admitsDeadLetter: () => true,
@@ -73,7 +78,7 @@ export const NO_SHARD: PartitionShard = {
   },
   sessions: new Map(),
   tally: NULL_TALLY,
-  effects: { canceled: { push: () => {} } },
+  effects: { jobsEnded: { push: () => {} }, canceled: { push: () => {} } },
 };
 
 /** Statistics of a history. */

@@ -34,6 +34,8 @@ import { deadLetterQueueOf } from "../format/queue_name.ts";
 import type { Retention } from "./retention.ts";
 import type { Tally } from "./tally.ts";
 import type { DeathCause, DeathReason } from "../format/transfer.ts";
+import { type JobEnding, jobOrigin } from "../format/job_record.ts";
+import type { JobTable } from "./job_table.ts";
 
 interface Owner {
   readonly identity: PartitionIdentity;
@@ -95,6 +97,8 @@ export class Outcomes {
    * any.
    */
   #releaseCounts: Map<number, number> = NO_MAP;
+  /** Set by the partition while its queue keeps job records. */
+  jobs: JobTable | undefined;
   #parked: ParkedMessages | undefined;
 
   readonly #partition: Owner;
@@ -132,6 +136,11 @@ export class Outcomes {
     return Number.isSafeInteger(offset) && offset >= 0 && this.isParked(offset);
   }
 
+  /** The number of a live message's deliveries that were released without a failure. */
+  releasesOf(offset: number): number {
+    return this.#releaseCounts.get(offset) ?? 0;
+  }
+
   /** Moves parked messages to the outbox while it has capacity. */
   sendParked(nowMs: number): void {
     if (this.#parked === undefined) return;
@@ -153,8 +162,15 @@ export class Outcomes {
     by?: Consumer,
     deliveryCount?: number,
     detail?: string,
+    result?: Uint8Array,
   ): void {
     this.#retention.history?.record(HistoryEventKind[state], offset, by, deliveryCount, detail);
+    this.jobs?.end(
+      offset,
+      endingOf(state, by, detail),
+      this.#messages.deliveryCountOf(offset),
+      result,
+    );
     if (state === "acked") this.#partition.tally.acked++;
     else if (state === "removed" || state === "canceled") this.purged++;
     else {
@@ -187,6 +203,7 @@ export class Outcomes {
   /** Ends a new message that was fanned out. It counts as acked, but cannot be replayed. */
   #endFannedOut(offset: number): void {
     this.#retention.history?.recordRange(HistoryEventKind.acked, offset, 1);
+    this.jobs?.end(offset, "forwarded", 0);
     this.#partition.tally.acked++;
     this.#messages.end(offset);
   }
@@ -194,6 +211,7 @@ export class Outcomes {
   /** Removes all unleased messages, and returns their number. */
   purge(): number {
     const messages = this.#messages;
+    this.jobs?.purge(messages);
     const count = messages.endWaiting();
     this.#parked = undefined;
     for (const offset of this.#releaseCounts.keys()) {
@@ -213,10 +231,11 @@ export class Outcomes {
     deliveryCount: number,
     { operation, delayMs, reason, stack, leaseMs }: SettleRequest,
     nowMs: number,
+    result?: Uint8Array,
   ): void {
     switch (operation) {
       case SettleOperation.ack:
-        return this.end(offset, "acked", holder, deliveryCount);
+        return this.end(offset, "acked", holder, deliveryCount, undefined, result);
       case SettleOperation.nack:
         return this.nack(offset, holder, nowMs, reason, delayMs, stack);
       case SettleOperation.extend:
@@ -239,6 +258,7 @@ export class Outcomes {
     deliveryCount: number,
     request: SettleRequest,
     nowMs: number,
+    result?: Uint8Array,
   ): boolean {
     const messages = this.#messages;
     const { consumerId, operation } = request;
@@ -254,7 +274,7 @@ export class Outcomes {
       : deliveryCount === newest && holder?.sessionId === 0;
     if (!isOwner) return false;
     if (holder === undefined && !isFinal) return this.#settleWaiting(offset, request, nowMs);
-    this.settle(offset, holder ?? sharedHolder, newest, request, nowMs);
+    this.settle(offset, holder ?? sharedHolder, newest, request, nowMs, result);
     return true;
   }
 
@@ -276,6 +296,7 @@ export class Outcomes {
       return true;
     }
     const isNack = operation === SettleOperation.nack;
+    if (isNack) this.jobs?.failed(offset, reason);
     this.#record(
       isNack ? HistoryEventKind.nacked : HistoryEventKind.returned,
       offset,
@@ -336,6 +357,7 @@ export class Outcomes {
   /** Dead-letters a rejected message, or drops it in a dead-letter queue. */
   reject(offset: number, consumer: Consumer, nowMs: number, detail?: string, stack?: string): void {
     this.#record(HistoryEventKind.rejected, offset, consumer, detail);
+    this.jobs?.failed(offset, detail);
     if (this.#partition.isDeadLetterPartition) return this.end(offset, "dropped");
     const deliveryCount = this.#messages.deliveryCountOf(offset);
     if (this.#deadLetter(offset, deliveryCount, "rejected", detail, nowMs, stack)) return;
@@ -428,6 +450,7 @@ export class Outcomes {
     isLost: boolean,
     stack?: string,
   ): void {
+    this.jobs?.failed(offset, detail);
     const { id, settings } = this.#partition.identity;
     const deliveryCount = this.#messages.deliveryCountOf(offset);
     if (this.#ranges.isExpired(offset, nowMs)) return this.#expire(offset, deliveryCount, nowMs);
@@ -489,6 +512,7 @@ export class Outcomes {
     if (!parksDeadLetters) return false;
     this.#messages.delay(offset, PARKED_DUE_MS, deliveryCount);
     this.ensureParked().add(offset, cause);
+    this.jobs?.parked(offset, reason);
     return true;
   }
 
@@ -509,10 +533,18 @@ export class Outcomes {
       deliveryCount,
       atMs,
       ...cause,
+      ...this.jobs && { origin: this.jobs.noteOf(offset)?.origin ?? jobOrigin(partition, offset) },
     }, target);
     if (isTaken) this.end(offset, "dead", undefined, deliveryCount, cause.reason);
     return isTaken;
   }
+}
+
+/** How a job record names a terminal state. The `detail` of a dead letter is its `DeathReason`. */
+function endingOf(state: TerminalState, by: Consumer | undefined, detail?: string): JobEnding {
+  if (state === "acked") return by === undefined ? "forwarded" : "acked";
+  if (state === "dead") return detail as DeathReason;
+  return state === "expired" ? "discarded" : state;
 }
 
 /**

@@ -13,6 +13,7 @@ import {
   type PublishDetails,
   SettleOperation,
   SettleStatus,
+  SHARED_CONSUMER_ID,
 } from "../format/commands.ts";
 import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
 import { CanceledStage, Cancellations } from "./cancellations.ts";
@@ -47,6 +48,7 @@ import { NO_SLOT } from "../structures/slot_index.ts";
 import { NULL_TALLY, type Tally } from "./tally.ts";
 import { Deduplicator } from "../messages/deduplicator.ts";
 import { hasFeature } from "../format/feature_level.ts";
+import { JobTable } from "./job_table.ts";
 
 /** The mutable fields of a partition's identity. */
 export type QueueState = Pick<
@@ -143,6 +145,11 @@ export class Partition {
     return this.#outcomes.cancellations;
   }
 
+  /** Set while its queue keeps job records. */
+  get jobs(): JobTable | undefined {
+    return this.#outcomes.jobs;
+  }
+
   /** The fan-out state, if any. */
   get copies(): Copies | undefined {
     return this.#retention.copies;
@@ -193,6 +200,7 @@ export class Partition {
       this.#messages.firstDeadlineMs,
       this.history?.firstDeadlineMs ?? Infinity,
       this.#dedup.firstDeadlineMs,
+      this.jobs?.firstDeadlineMs ?? Infinity,
       this.cancellations?.firstDeadlineMs ?? Infinity,
       this.dispatcher.rate.restsUntilMs,
     );
@@ -351,12 +359,25 @@ export class Partition {
         const status = this.lostStatus(offset);
         const isOk = status !== SettleStatus.canceled &&
           (isSessionless
-            ? this.#outcomes.settleSessionless(offset, deliveryCount, request, nowMs)
+            ? this.#outcomes.settleSessionless(
+              offset,
+              deliveryCount,
+              request,
+              nowMs,
+              request.results?.[at],
+            )
             : this.#outcomes.isSettled(offset));
         if (isOk) continue;
         statuses ??= new Uint8Array(offsets.length);
         statuses[at] = status;
-      } else this.#outcomes.settle(offset, consumer, deliveryCount, request, nowMs);
+      } else {this.#outcomes.settle(
+          offset,
+          consumer,
+          deliveryCount,
+          request,
+          nowMs,
+          request.results?.[at],
+        );}
     }
     if (consumer !== undefined) this.refresh(consumer);
     if (operation !== SettleOperation.extend || isSessionless) this.freeEnded();
@@ -374,6 +395,30 @@ export class Partition {
     const lease = messages.leaseOf(offset);
     return lease !== NO_SLOT && messages.leases.holderAt(lease) === consumer &&
       messages.deliveryCountOf(offset) === deliveryCount;
+  }
+
+  /**
+   * Like {@linkcode isHeld}, by the ids of a settle command. A shared lease accepts any past
+   * delivery count.
+   */
+  isHeldBy(sessionId: number, consumerId: number, offset: number, deliveryCount: number): boolean {
+    const holder = this.#holderOf(offset);
+    if (holder?.sessionId !== sessionId) return false;
+    const newest = this.#messages.deliveryCountOf(offset);
+    if (sessionId !== 0) return holder.consumerId === consumerId && deliveryCount === newest;
+    if (consumerId !== SHARED_CONSUMER_ID) return deliveryCount === newest;
+    return holder === this.#messages.leases.sharedHolder && deliveryCount > 0 &&
+      deliveryCount <= newest;
+  }
+
+  /** Whether a message can no longer be delivered. */
+  isSettled(offset: number): boolean {
+    return this.#outcomes.isSettled(offset);
+  }
+
+  /** Links the last `count` messages, which return to the queue, to the jobs that they continue. */
+  linkJobs(count: number, labels: Pick<MessageLabels, "headersOf">): void {
+    this.jobs?.link(this.nextOffset - count, count, labels, (one) => this.#messages.hasEnded(one));
   }
 
   /**
@@ -405,6 +450,7 @@ export class Partition {
     }
     count += this.#retention.advanceTime(countMax - count);
     count += this.#dedup.dropExpired(nowMs, countMax - count);
+    this.jobs?.dropExpired();
     this.cancellations?.dropExpired(nowMs);
     if (this.cancellations?.firstDeadlineMs === Infinity) this.#outcomes.cancellations = undefined;
     this.freeEnded();
@@ -513,6 +559,7 @@ export class Partition {
   releaseBudgets(): void {
     this.#retention.releaseBudget();
     this.#dedup.releaseBudget();
+    this.jobs?.close();
   }
 
   /**
@@ -581,6 +628,7 @@ export class Partition {
     if (this.#messages.count > 0 || this.consumers.size > 0) return undefined;
     const { growingFrom, movingTo } = this.#identity;
     if (this.#dedup.hasWindows || this.cancellations !== undefined) return undefined;
+    if (this.jobs?.isEmpty === false) return undefined;
     if (growingFrom !== undefined || movingTo !== undefined) return undefined;
     const parts = partsOfPartition(this.capture(this.#shard.nowMs));
     const part = parts.next().value as PartitionPart;
@@ -609,6 +657,7 @@ export class Partition {
     const messages = this.#messages;
     messages.checkInvariants(this.consumers);
     this.#dedup.checkInvariants();
+    this.jobs?.checkInvariants(messages);
     this.#outcomes.checkInvariants((offset) => messages.has(offset));
     this.#retention.checkInvariants();
     this.#growth?.checkInvariants();
@@ -707,6 +756,11 @@ export class Partition {
     this.#limits?.set(settings, growingFrom);
     this.dispatcher.setRate(settings, growingFrom, this.#identity.number, this.#shard.level);
     this.#retention.applySettings();
+    if (settings.resultTtlMs > 0) this.#outcomes.jobs ??= new JobTable(this, this.#shard);
+    else if (this.jobs !== undefined) {
+      this.jobs.close();
+      this.#outcomes.jobs = undefined;
+    }
   }
 
   /** Drops the oldest ready messages until the partition is within its limits. */

@@ -66,6 +66,10 @@ export class PartitionRestorer {
         return this.#tables.uniques.liveKeys.restore(part);
       case "remembered":
         return this.#tables.uniques.windows.restore(part);
+      case "jobNotes":
+      case "jobRecords":
+        // A backup may be restored into a queue that keeps no job records.
+        return this.#tables.outcomes.jobs?.restore(part);
       case "history":
         return this.#tables.retention.ensureHistory().restore(part);
       case "happenings":

@@ -39,6 +39,9 @@ import type { Cancellations } from "./cancellations.ts";
 import { PARKED_DUE_MS, type ParkedMessages } from "./parked_messages.ts";
 import { FULL_RETRY_MS } from "../tables/outbox.ts";
 import { NO_SLOT } from "../structures/slot_index.ts";
+import type { FoundJob } from "../format/job_status.ts";
+import type { JobTable } from "./job_table.ts";
+import { findJob } from "./job_view.ts";
 
 /** The maximum number of messages that one scan examines, including those that its filters skip. */
 const STEPS_MAX = 16_384;
@@ -55,6 +58,7 @@ interface VisiblePartition {
   readonly consumers: ReadonlySet<Consumer>;
   readonly history: History | undefined;
   readonly copies: Copies | undefined;
+  readonly jobs: JobTable | undefined;
   readonly firstEntryIndex: number | undefined;
   readonly delivered: number;
   readonly dispatcher: {
@@ -71,6 +75,7 @@ export interface VisibleTables {
   readonly messages: Messages;
   readonly outcomes: {
     readonly parked: ParkedMessages | undefined;
+    releasesOf(offset: number): number;
     readonly cancellations: Cancellations | undefined;
   };
   readonly uniques: Deduplicator;
@@ -101,6 +106,16 @@ export class PartitionView {
 
   stats(): PartitionStats {
     return this.#partition.stats();
+  }
+
+  /** The status of a job: see {@linkcode findJob}. */
+  job(offset: number, home?: number): FoundJob {
+    return findJob(this.identity, this.#tables.messages, this.#partition.jobs, offset, home);
+  }
+
+  /** The number of a live message's deliveries that were released without a failure. */
+  releasesOf(offset: number): number {
+    return this.#tables.outcomes.releasesOf(offset);
   }
 
   /** Whether a message was canceled recently. */

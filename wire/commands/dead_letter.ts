@@ -10,6 +10,7 @@ import { DEATH_REASONS } from "../messages/redrive_messages.ts";
 import type { DeadLetterRecord, DeathReason } from "../../queue/format/transfer.ts";
 import type { QueueSettings } from "../../queue/format/settings.ts";
 import { deadLetterQueueOf } from "../../queue/format/queue_name.ts";
+import { JOB_ID_HEADER, placeOfOrigin } from "../../queue/format/job_record.ts";
 export { deadLetterQueueOf, isDeadLetterQueue } from "../../queue/format/queue_name.ts";
 export { DEATH_REASONS };
 
@@ -41,6 +42,8 @@ export const DeadLetterHeader = {
   unique: `${prefix}unique`,
   /** The id of the source partition. The cluster never reuses these ids. */
   partitionId: `${prefix}partition-id`,
+  /** If the source queue keeps job records: `PARTITION/OFFSET` of the job's first message. */
+  job: `${prefix}job`,
 } as const;
 
 /** Properties of the original message that a dead letter preserves. */
@@ -89,8 +92,9 @@ export function withDeadLetterHeaders(
 ): MessageHeaders {
   const { queue, partition, offset, deliveryCount, reason, detail, stack, atMs } = death;
   const { ttlMs, publishedAtMs, unique, partitionId } = original;
+  const job = death.origin === undefined ? undefined : placeOfOrigin(death.origin);
   return {
-    ...withoutDeadLetterHeaders(headers),
+    ...withoutDeadLetterHeaders(withoutJobId(headers)),
     [DeadLetterHeader.reason]: reason,
     [DeadLetterHeader.queue]: queue,
     [DeadLetterHeader.partition]: String(partition),
@@ -105,7 +109,25 @@ export function withDeadLetterHeaders(
       : { [DeadLetterHeader.publishedAt]: new Date(publishedAtMs).toISOString() }),
     ...(unique === undefined ? {} : { [DeadLetterHeader.unique]: unique }),
     ...(partitionId === undefined ? {} : { [DeadLetterHeader.partitionId]: String(partitionId) }),
+    ...(job === undefined ? {} : { [DeadLetterHeader.job]: `${job.partition}/${job.offset}` }),
   };
+}
+
+/**
+ * Removes the header that names a job. A publisher can set it to anything, so it must not survive
+ * into a message that returns to the queue.
+ */
+export function withoutJobId(headers: MessageHeaders): MessageHeaders {
+  const { [JOB_ID_HEADER]: _, ...others } = headers;
+  return others;
+}
+
+/** The headers of a dead letter that is redriven to `queue`. In its source queue, it continues its job. */
+export function redrivenHeaders(headers: MessageHeaders, queue: string): MessageHeaders {
+  const own = withoutDeadLetterHeaders(withoutJobId(headers));
+  const job = headers[DeadLetterHeader.job];
+  const continues = job !== undefined && headers[DeadLetterHeader.queue] === queue;
+  return continues ? { ...own, [JOB_ID_HEADER]: `${queue}/${job}` } : own;
 }
 
 /** Removes the dead-letter headers. */

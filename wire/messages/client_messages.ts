@@ -48,6 +48,7 @@ import { scheduleReplies, scheduleRequests } from "./schedule_messages.ts";
 import { sessionPushes, sessionReplies, sessionRequests } from "./session_messages.ts";
 import { trendReplies, trendRequests } from "./trend_messages.ts";
 import { type Feature, FEATURES, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
+import { jobReplies, jobRequests } from "./job_messages.ts";
 
 const requests = {
   ...clusterRequests,
@@ -63,6 +64,7 @@ const requests = {
   ...trendRequests,
   ...restoreRequests,
   ...redriveRequests,
+  ...jobRequests,
 };
 
 const replies = {
@@ -79,6 +81,7 @@ const replies = {
   ...trendReplies,
   ...restoreReplies,
   ...redriveReplies,
+  ...jobReplies,
 };
 
 /** The declarations of all CBOR messages, for the generated reference. */

@@ -212,6 +212,15 @@ const requests: ClientRequest[] = [
   { kind: "findMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "removeMessage", partitionId: 3, offset: 2 ** 40 },
   { kind: "promoteMessage", partitionId: 3, offset: 2 ** 40 },
+  { kind: "findJob", partitionId: 3, offset: 2 ** 40, home: 1, waitMs: 500 },
+  {
+    kind: "reportProgress",
+    partitionId: 3,
+    consumerId: 0,
+    offsets: [7],
+    deliveryCounts: [2],
+    values: ["50"],
+  },
   { kind: "cancelJob", partitionId: 3, offset: 2 ** 40, token: 2 ** 48 },
   { kind: "messageHistory", partitionId: 3, offset: 2 ** 40 },
   { kind: "replay", partitionId: 3, sinceMs: 2 ** 40, untilIndex: 2 ** 41 },
@@ -343,6 +352,15 @@ const replies: ServerReply[] = [
     index: 2,
   },
   { kind: "done", term: 1, index: 2 },
+  {
+    kind: "jobFound",
+    state: "completed",
+    offset: 7,
+    attempts: 2,
+    resultTtlMs: 9,
+    result: Uint8Array.of(1, 65),
+  },
+  { kind: "progressReported", statuses: Uint8Array.of(0, 1), term: 1, index: 2 },
   { kind: "cancellation", outcome: "finished", isUncertain: true },
   { kind: "purged", count: 2 ** 40, term: 1, index: 2 },
   {
@@ -642,6 +660,13 @@ Deno.test("every push round-trips through encodePush() and decodePush()", () => 
     { kind: "sessionEnded", sessionId: 2 ** 44, reason: "timedOut" },
     { kind: "consumerEnded", consumerId: 3, partitionId: 4, reason: "queueDeleted" },
     { kind: "queueGrown", consumerId: 3, partitionId: 4, partitionCount: 16 },
+    {
+      kind: "jobNotice",
+      consumerId: 3,
+      partitionId: 4,
+      settings: { maxDeliveries: 3, resultBytesMax: 9 },
+      releases: [[7, 1]],
+    },
     { kind: "jobCanceled", consumerId: 3, partitionId: 4, offset: 2 ** 40 },
   ];
   for (const push of pushes) {

@@ -468,6 +468,8 @@ export class ShardModel implements PartitionHost, ShardHost {
         return this.#moves.broughtState(entry, command, reply);
       case "leavePartition":
         return this.#moves.left(command);
+      case "reportProgress":
+        return;
       case "cancelJob": {
         const found = this.partition(entry, command.partitionId).cancel(
           command.offset,
