@@ -59,6 +59,17 @@ import type { MessageBody } from "./typed/message_body.ts";
 import { MessageSchema } from "./typed/message_schema.ts";
 import type { StandardSchema } from "./typed/standard_schema.ts";
 import { Users } from "./manage/users.ts";
+import { JobBatch } from "./job_batch.ts";
+import {
+  type BatchStatus,
+  cancelBatch,
+  createBatch,
+  type CreateBatchOptions,
+  findBatch,
+  listBatches,
+  type ListBatchesOptions,
+  waitForBatch,
+} from "./batches/batch_requests.ts";
 
 /** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {
@@ -594,6 +605,88 @@ export class Client implements AsyncDisposable {
    */
   async messageHistory(id: string, options: WaitOptions = {}): Promise<MessageHistoryReport> {
     return await messageHistory(this.#core, messagePlace(id), options);
+  }
+
+  /**
+   * Creates a job batch: a group of jobs, and a completion job that runs once when they have all
+   * finished.
+   *
+   * @param options The completion job, the rule for failed members, and the expiry.
+   * @returns The batch. Add its members, and then seal it.
+   * @throws {FlowMQError} with code `limitReached` when the shard has too many batches.
+   * @throws {RequestTimeoutError} when the request times out. If the batch was created, it expires.
+   *
+   * @example Usage
+   * ```ts ignore
+   * const batch = await client.createBatch({ completion: { queue: "albums", body: { album: 7 } } });
+   * await Promise.all(photos.map((photo) => batch.add("thumbnails", photo)));
+   * await batch.seal();
+   * ```
+   */
+  async createBatch(options: CreateBatchOptions): Promise<JobBatch> {
+    const ticket = await createBatch(this.#core, options);
+    return new JobBatch(this.#core, (name) => this.queue(name), ticket, true);
+  }
+
+  /**
+   * Returns a handle for a batch that another process has created, without contacting the cluster.
+   *
+   * @param ticket The `ticket` of the batch.
+   * @returns The batch. Its `seal()` needs the total `count`.
+   * @throws {TypeError} when the string is not a ticket.
+   */
+  openBatch(ticket: string): JobBatch {
+    return new JobBatch(this.#core, (name) => this.queue(name), ticket, false);
+  }
+
+  /**
+   * Returns the state and counts of a job batch. In a handler: `client.batch(job.batchId!)`.
+   *
+   * @param id The batch id.
+   * @param options Timeout and abort signal.
+   * @returns The status.
+   * @throws {FlowMQError} with code `batchNotFound` when there is no such batch, or no longer.
+   * @throws {QueueNotFoundError} when the completion queue does not exist.
+   */
+  async batch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
+    return await findBatch(this.#core, id, options);
+  }
+
+  /**
+   * Lists the job batches of a completion queue.
+   *
+   * @param queue The queue of their completion jobs.
+   * @param options A filter, and the timeout for each request.
+   * @returns The batches, oldest first.
+   * @throws {QueueNotFoundError} when the queue does not exist.
+   */
+  async batches(queue: string, options: ListBatchesOptions = {}): Promise<BatchStatus[]> {
+    return await listBatches(this.#core, queue, options);
+  }
+
+  /**
+   * Waits until a job batch has finished, in whichever state. Its completion job may still run.
+   *
+   * @param id The batch id.
+   * @param options An abort signal, and a timeout for the whole wait. There is none by default.
+   * @returns The final status.
+   * @throws The same errors as {@linkcode batch}.
+   */
+  async waitForBatch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
+    return await waitForBatch(this.#core, id, options);
+  }
+
+  /**
+   * Cancels a job batch. Its completion job becomes ready, and the cluster cancels its waiting and
+   * running members shortly afterward. Idempotent.
+   *
+   * @param id The batch id.
+   * @param options Timeout and abort signal.
+   * @returns The status: `canceled`, unless the batch had finished in another state.
+   * @throws The same errors as {@linkcode batch}.
+   */
+  async cancelBatch(id: string, options: WaitOptions = {}): Promise<BatchStatus> {
+    return await cancelBatch(this.#core, id, options);
   }
 
   /**

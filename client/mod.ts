@@ -150,6 +150,14 @@ export type { RedriveInfo, RedriveState } from "../queue/format/redrive.ts";
 export type { ScheduleInfo, ScheduleTiming } from "../queue/format/schedule.ts";
 export type { ListQueuesOptions } from "./cluster/queue_cache.ts";
 export type { PurgeOptions } from "./manage/purge_queue.ts";
+export { JobBatch, type SealOptions } from "./job_batch.ts";
+export type {
+  BatchCompletion,
+  BatchStatus,
+  CreateBatchOptions,
+  ListBatchesOptions,
+} from "./batches/batch_requests.ts";
+export type { BatchFailureRule, JobBatchInfo, JobBatchState } from "../queue/format/job_batch.ts";
 export type { Feed } from "../queue/format/feeds.ts";
 export type { TagChanges, Tags } from "../queue/format/tags.ts";
 export type { GivenSettings, QueueSettings } from "../queue/format/settings.ts";

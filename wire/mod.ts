@@ -22,6 +22,7 @@ export * from "./format/error_codes.ts";
 export * from "./format/errors.ts";
 export * from "./format/frame.ts";
 export * from "./format/frame_stream.ts";
+export * from "./commands/job_batch_codec.ts";
 export * from "./format/limits.ts";
 export type * from "./messages/incoming_messages.ts";
 export type * from "./messages/inspect_messages.ts";

@@ -127,6 +127,12 @@ export const PERMISSIONS: {
   cancelRedrive: ["partition", "consume", "manage"],
   listRedrives: ["partition", "consume", "manage"],
 
+  createBatch: ["partition", "publish"],
+  sealBatch: ["partition", "publish"],
+  cancelBatch: ["partition", "publish", "manage"],
+  findBatch: ["partition", ...VERBS],
+  listBatches: ["partition", ...VERBS],
+
   peek: ["partition", "consume"],
   findJob: ["partition", "publish", "consume"],
   findMessage: ["partition", "consume"],
@@ -160,6 +166,8 @@ const NOT_AUDITED: ReadonlySet<ClientRequest["kind"]> = new Set([
   "attachConsumer",
   "receive",
   "awaitMessages",
+  "createBatch",
+  "sealBatch",
   // Comparing replicas, which changes no data.
   "markState",
   "stateHash",

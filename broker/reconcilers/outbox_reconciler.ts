@@ -34,6 +34,9 @@ import {
   encodeHeaders,
   encodeMessageOptions,
   encodeTransfer,
+  findBody,
+  forwardedBatchHeaders,
+  mayHaveMemberHeader,
   type MessageBounds,
   type MessageOptions,
   movedPublishTime,
@@ -306,7 +309,8 @@ export function isReturn({ replayOf, as }: Transfer): boolean {
  * dead-letter headers.
  *
  * A request gets one reply, from the queue that it was sent to. Copies, dead letters and replayed
- * messages are therefore not requests.
+ * messages are therefore not requests. Likewise, only a message that an ack has added to a job batch
+ * keeps its member header.
  *
  * @param source The shard that the message comes from.
  */
@@ -319,14 +323,17 @@ export function addTransferred(
 ): void {
   if (as === "redrive") return addRedriven(messages, target.queue, data, { start, end });
   const isUnchanged = death === undefined && replayOf === undefined;
+  if (as === "member") messages.markBatchMembers();
+  else if (isUnchanged && as !== "copy" && addWithoutBatch(messages, data, start, end)) return;
   if (isUnchanged && as !== "copy") {
     return void messages.addRecord(data.subarray(start, end), scheduledUniqueTime(data));
   }
   const { key, headers: given, options: all, body } = decodeMessage(data, start, end);
-  const headers = isReplyQueue(target.queue) ? given : withoutRequestHeaders(given);
+  const unanswered = isReplyQueue(target.queue) ? given : withoutRequestHeaders(given);
+  const headers = forwardedBatchHeaders(unanswered, death ?? replayOf);
   // A request's TTL is its reply timeout. Drop it, or a redriven dead letter would soon expire.
   const { ttlMs: _waitMs, ...lasting } = all;
-  const options: MessageOptions = headers === given ? all : lasting;
+  const options: MessageOptions = unanswered === given ? all : lasting;
   if (isUnchanged) {
     if (options.unique === undefined && headers === given) {
       return void messages.addRecord(data.subarray(start, end));
@@ -355,6 +362,20 @@ export function addTransferred(
     const ttl = ttlMs === undefined ? {} : { ttlMs };
     messages.add(body, key, annotated, encodeMessageOptions({ priority, ...ttl }));
   }
+}
+
+/** Adds a message without its member header. Returns `false`, and adds nothing, if it has none. */
+function addWithoutBatch(
+  messages: PublishBatch,
+  data: Uint8Array,
+  start: number,
+  end: number,
+): boolean {
+  if (!mayHaveMemberHeader(data, start, findBody(data, start, end))) return false;
+  const { key, headers, options, body } = decodeMessage(data, start, end);
+  const own = encodeHeaders(forwardedBatchHeaders(headers, undefined));
+  messages.add(body, key, own, encodeMessageOptions(options), scheduledUniqueTime(data));
+  return true;
 }
 
 /** The `uniqueUntil` of a scheduled message, which is stored outside its record. */

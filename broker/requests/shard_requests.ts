@@ -24,6 +24,7 @@ import {
   encodePublished,
   encodeSettled,
   type Frame,
+  hasBatchMembers,
   hasDedupWindows,
   hashToken,
   hasResults,
@@ -32,6 +33,7 @@ import {
   publishBaseSequence,
   publishCount,
   publishDetails,
+  publishedWith,
   publishesWithResults,
   publishPartitionCount,
   publishSessionId,
@@ -86,6 +88,7 @@ import {
   ShardCall,
 } from "./shard_call.ts";
 import { findJob, reportProgress } from "./job_requests.ts";
+import { changeBatch, createBatch, findBatch, listBatches } from "./job_batch_requests.ts";
 
 /** Requests that any node answers itself. All others have a row in {@linkcode HANDLERS}. */
 export const NODE_REQUESTS = [
@@ -118,6 +121,7 @@ const BULKY_KINDS: ReadonlySet<CallKind> = new Set([
   "listUsers",
   "queueStorage",
   "listSchedules",
+  "listBatches",
   "peek",
   "findMessage",
   "messageHistory",
@@ -292,6 +296,14 @@ const HANDLERS: { readonly [Kind in CallKind]: Handler<Kind> } = {
   startSelectiveRedrive: startRedrive,
   cancelRedrive,
   listRedrives,
+
+  // Job batches.
+
+  createBatch,
+  sealBatch: changeBatch,
+  cancelBatch: changeBatch,
+  findBatch,
+  listBatches,
 
   // Marks in the log at which replicas are compared.
 
@@ -516,6 +528,9 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   if (hasDedupWindows(frame.payload) && !hasFeature(shard.machine.level, "deduplicationWindows")) {
     return rejectUnsupported(link, frame, shard, "deduplicationWindows");
   }
+  if (hasBatchMembers(frame.payload) && !hasFeature(shard.machine.level, "jobBatches")) {
+    return rejectUnsupported(link, frame, shard, "jobBatches");
+  }
   const rejection = earlyRejection(frame.payload, shard);
   if (rejection !== undefined) return rejectPublish(link, frame, shard, rejection);
   const startMs = shard.coarseMs;
@@ -578,6 +593,11 @@ function settleAndPublish(link: ClientLink, frame: Frame, shard: Shard, host: Se
   if (rejectWithoutCapacity(link, frame, shard, host)) return;
   const tooLarge = checkSettleAndPublish(frame.payload, host.limits);
   if (tooLarge >= 0) return rejectTooLarge(link, frame, tooLarge, host.limits);
+  if (
+    !hasFeature(shard.machine.level, "jobBatches") && hasBatchMembers(publishedWith(frame.payload))
+  ) {
+    return rejectUnsupported(link, frame, shard, "jobBatches");
+  }
   if (publishesWithResults(frame.payload) && rejectResults(link, frame, shard)) return;
   proposeSettle(link, frame, shard);
 }

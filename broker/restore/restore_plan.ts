@@ -23,7 +23,9 @@ import {
   encodeHeaders,
   encodeMessageOptions,
   type MessageBounds,
+  type MessageHeaders,
   type PublishBatch,
+  renamedBatchHeaders,
 } from "../../wire/mod.ts";
 
 /** The selection and options of a restore. */
@@ -138,21 +140,28 @@ export class RestorePlan {
   readonly nameOf = (queue: string): string | undefined =>
     this.queues.find(({ saved }) => saved.name === queue)?.name;
 
-  /** Adds a message to a batch, updating a dead letter's header if its queue is renamed. */
+  /** Adds a message to a batch, updating the headers that name a renamed queue. */
   readonly addMessage = (
     messages: PublishBatch,
     data: Uint8Array,
     { start, end }: MessageBounds,
   ): void => {
     const message = this.#names.size === 0 ? undefined : decodeMessage(data, start, end);
-    const diedIn = message?.headers[DeadLetterHeader.queue] ?? "";
-    const name = this.#renamed(diedIn);
-    if (message === undefined || name === diedIn) {
+    const renamed = message && this.#renamedHeaders(message.headers);
+    if (message === undefined || renamed === message.headers) {
       return void messages.addRecord(data.subarray(start, end));
     }
-    const headers = encodeHeaders({ ...message.headers, [DeadLetterHeader.queue]: name });
+    const headers = encodeHeaders(renamed!);
     messages.add(message.body, message.key, headers, encodeMessageOptions(message.options));
   };
+
+  /** Returns the same object if no header changes. */
+  #renamedHeaders(given: MessageHeaders): MessageHeaders {
+    const headers = renamedBatchHeaders(given, (queue) => this.#renamed(queue));
+    const diedIn = headers[DeadLetterHeader.queue] ?? "";
+    const name = this.#renamed(diedIn);
+    return name === diedIn ? headers : { ...headers, [DeadLetterHeader.queue]: name };
+  }
 
   /**
    * The cluster's queues that may hold dead letters of other queues, and that the restore would

@@ -46,6 +46,9 @@ const exitCodesByError: Readonly<Record<number, readonly [exitCode: ExitCode, ad
   [ErrorCode.queueNotFound]: [ExitCode.notFound],
   [ErrorCode.partitionNotFound]: [ExitCode.notFound],
   [ErrorCode.scheduleNotFound]: [ExitCode.notFound],
+  [ErrorCode.batchNotFound]: [ExitCode.notFound],
+  [ErrorCode.batchSealed]: [ExitCode.refused],
+  [ErrorCode.batchRunning]: [ExitCode.refused],
   [ErrorCode.redriveNotFound]: [
     ExitCode.notFound,
     " (list them with: flowmq queue dlq redrives)",

@@ -51,6 +51,11 @@ export interface MessageToQueue<Body = string | Uint8Array> extends OutgoingMess
   readonly queue: string;
   /** Creates the queue with the default settings if it does not exist. @default {true} */
   readonly create?: boolean | undefined;
+  /**
+   * Adds the message to the job batch of the acked message, which then also waits for it. No effect
+   * if the acked message is not a member of a running batch. @default {false}
+   */
+  readonly joinBatch?: boolean | undefined;
 }
 
 /** Options for `ack()`. */

@@ -7,8 +7,10 @@
 
 import {
   argumentRangeError,
+  argumentTypeError,
   COMMAND_BOUNDS,
   isReplyQueue,
+  type MessageHeaders,
   partitionOfKey,
   PublishBatch,
   type QueueInfo,
@@ -23,8 +25,15 @@ import { checkFieldNames, type OptionNames } from "../common/option_names.ts";
 import { clientLimits } from "../common/options.ts";
 import { ackPublishArena, type PreparedMessages } from "./ack_publish_group.ts";
 import type { MessageBody } from "../typed/message_body.ts";
+import { childMembership } from "../publish/batch_membership.ts";
 
-const messageNames: OptionNames<MessageToQueue> = ["queue", "create", "body", ...propertyNames];
+const messageNames: OptionNames<MessageToQueue> = [
+  "queue",
+  "create",
+  "joinBatch",
+  "body",
+  ...propertyNames,
+];
 
 /** The maximum age of a cached partition list. */
 const cacheAgeMsMax = 1_000;
@@ -40,6 +49,7 @@ const cacheAgeMsMax = 1_000;
 export async function prepareMessages(
   core: ClientCore,
   outgoing: readonly MessageToQueue<MessageBody>[],
+  parent: { readonly headers: MessageHeaders },
 ): Promise<PreparedMessages> {
   const countMax = COMMAND_BOUNDS.settlePublishCountMax;
   if (outgoing.length > countMax) {
@@ -50,7 +60,15 @@ export async function prepareMessages(
   }
   const checked = outgoing.map((message) => {
     checkFieldNames("publish a message with an ack", message, messageNames);
-    return assertNoDedupWindow(checkMessage(core, message.body, message), "with an ack");
+    if (message.batchTicket !== undefined) {
+      throw argumentTypeError(
+        "Cannot publish with an ack using batchTicket: set joinBatch instead",
+      );
+    }
+    const membership = message.joinBatch ? childMembership(parent.headers) : undefined;
+    if (membership !== undefined) messages.markBatchMembers();
+    const one = checkMessage(core, message.body, message, undefined, membership);
+    return assertNoDedupWindow(one, "with an ack");
   });
   if (core.tracing !== undefined) {
     for (const [i, { queue, create }] of outgoing.entries()) {

@@ -330,7 +330,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     let result: Promise<AckResult>;
     this.#preparing++;
     try {
-      const prepared = await prepareMessages(this.#core, messages);
+      const prepared = await prepareMessages(this.#core, messages, delivery);
       // If the consumer is closing, `close()` waits for this ack, because it started earlier.
       const isOver = incarnation !== this.#incarnation || this.#state === "closed";
       if (this.#core.isClosed || isOver) throw this.#staleError(delivery);

@@ -14,6 +14,7 @@ import {
 } from "../../wire/mod.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
+import { batchIdOf } from "../publish/batch_membership.ts";
 
 /** A placeholder for a value that has not been decoded yet. */
 class UnreadValue {
@@ -89,6 +90,14 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   /** The publish time on the leader's clock. */
   get publishedAt(): Date {
     return new Date(this.publishedAtMs);
+  }
+
+  /**
+   * The id of the job batch of which the message is a member or the completion job, if any. Pass it
+   * to `Client.batch()`.
+   */
+  get batchId(): string | undefined {
+    return batchIdOf(this);
   }
 
   /** The message key, if any. */

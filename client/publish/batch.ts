@@ -90,12 +90,13 @@ export class Batch {
 
   /** Copies a message into the batch, and returns its encoded size. */
   add(
-    { body, key, headers, options, time }: CheckedMessage,
+    { body, key, headers, options, time, isBatchMember }: CheckedMessage,
     call: Completion,
     order: number,
   ): number {
     this.#calls.push(call);
     this.#orders.push(order);
+    if (isBatchMember) this.messages.markBatchMembers();
     return this.messages.add(body, key, headers, options, time);
   }
 
@@ -103,6 +104,7 @@ export class Batch {
   copyFrom(batch: Batch, at: number): void {
     this.#calls.push(batch.#calls[at]!);
     this.#orders.push(batch.#orders[at]!);
+    if (batch.messages.hasBatchMembers) this.messages.markBatchMembers();
     this.messages.addRecord(batch.messages.recordAt(at), batch.messages.dedupWindowAt(at));
   }
 

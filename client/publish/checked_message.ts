@@ -15,12 +15,15 @@ import {
   type ReplyAddress,
   RequestHeader,
   utf8Length,
+  withoutBatchHeaders,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { encodeProperties, type MessageProperties, uniqueTimeOf } from "./message_properties.ts";
+import type { Membership } from "../../queue/format/job_batch.ts";
+import { membershipOf, withMembership } from "./batch_membership.ts";
 
 /** A validated message, with encoded headers and options. */
 export interface CheckedMessage {
@@ -35,6 +38,8 @@ export interface CheckedMessage {
    * window.
    */
   readonly isUnique: boolean;
+  /** Whether it joins a job batch. */
+  readonly isBatchMember: boolean;
   /** The deduplication options, if the message has `uniqueForMs` or `uniqueUntil`. */
   readonly time: DedupWindowOptions | undefined;
   /** The same message without the trace headers that the client has added, if it has any. */
@@ -54,15 +59,16 @@ export function checkMessage(
   given: MessageBody,
   properties: MessageProperties,
   request?: ReplyAddress,
+  membership: Membership | undefined = membershipOf(properties.batchTicket),
 ): CheckedMessage {
   const own = core.tracing?.untraced(properties);
   if (own !== undefined) {
-    const untraced = checkMessage(core, given, own, request);
-    const traced = { ...untraced, headers: headersOf(properties, request), untraced };
+    const untraced = checkMessage(core, given, own, request, membership);
+    const traced = { ...untraced, headers: headersOf(properties, request, membership), untraced };
     return fitted(traced, core.cluster.messageBytesMax);
   }
   const { key, unique } = properties;
-  const headers = headersOf(properties, request);
+  const headers = headersOf(properties, request, membership);
   const body = encodeBody(given);
   if (key !== undefined && typeof key !== "string") {
     throw argumentTypeError(
@@ -80,7 +86,16 @@ export function checkMessage(
   const options = encodeProperties(properties, core.runtime.clock);
   const time = uniqueTimeOf(properties);
   const isUnique = unique !== undefined && time?.uniqueForMs === undefined;
-  return { body, key, headers, options, place: key ?? unique, isUnique, time };
+  return {
+    body,
+    key,
+    headers,
+    options,
+    place: key ?? unique,
+    isUnique,
+    isBatchMember: membership !== undefined,
+    time,
+  };
 }
 
 /** Drops the added trace headers of a message that exceeds a size limit with them. 0 is no limit. */
@@ -92,9 +107,12 @@ export function fitted(message: CheckedMessage, bytesMax: number): CheckedMessag
 }
 
 function headersOf(
-  { headers }: MessageProperties,
+  { headers: given }: MessageProperties,
   request: ReplyAddress | undefined,
+  membership: Membership | undefined,
 ): Uint8Array | undefined {
+  let headers = given && withoutBatchHeaders(given);
+  if (membership !== undefined) headers = withMembership(headers ?? {}, membership);
   if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));
   return headers === undefined ? undefined : encodeHeaders(withoutRequestHeaders(headers));
 }

@@ -69,6 +69,11 @@ export interface MessageProperties {
    * the same `unique` and a different digest is rejected with the code `uniqueConflict`.
    */
   readonly uniqueDigest?: string | undefined;
+  /**
+   * Makes the message a member of the job batch with this ticket. `JobBatch.add()` sets it, and also
+   * counts the members for `seal()`.
+   */
+  readonly batchTicket?: string | undefined;
 }
 
 /** A message to be published. */
@@ -92,6 +97,7 @@ export const propertyNames: OptionNames<MessageProperties> = [
   "uniqueForMs",
   "uniqueUntil",
   "uniqueDigest",
+  "batchTicket",
 ];
 
 /**

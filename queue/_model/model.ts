@@ -312,6 +312,12 @@ export class Model implements ModelShard {
       }
       case "copyUsers":
         return refused(this.level === 0 ? "overloaded" : "invalidArgument");
+      case "createBatch":
+      case "sealBatch":
+      case "cancelBatch":
+      case "reportBatch":
+      case "finishMembers":
+      case "batchAnnounced":
       case "addShards":
       case "foundShards":
       case "shardsAdded":

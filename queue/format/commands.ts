@@ -12,6 +12,7 @@ import type { COMMANDS, FieldTypes, Sender } from "./command_table.ts";
 import type { MessageKeys, MessageLabels } from "./feeds.ts";
 import type { SnapshotPart } from "./machine_snapshot.ts";
 import type { TransferTarget } from "./transfer.ts";
+import type { BatchFailureRule, MemberLabels } from "./job_batch.ts";
 
 /** The metadata of a command's log entry. */
 export interface CommandMeta {
@@ -44,6 +45,8 @@ export interface PublishCommand {
   readonly details?: PublishDetails;
   /** The keys and headers of the messages, for fan-out. */
   readonly labels?: MessageLabels;
+  /** Set if the command is flagged as having members of job batches. */
+  readonly batchMembers?: MemberLabels;
 }
 
 /** The options of each message in a batch, decoded on demand. */
@@ -174,6 +177,8 @@ export interface SettleAndPublishCommand {
   readonly answeredBelow: number;
   /** The target partition of each message in the entry. */
   readonly targets: readonly TransferTarget[];
+  /** Set if the command is flagged as having members of job batches. */
+  readonly batchMembers?: MemberLabels;
   /** For acks: the result of each job (`wire/commands/job_results.ts`). Needs the feature `jobRecords`. */
   readonly results?: readonly Uint8Array[];
   /** Set if all messages go to one reply queue, and none has a key or options. */
@@ -203,6 +208,8 @@ export interface TransferCommand {
   readonly labels?: MessageLabels;
   /** Maps the messages' keys to partitions; absent if `details` is. */
   readonly keys?: MessageKeys;
+  /** Set if the command is flagged as having members of job batches. */
+  readonly batchMembers?: MemberLabels;
   /** The headers of messages that return to a queue, which may name the jobs that they continue. */
   readonly returning?: Pick<MessageLabels, "headersOf">;
 }
@@ -225,6 +232,19 @@ export interface FireScheduleCommand {
   /** The message's options; absent if it has no options or key. */
   readonly details?: PublishDetails;
   readonly labels?: MessageLabels;
+}
+
+/** Create a job batch. Its completion job is in the entry. */
+export interface CreateBatchCommand {
+  readonly kind: "createBatch";
+  readonly partitionId: number;
+  /** The secret of the batch. It also identifies a retry. */
+  readonly token: string;
+  readonly onFailure: BatchFailureRule;
+  readonly expiresInMs: number;
+  /** Bytes of the completion job, for the statistics. */
+  readonly bytes: number;
+  readonly priority: number;
 }
 
 /**
@@ -278,6 +298,7 @@ export type PackedCommand =
   | SettleAndPublishCommand
   | TransferCommand
   | FireScheduleCommand
+  | CreateBatchCommand
   | ArriveMessagesCommand
   | ArriveStateCommand;
 

@@ -116,6 +116,8 @@ export const FEATURES = {
   parkedDeadLetters: 3,
   /** A partition accepts a large transfer only if all of it fits (`outbox_commands.ts`). */
   largeTransfers: 3,
+  /** Job batches (`job_batch_commands.ts`). */
+  jobBatches: 3,
   /** A concurrency limit for a whole queue (`concurrency_limit.ts`). */
   queueConcurrency: 3,
   /** Job records, results and progress (`job_table.ts`). */

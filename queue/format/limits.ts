@@ -50,6 +50,12 @@ export interface MachineLimits {
   readonly schedulesPerPartition: number;
   /** Schedules of all partitions of a shard. @default {10_000} */
   readonly schedulesPerShard: number;
+  /** Job batches of a shard whose completion jobs are live. @default {10_000} */
+  readonly batches: number;
+  /** Finished job batches that a shard keeps after their completion jobs have ended. @default {50_000} */
+  readonly batchRecords: number;
+  /** Pairs of a partition of the shard and a job batch that has members in it. @default {100_000} */
+  readonly batchSources: number;
   /** The approximate memory limit for all histories of a shard. @default {67_108_864} */
   readonly historyBytes: number;
   /** Messages of a partition that are being replayed at one time. @default {1_000_000} */
@@ -82,6 +88,9 @@ export const DEFAULT_LIMITS: MachineLimits = {
   outboxDeadLetters: 20_000,
   schedulesPerPartition: 1_000,
   schedulesPerShard: 10_000,
+  batches: 10_000,
+  batchRecords: 50_000,
+  batchSources: 100_000,
   historyBytes: 64 * 1024 * 1024,
   replaying: 1_000_000,
   rememberedBytes: 256 * 1024 * 1024,
@@ -166,6 +175,13 @@ export const COMMAND_BOUNDS = {
    * kept in the state.
    */
   scheduledBytesMax: 65_535,
+  /** Generations of a job batch: its published members, their children, and so on. */
+  batchGenerationsMax: 1_000,
+  /** The partitions that have members of one job batch. */
+  batchSourcesMax: 1_024,
+  batchExpiryMsMax: 366 * DAY_MS,
+  /** The total bytes of a completion job's headers and body. */
+  batchCompletionBytesMax: 65_536,
   /** Ids of consumers and partitions are 32 bits on the wire. */
   u32Max: 0xffff_ffff,
 } as const;

@@ -16,6 +16,7 @@
  */
 
 import type { StoredUser } from "../format/users.ts";
+import type { JobBatchPart } from "./job_batch.ts";
 import type { MemberList } from "./member_list.ts";
 import type { PartitionIdentity, PartitionInfo, QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
@@ -135,6 +136,8 @@ export type PartitionContent =
   | OffsetRuns & { readonly kind: "replayable" }
   /** Messages being replayed that are not in the outbox yet, ascending. */
   | OffsetRuns & { readonly kind: "replaying" }
+  /** Job batches and their members. They follow the other parts of the partition. */
+  | JobBatchPart
   /** Messages whose fan-out copies wait for outbox capacity, ascending. */
   | CopiesPart & { readonly kind: "copies" };
 

@@ -10,6 +10,7 @@ import type { ListedNode } from "./member_list.ts";
 import type { QueueInfo } from "./queue_info.ts";
 import type { Redrive } from "./redrive.ts";
 import type { Schedule } from "./schedule.ts";
+import type { JobBatchInfo, MemberVerdict } from "./job_batch.ts";
 
 /** Why a command was rejected. `wire/format/error_codes.ts` has the same names. */
 export type RejectionReason =
@@ -56,6 +57,11 @@ export type RejectionReason =
   /** A redrive of the queue is already running. */
   | "redriveRunning"
   | "redriveNotFound"
+  | "batchNotFound"
+  /** The batch is sealed with another count. */
+  | "batchSealed"
+  /** The message is the completion job of a batch that has not finished. */
+  | "batchRunning"
   | "userNotFound"
   /** A different user with this name exists. */
   | "userExists"
@@ -191,6 +197,8 @@ export type Reply =
   | { readonly kind: "queue"; readonly queue: QueueInfo; readonly created: boolean }
   | { readonly kind: "schedule"; readonly schedule: Schedule; readonly created: boolean }
   | { readonly kind: "redrive"; readonly redrive: Redrive }
+  | { readonly kind: "jobBatch"; readonly batch: JobBatchInfo }
+  | { readonly kind: "batchVerdict"; readonly verdict: MemberVerdict }
   | { readonly kind: "user"; readonly user: UserRecord }
   /** The revision of the users that the shard has now. */
   | { readonly kind: "usersCopied"; readonly revision: number }

@@ -21,6 +21,7 @@ import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { ackRejection } from "./job_commands.ts";
+import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
 
 /**
  * Atomically acks messages and publishes others. Does nothing if any lease is lost.
@@ -69,7 +70,12 @@ export function settleAndPublish(
     ? "return"
     : undefined;
   if (as !== undefined || !storeReplies(tables, meta, command)) {
-    targets.forEach((target, position) => outbox.post(target, meta.index, position, as));
+    const members = as === undefined && command.batchMembers !== undefined
+      ? partition.jobBatches?.members.addChildren(offsets, command.batchMembers, targets.length)
+      : undefined;
+    targets.forEach((target, position) =>
+      outbox.post(target, meta.index, position, members?.has(position) ? "member" : as)
+    );
   }
   settles.add(command.sequence);
   tables.touch(partition);
@@ -129,6 +135,10 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
   if (hasMovedKey(tables, partition, count, command.keys)) {
     return { kind: "transferred", takenId, grownTo: partition.identity.settings.partitions };
   }
+  const { batchMembers } = command;
+  if (batchMembers !== undefined && !hasFeature(tables.level, "jobBatches")) {
+    return notUpgraded(tables);
+  }
   if (partition.isFull) return queueFull(partition.identity);
   const mustFit = count > COMMAND_BOUNDS.smallTransferCountMax &&
     hasFeature(tables.level, "largeTransfers");
@@ -144,6 +154,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
     tables.nowMs,
     0,
     command.labels,
+    batchMembers && arrivingMembers(tables, batchMembers, true),
   );
   if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   tables.transferMarks.set(partitionId, sourceShard, lastId);

@@ -31,6 +31,7 @@ import { activateRestored } from "./move_commands.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { ackRejection, announceJobSettings } from "./job_commands.ts";
+import { arrivingMembers, membersRejection } from "./job_batch_commands.ts";
 
 /** Publishes a batch idempotently: a retry gets the original response. */
 export function publish(tables: ShardTables, meta: CommandMeta, command: PublishCommand): Reply {
@@ -89,7 +90,9 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
   }
   // Rejections from here on consume no sequence numbers: the batch may be retried, here or
   // elsewhere.
-  const rejection = publishRejection(partition, command);
+  const { batchMembers } = command;
+  const rejection = publishRejection(partition, command) ??
+    (batchMembers && membersRejection(tables, partition, batchMembers, count));
   if (rejection !== undefined) return rejection;
   const { index, term, timestampMs: publishedAtMs } = meta;
   const firstOffset = partition.publish(
@@ -101,6 +104,7 @@ export function publish(tables: ShardTables, meta: CommandMeta, command: Publish
     tables.nowMs,
     sessionId,
     command.labels,
+    batchMembers && arrivingMembers(tables, batchMembers, false),
   );
   const { repeats } = partition;
   window.recordPublished(count, firstOffset, index, term, publishedAtMs, repeats);
@@ -190,6 +194,12 @@ export function changeMessage(
       "messageLeased",
       `Message ${id} is leased to a consumer: it can be ${isRemoval ? "removed" : "promoted"} ` +
         "after the lease ends",
+    );
+  }
+  if (!isRemoval && partition.jobBatches?.isHeld(offset)) {
+    return refused(
+      "batchRunning",
+      `Message ${id} is the completion job of a running batch. To run it now, cancel the batch`,
     );
   }
   const outcome = isRemoval

@@ -11,6 +11,7 @@ import { shiftCancellations } from "../partition/cancellations.ts";
 import { translateId } from "../tables/foreign_ids.ts";
 import type { KeyTimes, SnapshotPart } from "../format/machine_snapshot.ts";
 import { shiftRecords } from "../format/job_record.ts";
+import { shiftedJobBatchPart } from "./job_batch_parts.ts";
 
 /** How the target shard of a move differs from the source shard. */
 export interface ShardDifference {
@@ -109,6 +110,11 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       return { ...part, dueMs: later(part.dueMs) };
     case "jobRecords":
       return { ...part, records: shiftRecords(part.records, shiftMs) };
+    case "jobBatches":
+    case "batchReports":
+    case "batchSources":
+    case "batchMembers":
+      return shiftedJobBatchPart(part, shiftMs);
     case "history":
       return {
         ...part,

@@ -36,6 +36,7 @@ import type { Tally } from "./tally.ts";
 import type { DeathCause, DeathReason } from "../format/transfer.ts";
 import { type JobEnding, jobOrigin } from "../format/job_record.ts";
 import type { JobTable } from "./job_table.ts";
+import type { JobBatches } from "../batches/job_batches.ts";
 
 interface Owner {
   readonly identity: PartitionIdentity;
@@ -88,6 +89,8 @@ export class Outcomes {
   purged = 0;
   /** Messages that were not stored because of deduplication. */
   repeated = 0;
+  /** Set while the partition has job batches, or members of any. */
+  jobBatches: JobBatches | undefined;
   /** The offsets of the poison candidates. */
   poisonCandidates: Set<number> = NO_SET;
   /** Set while there are recent cancellations. */
@@ -182,6 +185,7 @@ export class Outcomes {
       if (this.#parked!.isEmpty) this.#parked = undefined;
     }
     this.#messages.end(offset);
+    this.jobBatches?.ended(offset, state);
     if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
     if (this.poisonCandidates.size > 0) this.poisonCandidates.delete(offset);
   }
@@ -206,6 +210,7 @@ export class Outcomes {
     this.jobs?.end(offset, "forwarded", 0);
     this.#partition.tally.acked++;
     this.#messages.end(offset);
+    this.jobBatches?.ended(offset, "acked");
   }
 
   /** Removes all unleased messages, and returns their number. */
@@ -213,6 +218,7 @@ export class Outcomes {
     const messages = this.#messages;
     this.jobs?.purge(messages);
     const count = messages.endWaiting();
+    this.jobBatches?.purged();
     this.#parked = undefined;
     for (const offset of this.#releaseCounts.keys()) {
       if (!messages.has(offset)) this.#releaseCounts.delete(offset);

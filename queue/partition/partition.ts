@@ -49,6 +49,9 @@ import { NULL_TALLY, type Tally } from "./tally.ts";
 import { Deduplicator } from "../messages/deduplicator.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { JobTable } from "./job_table.ts";
+import type { ArrivingMembers } from "../batches/batch_members.ts";
+import { JobBatches } from "../batches/job_batches.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
 
 /** The mutable fields of a partition's identity. */
 export type QueueState = Pick<
@@ -155,6 +158,20 @@ export class Partition {
     return this.#retention.copies;
   }
 
+  /** Set while it has job batches, or members of any. */
+  get jobBatches(): JobBatches | undefined {
+    return this.#outcomes.jobBatches;
+  }
+
+  ensureJobBatches(): JobBatches {
+    return this.#outcomes.jobBatches ??= new JobBatches(this, this.#messages, this.#shard);
+  }
+
+  /** Discards the job batch state, which must be empty. */
+  dropJobBatches(): void {
+    this.#outcomes.jobBatches = undefined;
+  }
+
   /** Set while partitions are being added to its queue. */
   get growth(): PartitionGrowth | undefined {
     return this.#growth;
@@ -200,6 +217,7 @@ export class Partition {
       this.#messages.firstDeadlineMs,
       this.history?.firstDeadlineMs ?? Infinity,
       this.#dedup.firstDeadlineMs,
+      this.jobBatches?.firstDeadlineMs ?? Infinity,
       this.jobs?.firstDeadlineMs ?? Infinity,
       this.cancellations?.firstDeadlineMs ?? Infinity,
       this.dispatcher.rate.restsUntilMs,
@@ -221,6 +239,7 @@ export class Partition {
     nowMs: number,
     sessionId = 0,
     labels?: MessageLabels,
+    members?: ArrivingMembers,
   ): number {
     const { settings } = this.#identity;
     const messages = this.#messages;
@@ -238,6 +257,9 @@ export class Partition {
     } else messages.expireAfter(firstOffset, settings.ttlMs, nowMs);
     const { history, copies } = this.#retention;
     history?.recordRange(HistoryEventKind.published, firstOffset, count, sessionId);
+    if (members !== undefined) {
+      this.ensureJobBatches().members.join(firstOffset, members, this.repeats, nowMs);
+    }
     if (copies !== undefined && labels !== undefined) {
       this.#outcomes.copy(copies, firstOffset, entryIndex, labels);
       this.freeEnded();
@@ -246,6 +268,24 @@ export class Partition {
     // A deduplicated message may have had the lowest offset.
     else if (this.repeats !== undefined) this.freeEnded();
     return firstOffset;
+  }
+
+  /**
+   * Appends the completion job of a batch, and returns its offset. The queue's TTL and fan-out do
+   * not apply to it.
+   */
+  publishHeld(bytes: number, entryIndex: number, options: MessageDetails): number {
+    const offset = this.#messages.publish(1, bytes, entryIndex);
+    this.tally.published++;
+    // A TTL of its own, which no change of the queue's TTL shortens.
+    const settings = { ...this.#identity.settings, ttlMs: 0, retroactiveTtl: true };
+    const at = () => ({ ...options, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
+    const { nowMs } = this.#shard;
+    const details = { hasOptions: true, at };
+    this.#messages.applyDetails(offset, details, settings, nowMs, this.#shard, () => false);
+    this.history?.recordRange(HistoryEventKind.published, offset, 1);
+    if (this.#limits?.isOverfull) this.#dropOldest();
+    return offset;
   }
 
   /** Reschedules messages with a delivery date after the wall clock was adjusted. */
@@ -448,6 +488,7 @@ export class Partition {
       for (const offset of expired) this.#outcomes.expireWaiting(offset, nowMs);
       count += Math.max(1, expired.length);
     }
+    count += this.jobBatches?.advanceTime(nowMs, countMax - count) ?? 0;
     count += this.#retention.advanceTime(countMax - count);
     count += this.#dedup.dropExpired(nowMs, countMax - count);
     this.jobs?.dropExpired();
@@ -630,6 +671,7 @@ export class Partition {
     if (this.#dedup.hasWindows || this.cancellations !== undefined) return undefined;
     if (this.jobs?.isEmpty === false) return undefined;
     if (growingFrom !== undefined || movingTo !== undefined) return undefined;
+    if (this.jobBatches !== undefined) return undefined;
     const parts = partsOfPartition(this.capture(this.#shard.nowMs));
     const part = parts.next().value as PartitionPart;
     return parts.next().done ? part : undefined;
@@ -650,7 +692,7 @@ export class Partition {
 
   /** Returns a restorer for the remaining parts of its snapshot. */
   restorer(sessions: RestoredSessions): PartitionRestorer {
-    return new PartitionRestorer({ ...this.#tables, uniques: this.#ownDedup }, sessions);
+    return new PartitionRestorer({ ...this.#tables, uniques: this.#ownDedup }, sessions, this);
   }
 
   checkInvariants(): void {
@@ -660,6 +702,7 @@ export class Partition {
     this.jobs?.checkInvariants(messages);
     this.#outcomes.checkInvariants((offset) => messages.has(offset));
     this.#retention.checkInvariants();
+    this.jobBatches?.checkInvariants();
     this.#growth?.checkInvariants();
     invariant(
       (this.#growth !== undefined) === (this.#identity.growingFrom !== undefined) &&
@@ -740,6 +783,7 @@ export class Partition {
     for (; count < countMax; count++) {
       const offset = messages.due(nowMs);
       if (offset === undefined) break;
+      this.jobBatches?.due(offset);
       this.#outcomes.requeue(offset, messages.deliveryCountOf(offset), nowMs);
     }
     return count;

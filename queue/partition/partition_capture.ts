@@ -37,6 +37,7 @@ import type { RankHeap } from "../structures/rank_heap.ts";
 import type { Retention } from "./retention.ts";
 import { type Deduplicator, type DedupState, NO_DEDUP } from "../messages/deduplicator.ts";
 import { type JobsCapture, partsOfJobs } from "./job_table.ts";
+import type { JobBatchPart } from "../format/job_batch.ts";
 
 export interface PartitionTables {
   readonly identity: PartitionIdentity;
@@ -63,6 +64,7 @@ export interface PartitionState {
   readonly jobs: JobsCapture | undefined;
   /** Pending fan-out copies. */
   readonly copies: readonly WaitingCopies[];
+  readonly jobBatches: readonly JobBatchPart[] | undefined;
 }
 
 const NO_COPIES: readonly WaitingCopies[] = [];
@@ -92,6 +94,7 @@ export function capturePartition(tables: PartitionTables, nowMs: number): Partit
     history: retention.history?.capture(),
     jobs: outcomes.jobs?.capture(),
     copies: retention.copies?.capture() ?? NO_COPIES,
+    jobBatches: outcomes.jobBatches?.capture(),
   };
 }
 
@@ -107,6 +110,7 @@ export function* partsOfPartition(state: PartitionState): Generator<SnapshotPart
   const isEmpty = state.messages === NO_MESSAGES && state.ranges === NO_ROWS &&
     state.uniques === NO_DEDUP && state.history === undefined && state.copies.length === 0;
   if (!isEmpty) yield* partsOfContents(state);
+  if (state.jobBatches !== undefined) yield* state.jobBatches;
   if (state.jobs !== undefined) yield* partsOfJobs(state.jobs);
 }
 

@@ -137,7 +137,7 @@ export class Outbox {
     target: TransferTarget,
     entryIndex: number,
     position: number,
-    as?: "return" | "redrive",
+    as?: "return" | "redrive" | "member",
   ): void {
     invariant(this.freeCapacity > 0, "The caller checks the outbox capacity first");
     const kind = as === undefined ? {} : { as };

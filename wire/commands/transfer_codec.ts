@@ -60,7 +60,9 @@ import { CommandLabels } from "./message_labels.ts";
 import { pair, readerOf, text, uint } from "../format/readers.ts";
 import { readSettleList, settleItemBytes, writeSettleList } from "./settle_codec.ts";
 import {
+  batchMembersFeature,
   checkPublishCommand,
+  hasBatchMembers,
   hasDedupWindows,
   type MessageBounds,
   messageBounds,
@@ -183,6 +185,9 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
       ),
     },
   } as const;
+  if ((readU32(bytes, messagesStart(bytes) + featuresOffset) & batchMembersFeature) !== 0) {
+    return { ...command, batchMembers: new CommandLabels(publishedWith(bytes)) };
+  }
   const replyQueue = targets[0]?.[0] ?? "";
   const areReplies = isReplyQueue(replyQueue) &&
     targets.every(([queue, partition]) => queue === replyQueue && partition === 0);
@@ -269,6 +274,7 @@ export function decodeTransfer(bytes: Uint8Array): TransferCommand {
     count: publishCount(bytes),
     bytes: publishAreaBytes(bytes),
     ...(details === undefined ? {} : { details, keys: labels }),
+    ...(hasBatchMembers(bytes) ? { batchMembers: labels } : {}),
     ...(comesBack ? { returning: labels } : { labels }),
   };
 }

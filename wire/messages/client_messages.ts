@@ -49,6 +49,7 @@ import { sessionPushes, sessionReplies, sessionRequests } from "./session_messag
 import { trendReplies, trendRequests } from "./trend_messages.ts";
 import { type Feature, FEATURES, LEVEL_VERSIONS } from "../../queue/format/feature_level.ts";
 import { jobReplies, jobRequests } from "./job_messages.ts";
+import { jobBatchReplies, jobBatchRequests } from "./job_batch_messages.ts";
 
 const requests = {
   ...clusterRequests,
@@ -64,6 +65,7 @@ const requests = {
   ...trendRequests,
   ...restoreRequests,
   ...redriveRequests,
+  ...jobBatchRequests,
   ...jobRequests,
 };
 
@@ -81,6 +83,7 @@ const replies = {
   ...trendReplies,
   ...restoreReplies,
   ...redriveReplies,
+  ...jobBatchReplies,
   ...jobReplies,
 };
 

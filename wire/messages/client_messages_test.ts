@@ -49,6 +49,20 @@ const user = {
   ],
 } as const;
 
+const batch = {
+  offset: 7,
+  state: "sealed",
+  onFailure: "cancel",
+  total: 6,
+  pending: 1,
+  succeeded: 2,
+  failed: 0,
+  canceled: 0,
+  skipped: 3,
+  createdAtMs: 4,
+  expiresAtMs: 5,
+} as const;
+
 const redrive = {
   id: "a1",
   state: "running",
@@ -79,6 +93,20 @@ const requests: ClientRequest[] = [
   { kind: "removeNode", node: 3 },
   { kind: "drainNode", node: 3, isDrained: false },
   { kind: "listMembers" },
+  {
+    kind: "createBatch",
+    partitionId: 9,
+    token: "ab",
+    onFailure: "cancel",
+    expiresInMs: 1,
+    body: new Uint8Array([1]),
+    headers: { a: "b" },
+    priority: 2,
+  },
+  { kind: "sealBatch", partitionId: 9, offset: 7, token: "ab", count: 1 },
+  { kind: "cancelBatch", partitionId: 9, offset: 7 },
+  { kind: "findBatch", partitionId: 9, offset: 7 },
+  { kind: "listBatches", partitionId: 9, fromOffset: 7, unfinished: true },
   { kind: "startRedrive", partitionId: 9, id: "a1" },
   {
     kind: "startRedrive",
@@ -522,6 +550,8 @@ const replies: ServerReply[] = [
       historyBytes: 2 ** 39,
     }],
   },
+  { kind: "batchReply", batch },
+  { kind: "batchList", batches: [batch], nextOffset: 8 },
   { kind: "redriveReply", redrive },
   {
     kind: "redriveList",

@@ -439,6 +439,12 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "moveQueue":
       case "cancelMove":
       case "partitionMoved":
+      case "createBatch":
+      case "sealBatch":
+      case "cancelBatch":
+      case "reportBatch":
+      case "finishMembers":
+      case "batchAnnounced":
       case "addShards":
       case "foundShards":
       case "shardsAdded":
