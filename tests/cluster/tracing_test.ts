@@ -157,7 +157,9 @@ test("a failed publish ends its span with the error", async (client, telemetry) 
 test("a job's span ends once, however the job ends", async (client, telemetry) => {
   const aborted = (signal: AbortSignal) =>
     new Promise((resolve) => signal.addEventListener("abort", resolve));
-  for (const name of ["throws", "slow", "stopped", "lost"]) await client.queue(name).publish("x");
+  for (const name of ["throws", "slow", "stopped", "lost", "canceled"]) {
+    await client.queue(name).publish("x");
+  }
   class PaymentError extends Error {}
   const stop = new AbortController();
   await Promise.all([
@@ -167,12 +169,17 @@ test("a job's span ends once, however the job ends", async (client, telemetry) =
       stop.abort();
       return aborted(signal);
     }, { signal: stop.signal, graceMs: 1 }),
+    client.queue("canceled").work(async (job, signal) => {
+      await client.cancelJob(job.id);
+      if (!signal.aborted) await aborted(signal);
+    }, { maxJobs: 1 }),
     client.queue("lost").work(async (_job, signal) => {
       await client.deleteQueue("lost");
       await aborted(signal);
     }, { maxJobs: 1 }),
   ]);
   assertEquals(telemetry.paths.filter((path) => path.includes(">")), [
+    "publish canceled > process canceled (JobCanceledError)",
     "publish lost > process lost (LeaseExpiredError)",
     "publish slow > process slow (TimeoutError)",
     "publish slow > process slow > nack slow",

@@ -12,12 +12,14 @@ import { denoNodeRuntime } from "../../runtime/platforms/deno_node_runtime.ts";
 import { repositoryRoot } from "../paths.ts";
 import { Shell, type ShellResult } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
+import { tracingFiles, tracingPackages } from "./tracing.ts";
 
 /** The installed packages. Newer versions of some need a Node newer than 20. */
 const manifest = {
   private: true,
   dependencies: {
     "@flowmq/flowmq": "file:flowmq.tgz",
+    ...tracingPackages,
     "@rollup/plugin-node-resolve": "16.0.3",
     "@types/node": "20.19.43",
     "@vercel/ncc": "0.38.4",
@@ -69,6 +71,7 @@ test("greets", async () => expect(await use(connect)).toBe("greeted 20 times"));
 /** The files of the project. */
 const files: Readonly<Record<string, string>> = {
   "package.json": JSON.stringify(manifest),
+  ...tracingFiles,
   "program.mjs": `import { connect } from "@flowmq/flowmq";${use}use(connect).then(console.log);`,
   "program.cjs":
     `const { connect } = require("@flowmq/flowmq");${use}use(connect).then(console.log);`,

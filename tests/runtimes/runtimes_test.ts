@@ -6,6 +6,7 @@
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Project } from "./project.ts";
+import { checkTracingOnDeno, checkTracingOnNode } from "./tracing.ts";
 
 /** Shared by all tests. */
 let project: Project;
@@ -69,6 +70,21 @@ for (const [name, line] of Object.entries(ways)) {
 Deno.test("a long-lived signal retains nothing from finished operations", async () => {
   const { stdout, stderr } = await project.run("node signal.mjs");
   assertEquals([stdout, stderr], ["[]\n", ""]);
+});
+
+Deno.test("the OpenTelemetry SDK on Node records one trace per request", async () => {
+  await checkTracingOnNode((line) => project.run(line));
+});
+
+Deno.test("Deno's built-in OpenTelemetry exports one trace per request", async () => {
+  await checkTracingOnDeno((line) => project.run(line));
+});
+
+Deno.test("the OpenTelemetry API has the type of the telemetry option", async () => {
+  const { code, stdout } = await project.run(
+    "node_modules/typescript-7/bin/tsc --strict --noEmit --module nodenext traced_types.ts",
+  );
+  assertEquals([code, stdout], [0, ""]);
 });
 
 for (const environment of ["node", "jsdom"]) {
