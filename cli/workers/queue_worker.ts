@@ -102,6 +102,7 @@ export async function runQueueWorker(
       return undefined;
     } finally {
       running--;
+      if (job.isCanceled) stderr.line(`flowmq: ${job.id} was canceled`);
     }
   }, {
     ...options,

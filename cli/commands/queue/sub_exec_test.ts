@@ -233,3 +233,17 @@ Deno.test("a command gets the trace context of its message", () =>
     const { stdout } = await call(["sub", "jobs", "--exec", command, "--count", "1"]);
     assertEquals(stdout, "parent a=1\n");
   }));
+
+Deno.test("canceling a job stops its command", () =>
+  withNode(async (call) => {
+    await call("pub jobs x");
+    const terminal = new MemoryTerminal();
+    const worker = call(
+      ["sub", "jobs", "--exec", "echo begun; exec sleep 600", "--count", "1"],
+      terminal,
+    );
+    await until("the command runs", () => terminal.stdout.all.includes("begun"));
+    await call("job cancel jobs/0/0");
+    const { code, stderr } = await worker;
+    assertEquals([code, stderr], [ExitCode.ok, ["flowmq: jobs/0/0 was canceled"]]);
+  }));

@@ -279,3 +279,18 @@ Deno.test("inherited variables turn on neither --post nor --job-timeout", () =>
     const executed = await call(command, new MemoryTerminal({ variables }));
     assertEquals([printed.stdout, executed.stdout, endpoint.requests], ["a\n", "b", []]);
   }));
+
+Deno.test("canceling a job or losing its lease aborts its request", () =>
+  withNode(async (call) => {
+    await using endpoint = startEndpoint(hang);
+    await call("pub jobs", "canceled\ndeleted\n");
+    const worker = call(`sub jobs --post ${endpoint.url} --count 2 --job-timeout 10s`);
+    for (const [i, command] of ["job cancel jobs/0/0", "queue rm jobs"].entries()) {
+      await until("the request has arrived", () => endpoint.requests.length > i);
+      assertEquals((await call(command)).code, ExitCode.ok);
+      await aborted(endpoint.requests[i]!.signal);
+    }
+    const { code, stderr } = await worker;
+    assertEquals([code, stderr[0]], [ExitCode.ok, "flowmq: jobs/0/0 was canceled"]);
+    assertMatch(stderr[1]!, /jobs\/0\/1 failed: .*lease/);
+  }));
