@@ -55,6 +55,7 @@ const ALLOWED_VERBS: Readonly<Record<string, readonly Verb[]>> = {
   "msg history Q/0/0": ["consume"],
   "msg promote Q/0/2": ["manage"],
   "msg rm Q/0/2": ["manage"],
+  "job cancel Q/0/2": ["manage"],
   "explain Q": ALL,
   "explain Q/0/2": ["consume"],
   "cluster status": ["monitor"],

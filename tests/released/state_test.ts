@@ -94,6 +94,11 @@ function textOf(outcome: unknown): string {
   );
 }
 
+/** Selects the kinds of effects that the released version has. Effects are not state. */
+function pick(effects: object, kinds: readonly string[]): object {
+  return Object.fromEntries(kinds.map((kind) => [kind, Reflect.get(effects, kind)]));
+}
+
 /** One state machine of each version. */
 class Versions {
   #before = new released.ShardMachine(OPTIONS);
@@ -122,7 +127,7 @@ class Versions {
     const machines = [[this.#before, releasedSettings], [this.#today, queueSettings]] as const;
     const [before, today] = machines.map(([machine, fill]) => ({
       reply: machine.apply(meta, withSettings(command, fill)),
-      effects: machine.effects,
+      effects: pick(machine.effects, Object.keys(this.#before.effects)),
       nextDeadlineMs: machine.nextDeadlineMs(),
       stateHash: hashAll(readBy(releasedSettings, machine.capture().parts())),
     }));

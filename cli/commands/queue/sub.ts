@@ -7,6 +7,7 @@
 import { deliveryJson } from "../../../http/common/json_forms.ts";
 import type { Client, Delivery, Queue } from "../../../mod.ts";
 import { LeaseExpiredError } from "../../../client/common/errors.ts";
+import { JobCanceledError } from "../../../client/common/job_canceled.ts";
 import { graceMsDefault } from "../../../client/worker/work_options.ts";
 import { QUEUE_SETTINGS } from "../../../queue/format/settings.ts";
 import { writeDuration } from "../../../text/times.ts";
@@ -299,6 +300,8 @@ function deliveryPrinter(
     write: (bytes) => stdout.write(bytes),
     settle,
     onSettleFailed(error) {
+      // A canceled message is not redelivered, so there is nothing to report.
+      if (error instanceof JobCanceledError) return;
       if (error instanceof LeaseExpiredError) unsettled.late++;
       else unsettled.failure ??= error;
     },

@@ -86,3 +86,30 @@ Deno.test("an ack that races with a cancellation fails exactly if the job is can
   assertEquals((await stage.wait(admin.client.queue("results").info())).published, published);
   await stage.end();
 });
+
+Deno.test("a job that is canceled in the turn of its delivery never reaches the consumer", async () => {
+  const { stage, admin, queue } = await startWithJobs();
+  await stage.wait(queue.publish("job-2"));
+  const consumer = queue.consume({ prefetch: 1 });
+  await stage.wait(consumer.next());
+  const next = consumer.next();
+  // Canceling the first job returns the credit, which leases the second.
+  const both = ["jobs/0/0", "jobs/0/1"].map((id) => admin.client.cancelJob(id));
+  assertEquals(await stage.wait(Promise.all(both)), ["canceledRunning", "canceledRunning"]);
+  assertEquals((await stage.wait(next)).value!.offset, 2);
+  await stage.end();
+});
+
+Deno.test("a cancellation whose response is lost in a failover is reported as this call's own", async () => {
+  const { stage, admin } = await startWithJobs();
+  const { leader, followers } = stage;
+  const canceled = stage.world.counters;
+  const canceling = admin.client.cancelJob("jobs/0/0", { timeoutMs: 50_000 });
+  await stage.until(() => canceled.get("queue: ready messages canceled") === 1);
+  stage.cut([leader.machine], [admin.machine, ...followers.map(({ machine }) => machine)]);
+  stage.reset(admin.machine);
+  assertEquals(await stage.wait(canceling), "canceledWaiting");
+  assert(stage.cluster.leaders.some((node) => node !== leader));
+  stage.cluster.network.healAll();
+  await stage.end();
+});
