@@ -5,7 +5,7 @@
  */
 
 import type { RunningShard } from "../broker/common/running_shard.ts";
-import { type RunningNode, startNode } from "../broker/node/node.ts";
+import { type RunningNode, startNodeOn } from "../broker/node/node.ts";
 import { localStreams } from "../runtime/local_streams.ts";
 import { SimulatedDisk } from "../runtime/memory/disk.ts";
 import type { Address, Dialer, Listener, NodeRuntime } from "../runtime/runtime.ts";
@@ -49,7 +49,7 @@ export async function startMemoryNode(clock: TestClock): Promise<MemoryNode> {
   };
   let shard!: RunningShard;
   const peerAddress = { ...ADDRESS, port: 7402 };
-  const node = await startNode({
+  const node = await startNodeOn({
     nodeId: 1,
     cluster: [{ id: 1, peerAddress }],
     dataDirectory: "/data",

@@ -13,6 +13,7 @@ import { repositoryRoot } from "../paths.ts";
 import { Shell, type ShellResult } from "../process/shell.ts";
 import { TestCluster } from "../cluster/test_cluster.ts";
 import { tracingFiles, tracingPackages } from "./tracing.ts";
+import { testBrokerFiles } from "./test_broker_files.ts";
 
 /** The installed packages. Newer versions of some need a Node newer than 20. */
 const manifest = {
@@ -70,6 +71,7 @@ test("greets", async () => expect(await use(connect)).toBe("greeted 20 times"));
 
 /** The files of the project. */
 const files: Readonly<Record<string, string>> = {
+  ...testBrokerFiles,
   "package.json": JSON.stringify(manifest),
   ...tracingFiles,
   "program.mjs": `import { connect } from "@flowmq/flowmq";${use}use(connect).then(console.log);`,
@@ -107,6 +109,8 @@ const files: Readonly<Record<string, string>> = {
     await worker.dispose();`,
   "typed.ts": `
     import { type Client, connect } from "@flowmq/flowmq";
+    import { startTestBroker } from "@flowmq/flowmq/testing";
+    export const tested: Promise<Client> = startTestBroker().then((broker) => broker.connect());
     export const client: Promise<Client> = connect("127.0.0.1:7400");
     export async function greet(): Promise<number> {
       return (await (await client).queue("greetings").publish("hello")).offset;
