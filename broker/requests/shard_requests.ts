@@ -25,6 +25,7 @@ import {
   encodeSettled,
   type Frame,
   hasBatchMembers,
+  hasDebounce,
   hasDedupWindows,
   hashToken,
   hasResults,
@@ -525,6 +526,7 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     shard.counters.publishRejected("messageTooLarge");
     return rejectTooLarge(link, frame, tooLarge, limits);
   }
+  if (hasDebounce(frame.payload) && rejectDebounce(link, frame, shard)) return;
   if (hasDedupWindows(frame.payload) && !hasFeature(shard.machine.level, "deduplicationWindows")) {
     return rejectUnsupported(link, frame, shard, "deduplicationWindows");
   }
@@ -555,6 +557,21 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
     };
     link.send(encodePublished(published, frame.shard, frame.correlationId));
   });
+}
+
+/** Rejects a publish of debounced messages if its queue cannot debounce. Returns whether it did. */
+function rejectDebounce(link: ClientLink, frame: Frame, shard: Shard): boolean {
+  if (!hasFeature(shard.machine.level, "debounce")) {
+    rejectUnsupported(link, frame, shard, "debounce");
+    return true;
+  }
+  // Fan-out copies leave at once and cannot be replaced.
+  const identity = shard.machine.identity(commandPartitionId(frame.payload));
+  if (identity === undefined || identity.settings.feeds.length === 0) return false;
+  const message = `Cannot debounce in queue "${identity.queueName}", because it fans out: ` +
+    "publish the debounced message to each target queue instead";
+  rejectRequest(link, frame, "debounceUnsupported", message);
+  return true;
 }
 
 function rejectPublish(link: ClientLink, frame: Frame, shard: Shard, reply: Reply): void {

@@ -103,6 +103,8 @@ const knownNames: OptionNames<ScheduleOptions & MessageProperties> = [
 const unsupportedOptions = {
   at: "cron or everyMs determines when each message is due",
   uniqueForMs: "a schedule already publishes only once per due time",
+  debounceMs: "use unique to skip a run while the previous one is waiting",
+  debounceMaxMs: "use unique to skip a run while the previous one is waiting",
 } as const;
 
 /** A validated schedule. */

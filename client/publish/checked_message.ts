@@ -40,7 +40,7 @@ export interface CheckedMessage {
   readonly isUnique: boolean;
   /** Whether it joins a job batch. */
   readonly isBatchMember: boolean;
-  /** The deduplication options, if the message has `uniqueForMs` or `uniqueUntil`. */
+  /** The deduplication options, if the message has `uniqueForMs`, `uniqueUntil` or `debounceMs`. */
   readonly time: DedupWindowOptions | undefined;
   /** The same message without the trace headers that the client has added, if it has any. */
   readonly untraced?: CheckedMessage;
@@ -123,12 +123,12 @@ function withRequestNote(headers: MessageHeaders, note: ReplyAddress): MessageHe
 }
 
 /**
- * Throws a `TypeError` if the message has `uniqueForMs` or `uniqueUntil`, for callers that do not
- * support them.
+ * Throws a `TypeError` if the message has `uniqueForMs`, `uniqueUntil` or `debounceMs`, for callers
+ * that do not support them.
  */
 export function assertNoDedupWindow(message: CheckedMessage, context: string): CheckedMessage {
   if (message.time === undefined) return message;
-  const option = message.time.uniqueForMs === undefined ? "uniqueUntil" : "uniqueForMs";
+  const [option] = Object.keys(message.time);
   throw argumentTypeError(
     `Cannot publish ${context} using ${option}: only Queue.publish() and publishBatch() support it`,
   );

@@ -19,6 +19,7 @@ import { isDate, showValue } from "../../runtime/realms.ts";
 import type { Clock } from "../../runtime/runtime.ts";
 import type { OptionNames } from "../common/option_names.ts";
 import { wholeMs } from "../common/options.ts";
+import { debounceOptionsOf } from "./debounce_options.ts";
 
 /** The optional properties of a published message. */
 export interface MessageProperties {
@@ -74,6 +75,17 @@ export interface MessageProperties {
    * counts the members for `seal()`.
    */
   readonly batchTicket?: string | undefined;
+  /**
+   * With `unique`: debounces the message. It replaces the waiting, never delivered message with the
+   * same `unique`, and is due this long from now. A running job is never replaced. Cannot be
+   * combined with a delay, `uniqueForMs` or `uniqueUntil`. Only for `publish()` and `publishBatch()`.
+   */
+  readonly debounceMs?: number | undefined;
+  /**
+   * With `debounceMs`: the maximum wait. The message is due at most this long after the first of
+   * the messages that replaced each other. @default {no limit}
+   */
+  readonly debounceMaxMs?: number | undefined;
 }
 
 /** A message to be published. */
@@ -98,6 +110,8 @@ export const propertyNames: OptionNames<MessageProperties> = [
   "uniqueUntil",
   "uniqueDigest",
   "batchTicket",
+  "debounceMs",
+  "debounceMaxMs",
 ];
 
 /**
@@ -143,9 +157,11 @@ export function encodeProperties(
  * @throws {TypeError} when a value has the wrong type, or an option that it depends on is missing.
  * @throws {RangeError} when a value is out of range.
  */
-export function uniqueTimeOf(
-  { unique, uniqueForMs: forMs, uniqueUntil, uniqueDigest }: MessageProperties,
-): DedupWindowOptions | undefined {
+export function uniqueTimeOf(properties: MessageProperties): DedupWindowOptions | undefined {
+  if (properties.debounceMs !== undefined || properties.debounceMaxMs !== undefined) {
+    return debounceOptionsOf(properties);
+  }
+  const { unique, uniqueForMs: forMs, uniqueUntil, uniqueDigest } = properties;
   const uniqueForMs = wholeMs(forMs);
   if (uniqueUntil !== undefined) {
     if (uniqueUntil !== "delivery") {

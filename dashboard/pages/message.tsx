@@ -45,6 +45,7 @@ const EVENT_LABELS: {
   dropped: ["bad", "Dropped by", "the queue was full"],
   removed: ["bad", "Deleted by"],
   canceled: ["bad", "Canceled by"],
+  replaced: ["calm", "Replaced by"],
   purged: ["bad", "Purged by"],
   replayed: ["calm", "Replayed by", "a copy was added to the queue"],
 };

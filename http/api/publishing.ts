@@ -61,6 +61,14 @@ const query = {
     "With unique: releases the deduplication key on the first delivery instead of on the ack.",
     ["delivery"],
   ),
+  debounce: duration(
+    "With unique: replaces the waiting message with that key, and delays delivery by this duration.",
+    messageTimeMsMax,
+  ),
+  "debounce-max": duration(
+    "With debounce: the maximum wait, measured from the first message of a burst.",
+    messageTimeMsMax,
+  ),
   create: booleanParameter("Whether to create the queue if it does not exist. Default: true."),
   lines: booleanParameter(
     "Whether the body is JSON Lines, with one message per line. Default: decided by Content-Type.",
@@ -73,6 +81,8 @@ const OPTIONS: Readonly<Record<string, string>> = {
   ttl: "ttlMs",
   "unique-for": "uniqueForMs",
   "unique-until": "uniqueUntil",
+  debounce: "debounceMs",
+  "debounce-max": "debounceMaxMs",
   timeout: "timeoutMs",
   header: "headers",
 };

@@ -66,6 +66,7 @@ const STATUS: Readonly<Partial<Record<ErrorName, number>>> = {
   batchSealed: 409,
   batchRunning: 409,
   batchInDoubt: 409,
+  debounceUnsupported: 409,
   userExists: 409,
   uniqueConflict: 422,
   messageTooLarge: 413,

@@ -41,6 +41,8 @@ const optionNames: readonly (keyof MessageOptions | keyof MessageProperties)[] =
   "uniqueForMs",
   "uniqueUntil",
   "uniqueDigest",
+  "debounceMs",
+  "debounceMaxMs",
 ];
 
 /**

@@ -87,6 +87,8 @@ export const outgoing = named("Outgoing", {
     "uniqueForMs?": uint,
     "uniqueUntil?": word("delivery"),
     "uniqueDigest?": text,
+    "debounceMs?": uint,
+    "debounceMaxMs?": uint,
   }, "Publish options. atMs is in milliseconds since 1970."),
 }, "A message to publish. It needs body or bodyBase64.");
 

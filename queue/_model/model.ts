@@ -421,7 +421,7 @@ export class Model implements ModelShard {
       const mustWait = ({ unique, uniqueForMs }: MessageDetails) =>
         unique !== undefined && (uniqueForMs === undefined || !partition.hasAllWindows);
       if (partition.isHolding && asked.some(mustWait)) return refused("queueGrowing");
-      if (partition.isFull) return refused("queueFull");
+      if (partition.lacksCapacityFor(asked)) return refused("queueFull");
       reply = partition.store(meta, count, bytes, details, sessionId, command.labels);
     }
     published.add({ base, count, reply });

@@ -5,7 +5,13 @@
  * @module
  */
 
-import type { CommandMeta, CommandOf, PublishDetails, SettleCommand } from "../format/commands.ts";
+import type {
+  CommandMeta,
+  CommandOf,
+  MessageDetails,
+  PublishDetails,
+  SettleCommand,
+} from "../format/commands.ts";
 import { HistoryEventKind } from "../partition/history_events.ts";
 import type { QueueState } from "../partition/partition.ts";
 import { CancellationsModel } from "./cancellations_model.ts";
@@ -229,12 +235,21 @@ export class PartitionModel {
     const firstOffset = this.messages.length;
     if (!this.messages.some(isLive)) this.#ranges = [];
     const repeats: Duplicate[] = [];
+    const replacements: [replaced: ModelMessage, by: number][] = [];
     for (let position = 0; position < count; position++) {
       const asked = details?.at(position) ?? {};
       const { key, delayMs = this.settings.delayMs, atMs, ttlMs = Infinity, priority = 0 } = asked;
       const unique = asked.uniqueForMs === undefined ? asked.unique : undefined;
       const { level, calendarAheadMs } = this.#shard;
-      const dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
+      let dueMs = atMs === undefined ? nowMs + delayMs : atMs - calendarAheadMs;
+      let burstAtMs: number | undefined;
+      if (asked.debounceMs !== undefined) {
+        const replaced = this.#replacedBy(asked);
+        if (replaced !== undefined) replacements.push([replaced, firstOffset + position]);
+        burstAtMs = replaced?.burstAtMs ?? nowMs;
+        dueMs = Math.min(nowMs + asked.debounceMs, burstAtMs + (asked.debounceMaxMs ?? Infinity));
+        for (const one of this.messages) if (one.unique === unique) one.unique = undefined;
+      }
       const alive = this.messages.find((message) =>
         unique !== undefined && message.unique === unique && this.#isKeyActive(message)
       );
@@ -248,7 +263,8 @@ export class PartitionModel {
       if (earlier !== undefined) repeats.push(earlier);
       this.messages.push({
         unique,
-        isUniqueUntilDelivery: asked.uniqueUntil === "delivery",
+        isUniqueUntilDelivery: asked.uniqueUntil === "delivery" || burstAtMs !== undefined,
+        burstAtMs,
         term,
         offset,
         entryIndex: index,
@@ -274,10 +290,34 @@ export class PartitionModel {
     }
     this.#bytesPublished += bytes;
     this.note(HistoryEventKind.published, { offset: firstOffset, count, sessionId });
+    for (const [message, by] of replacements) {
+      this.#outcomes.takeOut(message);
+      message.state = "repeated";
+      const detail = `${this.queueName}/${this.number}/${by}`;
+      this.note(HistoryEventKind.replaced, { offset: message.offset, detail });
+    }
     if (labels !== undefined) this.#copy(this.messages.slice(firstOffset), labels);
     this.#dropOldest();
     const receipt = { firstOffset, count, index, term, publishedAtMs, duplicate: false };
     return { kind: "published", ...receipt, ...(repeats.length === 0 ? {} : { repeats }) };
+  }
+
+  /** Whether it is full, and a batch does more than replace messages. */
+  lacksCapacityFor(batch: readonly MessageDetails[]): boolean {
+    if (!this.isFull) return false;
+    return this.#size.bytes >= this.#shareOf(this.settings.maxBytes) ||
+      batch.some((one) => one.debounceMs === undefined || this.#replacedBy(one) === undefined);
+  }
+
+  /** The message that a debounced one replaces, if any. */
+  #replacedBy({ unique, debounceMaxMs = Infinity }: MessageDetails): ModelMessage | undefined {
+    const { nowMs } = this.#shard;
+    return this.messages.find((one) =>
+      one.unique === unique && isWaiting(one) && one.deliveryCount === 0 && !isParked(one) &&
+      !this.#outcomes.isLate(one) &&
+      (one.state === "delayed" && one.dueMs > nowMs ||
+        nowMs - (one.burstAtMs ?? nowMs) < debounceMaxMs)
+    );
   }
 
   /** Whether a message's deduplication key is still in effect. */

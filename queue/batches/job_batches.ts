@@ -26,6 +26,7 @@ const OUTCOMES = {
   dropped: MemberOutcome.failed,
   removed: MemberOutcome.canceled,
   canceled: MemberOutcome.canceled,
+  replaced: MemberOutcome.skipped,
 } as const;
 
 interface Clock {

@@ -82,6 +82,13 @@ export interface MessageDetails {
    */
   readonly uniqueDigest?: string;
   /**
+   * With `unique`: the message replaces the waiting one with that key, and is due this long after
+   * the publish (`debounce.ts`). Excludes a delay and a deduplication window.
+   */
+  readonly debounceMs?: number;
+  /** With `debounceMs`: the message is due at most this long after the first one of its burst. */
+  readonly debounceMaxMs?: number;
+  /**
    * With `uniqueForMs`: the hash that selects the partition, of the message key or else the
    * deduplication key.
    */

@@ -122,6 +122,8 @@ export const FEATURES = {
   queueConcurrency: 3,
   /** Job records, results and progress (`job_table.ts`). */
   jobRecords: 3,
+  /** A message replaces the waiting one with its deduplication key (`debounce.ts`). */
+  debounce: 3,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -32,6 +32,7 @@ export const JOB_ENDINGS = [
   "dropped",
   "removed",
   "forwarded",
+  "replaced",
 ] as const;
 export type JobEnding = (typeof JOB_ENDINGS)[number];
 
@@ -52,7 +53,7 @@ export interface JobRecord extends JobNote {
   readonly endedMs: number;
   readonly ending: JobEnding;
   readonly attempts: number;
-  /** As the client encoded it. Empty if the ack had none. */
+  /** As the client encoded it. Empty if the ack had none. For `replaced`: the id of the replacement. */
   readonly result: Uint8Array;
 }
 

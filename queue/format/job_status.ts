@@ -18,6 +18,7 @@ export const JOB_STATES = [
   "expired",
   "dropped",
   "removed",
+  "replaced",
 ] as const;
 
 /**
@@ -31,7 +32,8 @@ export const JOB_STATES = [
  * - `canceled`: canceled by its id;
  * - `expired`: discarded because its TTL passed;
  * - `dropped`: discarded by a full queue, or rejected in a dead-letter queue;
- * - `removed`: purged, or removed by its id.
+ * - `removed`: purged, or removed by its id;
+ * - `replaced`: replaced by a debounced message.
  */
 export type JobState = (typeof JOB_STATES)[number];
 
@@ -55,6 +57,8 @@ export interface FoundJob {
   readonly progress?: string;
   /** See `wire/commands/job_results.ts`. */
   readonly result?: Uint8Array;
+  /** For `replaced`: the id of the message that replaced it. */
+  readonly replacedBy?: string;
   readonly dueAtMs?: number;
   readonly finishedAtMs?: number;
 }

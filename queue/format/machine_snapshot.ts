@@ -464,6 +464,8 @@ export interface DedupKeySnapshot {
   readonly term: Float64Array;
   /** 1 if the key applies only until the first delivery; absent if none does. */
   readonly untilDelivery?: Uint8Array;
+  /** When the burst of a debounced message began, or else `Infinity`; absent if none is debounced. */
+  readonly burstAtMs?: Float64Array;
 }
 
 /** Deduplication window entries: each key and its first message. Some may have expired. */

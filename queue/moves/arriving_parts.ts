@@ -95,7 +95,11 @@ export function arrivingPart(part: SnapshotPart, difference: ShardDifference): S
       // (`expiry_index.ts`).
       return { ...part, expiresAtMs: part.expiresAtMs.map((ms) => ms + Math.sign(ms) * shiftMs) };
     case "uniques":
-      return { ...part, term: part.offset.map(termOf) };
+      return {
+        ...part,
+        term: part.offset.map(termOf),
+        ...(part.burstAtMs && { burstAtMs: later(part.burstAtMs) }),
+      };
     // The index and term stay those of the old shard, so that a duplicate gets the original
     // receipt.
     case "remembered":

@@ -40,6 +40,8 @@ export const HistoryEventKind = {
   replayed: 14,
   /** Canceled, while waiting or leased. */
   canceled: 15,
+  /** Replaced by a debounced message; the detail is the id of that message. */
+  replaced: 16,
 } as const satisfies Record<HappeningName, number>;
 export type HistoryEventKind = (typeof HistoryEventKind)[keyof typeof HistoryEventKind];
 
@@ -59,7 +61,8 @@ export type HappeningName =
   | "removed"
   | "purged"
   | "replayed"
-  | "canceled";
+  | "canceled"
+  | "replaced";
 
 /** A history event. */
 export interface HistoryEvent {

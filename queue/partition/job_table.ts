@@ -64,6 +64,7 @@ const BULK_ENDINGS: ReadonlySet<JobEnding> = new Set([
   "dropped",
   "removed",
   "forwarded",
+  "replaced",
 ]);
 
 /** The endings of dead letters. */
@@ -162,7 +163,9 @@ export class JobTable implements RecordObserver {
     if (ending !== "acked") {
       const share = BULK_ENDINGS.has(ending) ? Share.bulk : Share.failures;
       // A note takes more memory than its record, so that record always fits.
-      if (note === undefined && !this.#budget.fits(RECORD_BYTES, share)) return false;
+      if (note === undefined && !this.#budget.fits(RECORD_BYTES + result.length, share)) {
+        return false;
+      }
     }
     const { error, progress, origin } = note ?? NO_NOTE;
     const endedMs = this.#shard.nowMs;

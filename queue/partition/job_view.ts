@@ -22,6 +22,7 @@ const STATES: { readonly [Ending in JobEnding]: JobState } = {
   discarded: "expired",
   dropped: "dropped",
   removed: "removed",
+  replaced: "replaced",
 };
 
 /**
@@ -60,7 +61,9 @@ export function findJob(
     attempts,
     finishedAtMs: endedMs,
     ...detailsOf(record),
-    ...(result.length === 0 ? {} : { result }),
+    ...(ending === "replaced"
+      ? { replacedBy: new TextDecoder().decode(result) }
+      : result.length > 0 && { result }),
   };
 }
 

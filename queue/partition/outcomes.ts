@@ -1,7 +1,7 @@
 /**
  * Message outcomes. A message is requeued for another delivery, or it **ends** in a terminal state:
- * acked, dead-lettered, expired, dropped, removed or canceled. Each state but acked has a counter,
- * which the last two share.
+ * acked, dead-lettered, expired, dropped, removed, canceled or replaced. Each state but acked has a
+ * counter: canceled shares that of removed, and replaced that of deduplicated messages.
  *
  * If the outbox has no capacity for a dead letter, the message is parked until it has
  * (`parked_messages.ts`). Below feature level 3, it is retried shortly afterward instead.
@@ -75,7 +75,14 @@ type OutcomesPart = Pick<
 >;
 
 /** The terminal state of a message. */
-export type TerminalState = "acked" | "dead" | "expired" | "dropped" | "removed" | "canceled";
+export type TerminalState =
+  | "acked"
+  | "dead"
+  | "expired"
+  | "dropped"
+  | "removed"
+  | "canceled"
+  | "replaced";
 
 const NOTHING_ENDED: OutcomesPart = {};
 
@@ -87,7 +94,7 @@ export class Outcomes {
   dropped = 0;
   /** Messages that were purged, removed by id or canceled. */
   purged = 0;
-  /** Messages that were not stored because of deduplication. */
+  /** Messages that were not stored because of deduplication, or were replaced by debouncing. */
   repeated = 0;
   /** Set while the partition has job batches, or members of any. */
   jobBatches: JobBatches | undefined;
@@ -176,6 +183,7 @@ export class Outcomes {
     );
     if (state === "acked") this.#partition.tally.acked++;
     else if (state === "removed" || state === "canceled") this.purged++;
+    else if (state === "replaced") this.repeated++;
     else {
       this[state]++;
       this.#partition.tally[state]++;

@@ -18,6 +18,7 @@ import {
 import { type Consumer, PartitionConsumers } from "../messages/consumer.ts";
 import { CanceledStage, Cancellations } from "./cancellations.ts";
 import type { Copies } from "./copies.ts";
+import { Debouncer } from "./debounce.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { MessageLabels } from "../format/feeds.ts";
 import { HistoryEventKind } from "./history_events.ts";
@@ -198,6 +199,15 @@ export class Partition {
     return this.#limits?.isFull ?? false;
   }
 
+  /**
+   * Whether a batch only replaces messages, so that it needs no capacity. A replacement may be
+   * larger than the original, so this never holds at the byte limit.
+   */
+  onlyReplaces(count: number, details: PublishDetails | undefined): boolean {
+    if (details === undefined || this.#limits?.isAtByteLimit) return false;
+    return new Debouncer(this.#tables, this.#shard.nowMs).replacesAll(count, details);
+  }
+
   /** Whether a batch fits within the size limits. */
   fits(count: number, bytes: number): boolean {
     return this.#limits?.fits(count, bytes) ?? true;
@@ -248,25 +258,32 @@ export class Partition {
     this.repeats = undefined;
     const { usesKeys: keysMatter, isHolding } = messages;
     const isPlain = details === undefined || !(details.hasOptions || keysMatter);
+    let debouncer: Debouncer | undefined;
     if (!isPlain || isHolding || settings.delayMs > 0) {
       const { number: partition } = this.#identity;
       const batch = { partition, firstOffset, index: entryIndex, term, nowMs };
       const isDuplicate = (offset: number, unique: string, options: MessageDetails) =>
         this.#recordDuplicate(this.#ownDedup.duplicateOf(offset, unique, options, batch));
-      messages.applyDetails(firstOffset, details, settings, nowMs, this.#shard, isDuplicate);
+      const debounce = (offset: number, options: MessageDetails) => {
+        debouncer ??= new Debouncer({ ...this.#tables, uniques: this.#ownDedup }, nowMs);
+        return debouncer.add(offset, term, options);
+      };
+      const shard = this.#shard;
+      messages.applyDetails(firstOffset, details, settings, nowMs, shard, isDuplicate, debounce);
     } else messages.expireAfter(firstOffset, settings.ttlMs, nowMs);
     const { history, copies } = this.#retention;
     history?.recordRange(HistoryEventKind.published, firstOffset, count, sessionId);
     if (members !== undefined) {
       this.ensureJobBatches().members.join(firstOffset, members, this.repeats, nowMs);
     }
+    debouncer?.endReplaced();
     if (copies !== undefined && labels !== undefined) {
       this.#outcomes.copy(copies, firstOffset, entryIndex, labels);
       this.freeEnded();
     }
     if (this.#limits?.isOverfull) this.#dropOldest();
-    // A deduplicated message may have had the lowest offset.
-    else if (this.repeats !== undefined) this.freeEnded();
+    // A deduplicated or replaced message may have had the lowest offset.
+    else if (this.repeats !== undefined || debouncer !== undefined) this.freeEnded();
     return firstOffset;
   }
 
@@ -282,7 +299,15 @@ export class Partition {
     const at = () => ({ ...options, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
     const { nowMs } = this.#shard;
     const details = { hasOptions: true, at };
-    this.#messages.applyDetails(offset, details, settings, nowMs, this.#shard, () => false);
+    this.#messages.applyDetails(
+      offset,
+      details,
+      settings,
+      nowMs,
+      this.#shard,
+      () => false,
+      () => nowMs,
+    );
     this.history?.recordRange(HistoryEventKind.published, offset, 1);
     if (this.#limits?.isOverfull) this.#dropOldest();
     return offset;

@@ -72,6 +72,17 @@ function withSettings(command: Command, fill: Fill): Command {
   } as Command;
 }
 
+/** A command without debounce options, which the leader rejects before the upgrade is complete. */
+function withoutDebounce(command: Command): Command {
+  if (!("details" in command) || command.details === undefined) return command;
+  const { details } = command;
+  const at = (position: number) => {
+    const { debounceMs: _, debounceMaxMs: __, ...known } = details.at(position);
+    return known;
+  };
+  return { ...command, details: { hasOptions: details.hasOptions, at } };
+}
+
 /** Snapshot parts as one version reads them. `fill` adds that version's default settings. */
 function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
   return Array.from(parts, (part) => {
@@ -117,7 +128,7 @@ class Versions {
     }
     this.#nowMs += step.passMs;
     const command = commandOf(step, this.#model, this.#index);
-    if (command !== undefined && !isLater(command)) this.apply(command);
+    if (command !== undefined && !isLater(command)) this.apply(withoutDebounce(command));
   }
 
   apply(command: Command): void {

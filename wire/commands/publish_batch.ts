@@ -8,7 +8,7 @@
  * 16  u64 sessionId
  * 24  u64 baseSequence
  * 32  u32 count
- * 36  u32 features, set if any message has: 1 options, 2 a key, 4 a deduplication window;
+ * 36  u32 features, set if any message has: 1 options, 2 a key, 4 a deduplication window, 16 debouncing;
  *     128 marks the messages with a member header as members of job batches; other bits 0
  * 40  u32 × count   the end offset of each message, relative to the message area
  *     message area: the records, concatenated, see message_record.ts
@@ -66,7 +66,7 @@ const countOffset = commandHeaderBytes + 16;
 const featuresOffset = commandHeaderBytes + 20;
 
 /** Flags for what any message in the command contains. Readers skip the scan if a flag is clear. */
-const Feature = { options: 1, key: 2, uniqueTime: 4 } as const;
+const Feature = { options: 1, key: 2, uniqueTime: 4, debounce: 16 } as const;
 
 /** Set by the sender, not derived from the messages: see `job_batch_codec.ts`. */
 export const batchMembersFeature = 128;
@@ -224,6 +224,7 @@ export class PublishBatch {
   #setDedupWindow(time: DedupWindowOptions | undefined): void {
     if (time === undefined) return;
     this.#features |= Feature.uniqueTime;
+    if (time.debounceMs !== undefined) this.#features |= Feature.debounce;
     this.#dedupWindows ??= new Map();
     this.#dedupWindows.set(this.count, time);
   }
@@ -241,6 +242,11 @@ export class PublishBatch {
   /** Whether any message has a deduplication window. */
   get hasDedupWindows(): boolean {
     return this.#dedupWindows !== undefined;
+  }
+
+  /** Whether any message is debounced. */
+  get hasDebounce(): boolean {
+    return (this.#features & Feature.debounce) !== 0;
   }
 
   /** The deduplication window of a message, if any. */
@@ -403,6 +409,11 @@ export function hasBatchMembers(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & batchMembersFeature) !== 0;
 }
 
+/** Whether any message is debounced. Nodes before 0.4.0 cannot read such a command. */
+export function hasDebounce(command: Uint8Array): boolean {
+  return (readU32(command, featuresOffset) & Feature.debounce) !== 0;
+}
+
 function dedupWindowsStart(command: Uint8Array): number {
   return messageEnd(command, publishCount(command) - 1);
 }
@@ -514,10 +525,9 @@ export function checkPublishCommand(
   }
   if (hasDedupWindows(command)) {
     features |= Feature.uniqueTime;
-    checkDedupWindows(command, start, (position) => {
-      return position < count &&
-        readMessageDetails(command, messageStart(command, position)).unique !== undefined;
-    });
+    const optionsAt = (position: number) =>
+      position < count ? readMessageDetails(command, messageStart(command, position)) : undefined;
+    if (checkDedupWindows(command, start, optionsAt)) features |= Feature.debounce;
   } else if (start !== command.length) {
     throw new MalformedFrameError(
       `Cannot read a publish command with ${command.length - start} trailing bytes`,

@@ -113,6 +113,9 @@ export function versionFor(kind: ClientRequest["kind"]): string {
 /** Frame type of a publish with deduplication windows. Older nodes reject it as unknown. */
 export const publishUniqueFor = 29;
 
+/** Frame type of a publish with debounced messages. Older nodes reject it as unknown. */
+export const publishDebounced = 107;
+
 /**
  * Frame type of a settle that releases messages without counting a failure. Older nodes reject it
  * as unknown.
@@ -209,7 +212,7 @@ export function encodeRequest(
  *   `invalidArgument` if it exceeds a limit.
  */
 export function decodeRequest(type: number, payload: Uint8Array): ClientRequest | undefined {
-  if (type === RequestType.publish || type === publishUniqueFor) {
+  if (type === RequestType.publish || type === publishUniqueFor || type === publishDebounced) {
     return { kind: "publish", command: payload };
   }
   if (type === RequestType.settle || type === settleByReturn) {

@@ -10,6 +10,7 @@ import {
   encodePush,
   encodeReply,
   encodeRequest,
+  publishDebounced,
   publishUniqueFor,
   PushType,
   ReplyType,
@@ -708,7 +709,11 @@ Deno.test("every push round-trips through encodePush() and decodePush()", () => 
 });
 
 Deno.test("frame type numbers are unique", () => {
-  const types = [{ ...RequestType, publishUniqueFor, settleByReturn }, ReplyType, PushType]
+  const types = [
+    { ...RequestType, publishUniqueFor, publishDebounced, settleByReturn },
+    ReplyType,
+    PushType,
+  ]
     .flatMap((table) => Object.values<number>(table));
   assertEquals(new Set(types).size, types.length);
 });

@@ -58,6 +58,7 @@ export const jobReplies = {
       "progress?": text,
       "result?": bytes,
       "dueAtMs?": uint,
+      "replacedBy?": text,
       "finishedAtMs?": uint,
     }),
   ],

@@ -27,6 +27,7 @@ const EVENT_LABELS: Readonly<Record<MessageHappening["what"], string>> = {
   dropped: "dropped",
   removed: "removed by id",
   canceled: "canceled",
+  replaced: "replaced by a debounced message",
   purged: "purged",
   replayed: "replayed: copy in transit",
 };

@@ -65,6 +65,17 @@ const flags = {
   uniqueUntil: choiceFlag(["delivery"], {
     help: "With --unique, release the deduplication key on first delivery instead of on ack.",
   }),
+  debounce: durationFlag({
+    help:
+      "With --unique, replace the waiting message with that key, and delay delivery by this long.",
+    minimumMs: 1,
+    maximumMs: messageTimeMsMax,
+  }),
+  debounceMax: durationFlag({
+    help: "With --debounce, the maximum wait, measured from the first message of a burst.",
+    minimumMs: 1,
+    maximumMs: messageTimeMsMax,
+  }),
   lines: switchFlag({ help: "Publish each line of stdin as a message. The default without BODY." }),
   whole: switchFlag({ help: "Publish all of stdin as one message, unmodified." }),
   fromJson: switchFlag({
@@ -94,7 +105,12 @@ type Values = ClusterValues<typeof flags>;
 function publishOptions(values: Values, terminal: Terminal): PublishMessageOptions {
   const { key, header, delay, at, ttl, priority, unique, uniqueFor, uniqueUntil, noCreate } =
     values;
-  checkMutuallyExclusive({ "--delay": delay !== undefined, "--at": at !== undefined });
+  const { debounce, debounceMax } = values;
+  checkMutuallyExclusive({
+    "--delay": delay !== undefined,
+    "--at": at !== undefined,
+    "--debounce": debounce !== undefined,
+  });
   for (const name of ["sequence", "partition"] as const) {
     if (values[name] !== undefined && values.producer === undefined) {
       throw new UsageError(`--${name} needs --producer`);
@@ -106,7 +122,14 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   if (uniqueUntil !== undefined && unique === undefined && !values.fromJson) {
     throw new UsageError("--unique-until needs --unique");
   }
+  if (debounce !== undefined && unique === undefined && !values.fromJson) {
+    throw new UsageError("--debounce needs --unique");
+  }
+  if (debounceMax !== undefined && !(debounce !== undefined && debounce <= debounceMax)) {
+    throw new UsageError("--debounce-max needs a --debounce that is no longer than it");
+  }
   checkMutuallyExclusive({
+    "--debounce": debounce !== undefined,
     "--unique-for": uniqueFor !== undefined,
     "--unique-until": uniqueUntil !== undefined,
     "--producer": values.producer !== undefined,
@@ -114,6 +137,7 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
   return {
     ...omitUndefined({ key, delayMs: delay, at, ttlMs: ttl, priority }),
     ...omitUndefined({ unique, uniqueForMs: uniqueFor, uniqueUntil }),
+    ...omitUndefined({ debounceMs: debounce, debounceMaxMs: debounceMax }),
     ...(header.length === 0 ? {} : { headers: collectHeaders(header, terminal) }),
     create: !noCreate,
   };
@@ -204,6 +228,8 @@ export const pub = clusterCommand({
       "Deduplicate for a day, even after the message is acked.",
     "flowmq pub reindex now --unique reindex --unique-until delivery":
       "Skip the message if a duplicate is waiting, but not if one is being processed.",
+    "flowmq pub reindex doc-7 --unique doc-7 --debounce 5s --debounce-max 1m":
+      "Deliver only the last message of a burst, after 5 quiet seconds or at most a minute.",
     "flowmq pub orders --producer import-7 --sequence 0 < orders.txt":
       "Store each line exactly once, even if the command is rerun after a crash.",
     "flowmq pub numbers -- -5": "Publish a body that starts with a dash.",

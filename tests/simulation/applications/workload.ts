@@ -553,13 +553,19 @@ export function drawPublishOptions({ random, workload, machine }: Application): 
 }
 
 /**
- * Gives most deduplication keys a window: two seconds, longer than the run, or until delivery. The
- * others apply while their message is live.
+ * Gives most deduplication keys a window: two seconds, longer than the run, or until delivery. Some
+ * are debounced, and the others apply while their message is live.
  */
 function withTime(asked: MessageProperties, random: Random, feedsOnly: boolean): MessageProperties {
   if (asked.unique === undefined) return asked;
   // With `feedsOnly`, the client warns about a deduplication key without a window.
-  const uniqueForMs = random.pick([...feedsOnly ? [] : [0, 0, 1], 2_000, 86_400_000]);
+  const uniqueForMs = random.pick([...feedsOnly ? [] : [0, 0, 1, 1, 1], 2_000, 86_400_000]);
+  if (uniqueForMs === 1 && random.chance(0.7)) {
+    const { delayMs: _, at: __, ...undelayed } = asked;
+    const debounceMs = Math.min(random.pick([5, 300]), (asked.ttlMs ?? Infinity) - 1);
+    const debounceMaxMs = random.pick([undefined, 300, 2_000]);
+    if (debounceMs >= 1) return { ...undelayed, debounceMs, debounceMaxMs };
+  }
   if (uniqueForMs === 1) return { ...asked, uniqueUntil: "delivery" };
   return uniqueForMs === 0 ? asked : { ...asked, uniqueForMs };
 }

@@ -15,7 +15,7 @@ export type MessageState =
   | "expired"
   | "dropped"
   | "purged"
-  /** Not stored, because it duplicates an earlier message with the same deduplication key. */
+  /** A duplicate of an earlier message with its deduplication key, or replaced by a later one. */
   | "repeated";
 
 /** A message as it is published. */
@@ -40,6 +40,9 @@ export interface NewMessage {
   readonly uniqueForMs?: number | undefined;
   /** Whether the key applies only until the first delivery. */
   readonly uniqueUntil?: "delivery" | undefined;
+  /** Set if it is debounced. */
+  readonly debounceMs?: number | undefined;
+  readonly debounceMaxMs?: number | undefined;
   /**
    * Its own size, and the average size of the messages in its batch. Byte limits count the average.
    */

@@ -172,6 +172,12 @@ export class ModelPartition {
       (this.live >= messages || this.#liveBytes >= bytes);
   }
 
+  /** Whether a batch needs no capacity, because it only replaces messages. */
+  onlyReplaces(batch: readonly NewMessage[]): boolean {
+    return this.#liveBytes < this.#most.bytes &&
+      batch.every((one) => this.texts.replacedBy(one, this.#host.nowMs) !== undefined);
+  }
+
   /** Whether the partition was just added, so that keyed messages must wait. */
   get isHolding(): boolean {
     return this.growingFrom !== undefined && this.number >= this.growingFrom;
@@ -262,8 +268,17 @@ export class ModelPartition {
 
   /** Stores a message. For a duplicate, returns the location of the original instead. */
   store(message: NewMessage): FirstWithDedupKey | undefined {
-    const { uniqueForMs, dueMs } = message;
+    const { uniqueForMs, debounceMs, debounceMaxMs = Infinity } = message;
     const { nowMs } = this.#host;
+    const replaced = this.texts.replacedBy(message, nowMs);
+    const burstAtMs = (replaced && this.texts.bursts.get(replaced)) ?? nowMs;
+    const dueMs = debounceMs === undefined
+      ? message.dueMs
+      : Math.min(nowMs + debounceMs, burstAtMs + debounceMaxMs);
+    if (replaced !== undefined) {
+      this.#host.count(`queue: messages replaced by debouncing: ${replaced.state}`);
+      this.#become(replaced, "repeated");
+    }
     const first = this.texts.find(message, nowMs);
     const isRepeat = first !== undefined;
     const isDelayed = dueMs > nowMs;
@@ -284,6 +299,7 @@ export class ModelPartition {
       seen: new Map(),
     };
     this.messages.push(stored);
+    if (debounceMs !== undefined) this.texts.bursts.set(stored, burstAtMs);
     this.#bytesPublished += message.bytes;
     if (!isRepeat) this.keys.published(stored);
     this.#enter(stored);

@@ -578,7 +578,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       const what = `${partitionCount} of ${partition.settings.partitions} were known`;
       this.violated("a publisher with a stale partition count must choose again", entry, what);
     }
-    if (command.kind === "publish" && partition.isFull) {
+    if (command.kind === "publish" && partition.isFull && !partition.onlyReplaces(messages)) {
       this.violated("a full queue accepts no messages", entry, `it has ${partition.live} messages`);
     }
     const twice = messages.find(({ id }) => this.#cluster.places.has(id));
