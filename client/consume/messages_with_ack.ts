@@ -66,7 +66,6 @@ export async function prepareMessages(
       );
     }
     const membership = message.joinBatch ? childMembership(parent.headers) : undefined;
-    if (membership !== undefined) messages.markBatchMembers();
     const one = checkMessage(core, message.body, message, undefined, membership);
     return assertNoDedupWindow(one, "with an ack");
   });
@@ -79,6 +78,7 @@ export async function prepareMessages(
   }
   const messages = new PublishBatch(ackPublishArena);
   for (const { body, key, headers, options } of checked) messages.add(body, key, headers, options);
+  if (checked.some(({ isBatchMember }) => isBatchMember)) messages.markBatchMembers();
   if (messages.bytes > clientLimits.batchBytesMax) {
     throw argumentRangeError(
       `Cannot publish more than ${clientLimits.batchBytesMax} bytes with an ack: ` +
