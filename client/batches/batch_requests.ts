@@ -81,6 +81,22 @@ const POLL_MS = { first: 10, max: 500 };
 
 /** Creates a batch, and returns its ticket. */
 export async function createBatch(core: ClientCore, options: CreateBatchOptions): Promise<string> {
+  const { tracing } = core;
+  if (tracing === undefined || typeof options?.completion?.queue !== "string") {
+    return await create(core, options);
+  }
+  return await tracing.create(options.completion.queue, options.completion, async (completion) => {
+    try {
+      return await create(core, { ...options, completion });
+    } catch (error) {
+      // The completion job may fit without its trace headers.
+      if (!hasCode(error, ErrorCode.messageTooLarge)) throw error;
+      return await create(core, options);
+    }
+  });
+}
+
+async function create(core: ClientCore, options: CreateBatchOptions): Promise<string> {
   const { completion, onFailure = "continue", expiresInMs = EXPIRY_MS } = options ?? {};
   if (typeof completion?.queue !== "string") {
     throw argumentTypeError("Cannot create a batch without a completion job: set completion.queue");

@@ -10,6 +10,7 @@ import { RecordingTelemetry, traceparentOf } from "../../client/tracing/_testing
 import { type Client, connect, MessageTooLargeError } from "../../mod.ts";
 import { coreOf } from "../../client/client.ts";
 import { until } from "../waiting.ts";
+import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 let cluster: TestCluster;
@@ -225,6 +226,32 @@ test("trace() creates process spans for consume() and receive()", async (client,
   );
 });
 
+test(
+  "a batch's members and completion job continue the creator's trace",
+  async (client, telemetry) => {
+    await telemetry.inSpan("upload", async () => {
+      const batch = await client.createBatch({ completion: { queue: "album" } });
+      await batch.add("photo", "x");
+      await batch.seal();
+    });
+    await client.queue("photo").work(
+      (job) =>
+        job.ack({
+          publish: [{ queue: "thumb", body: "x", headers: job.headers, joinBatch: true }],
+        }),
+      { maxJobs: 1 },
+    );
+    await client.queue("thumb").work(() => {}, { maxJobs: 1 });
+    await client.queue("album").work(() => {}, { maxJobs: 1 });
+    assertEquals(telemetry.paths.filter((path) => /process \w+$/.test(path)), [
+      "upload > create album > process album",
+      "upload > publish photo > process photo",
+      "upload > publish photo > process photo > publish thumb > process thumb",
+    ]);
+    await client.createBatch({ completion: { queue: "album", body: new Uint8Array(65_530) } });
+  },
+);
+
 test("a faulty SDK neither fails, loses nor repeats a message", async (client, telemetry) => {
   const queue = client.queue("faulty");
   const exercise = async () => {
@@ -248,13 +275,28 @@ test("a faulty SDK neither fails, loses nor repeats a message", async (client, t
   const warnings = await captureWarnings(async () => {
     for (const name of [...telemetry.called]) {
       telemetry.faulty = name;
+      telemetry.spans.length = 0;
       await exercise();
+      // A `startSpan` that throws does not return its span.
+      if (name === "startSpan") continue;
+      assertEquals(telemetry.paths.filter((path) => path.includes("ended")), [], name);
     }
   });
   assertEquals(warnings.length, 1);
-  const leaked = telemetry.spans.filter(({ endCount }) => endCount !== 1);
-  // A `startSpan` that throws does not return its span.
-  assert(leaked.length <= telemetry.spans.length / telemetry.called.size);
+});
+
+Deno.test("an HTTP retry with another traceparent keeps the first one", async () => {
+  await using node = await HttpNode.start();
+  const post = (traceparent: string) =>
+    node.json("POST /v1/queues/q/messages", {
+      body: "x",
+      headers: { traceparent, "idempotency-key": "order-17", "content-type": "text/plain" },
+    });
+  const traceparent = traceparentOf(FOREIGN);
+  const first = await post(traceparent);
+  assertEquals(await post(traceparentOf({ ...FOREIGN, spanId: "e".repeat(16) })), first);
+  await using client = await node.cluster.connect();
+  assertEquals(await headersIn(client, "q"), [{ traceparent, "content-type": "text/plain" }]);
 });
 
 Deno.test("connect() rejects a telemetry option that is not the API", async () => {
