@@ -35,6 +35,7 @@ import { type Arrived, byId, PartitionModel } from "./partition_model.ts";
 import { RedriveListModel } from "./redrive_model.ts";
 import { ScheduleListModel } from "./schedule_model.ts";
 import { PublishedModel, SessionListModel } from "./session_model.ts";
+import { JobBatchHeader } from "../format/job_batch.ts";
 
 /** The reference model of shard 0. */
 export class Model implements ModelShard {
@@ -68,8 +69,11 @@ export class Model implements ModelShard {
       for (const { cancellations } of this.partitions) cancellations.renew(this.nowMs);
     }
     this.#advanceTime();
+    for (const { jobBatches } of this.partitions) jobBatches.observe();
     const reply = this.#execute(meta, command);
+    for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const partition of byId(this.partitions)) partition.dispatcher.dispatch();
+    for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const { consumers } of byId(this.partitions)) consumers.reportDrained();
     return reply;
   }
@@ -187,6 +191,19 @@ export class Model implements ModelShard {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
         return this.redrives.apply(command, partition, this);
+      }
+      case "createBatch":
+      case "sealBatch":
+      case "cancelBatch":
+      case "reportBatch":
+      case "finishMembers":
+      case "batchAnnounced": {
+        if (this.level < 3) return refused("overloaded");
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        return command.kind === "createBatch"
+          ? partition.createBatch(meta, command)
+          : partition.jobBatches.apply(command);
       }
       case "openSession":
         return this.sessions.open(command);
@@ -312,12 +329,6 @@ export class Model implements ModelShard {
       }
       case "copyUsers":
         return refused(this.level === 0 ? "overloaded" : "invalidArgument");
-      case "createBatch":
-      case "sealBatch":
-      case "cancelBatch":
-      case "reportBatch":
-      case "finishMembers":
-      case "batchAnnounced":
       case "addShards":
       case "foundShards":
       case "shardsAdded":
@@ -422,7 +433,7 @@ export class Model implements ModelShard {
         unique !== undefined && (uniqueForMs === undefined || !partition.hasAllWindows);
       if (partition.isHolding && asked.some(mustWait)) return refused("queueGrowing");
       if (partition.lacksCapacityFor(asked)) return refused("queueFull");
-      reply = partition.store(meta, count, bytes, details, sessionId, command.labels);
+      reply = partition.store(meta, count, bytes, details, sessionId, command.labels, command);
     }
     published.add({ base, count, reply });
     return reply;
@@ -475,7 +486,10 @@ export class Model implements ModelShard {
     const comesBack = isForDead && this.level >= 2 ? { as: "return" } as const : {};
     if (isForDead || !this.#storeReplies(meta, command)) {
       for (const [position, target] of targets.entries()) {
-        this.outbox.put({ target, entryIndex: this.index, position, ...comesBack });
+        const header = command.batchMembers?.headersOf(position)[JobBatchHeader.member];
+        const isMember = !isForDead && partition.jobBatches.addChild(offsets, header);
+        const as = isMember ? { as: "member" } as const : comesBack;
+        this.outbox.put({ target, entryIndex: this.index, position, ...as });
       }
     }
     for (const offset of offsets) partition.ack(partition.messages[offset]!);
@@ -516,7 +530,7 @@ export class Model implements ModelShard {
       return { kind: "transferred", takenId };
     }
     const { details, labels } = command;
-    const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels);
+    const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels, command);
     partition.taken.set(sourceShard, lastId);
     return { kind: "transferred", takenId: lastId, firstOffset };
   }

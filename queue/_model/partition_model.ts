@@ -35,6 +35,8 @@ import type { PartitionStats } from "../partition/partition_stats.ts";
 import type { Duplicate } from "../format/replies.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import { DedupWindowsModel } from "./dedup_windows_model.ts";
+import { JobBatchesModel } from "./job_batch_model.ts";
+import { COMMAND_BOUNDS } from "../format/limits.ts";
 
 /** The fields of a partition that change with its queue. */
 type ModelQueueState = Omit<QueueState, "growingFrom"> & { growingFrom?: number | undefined };
@@ -82,6 +84,7 @@ export class PartitionModel {
   /** The partition count of each fan-out target. */
   feedPartitions: readonly number[];
   readonly dispatcher: DispatcherModel;
+  readonly jobBatches: JobBatchesModel;
   readonly #texts: DedupWindowsModel;
   readonly #shard: ModelShard;
   readonly #outcomes: OutcomesModel;
@@ -109,6 +112,7 @@ export class PartitionModel {
     this.consumers = new ConsumersModel(this, shard);
     this.#outcomes = new OutcomesModel(this, shard);
     this.dispatcher = new DispatcherModel(this, this.#outcomes, shard);
+    this.jobBatches = new JobBatchesModel(this, shard, (one) => this.#outcomes.requeue(one));
     this.#texts = new DedupWindowsModel(partitionNumber, shard);
   }
 
@@ -186,6 +190,7 @@ export class PartitionModel {
       ...this.#pendingRanges.map(({ expiresAtMs }) => expiresAtMs),
       ...this.keys.rests.values(),
       this.#texts.firstDeadlineMs,
+      this.jobBatches.firstDeadlineMs,
       this.cancellations.firstDeadlineMs,
       this.dispatcher.restsUntilMs,
     );
@@ -202,7 +207,8 @@ export class PartitionModel {
   }
 
   #advanceHistory(countMax: number): number {
-    const count = this.#advanceMessages(countMax);
+    let count = this.#advanceMessages(countMax);
+    count += this.jobBatches.advanceTime(countMax - count);
     const { nowMs, outbox } = this.#shard;
     const { history } = this;
     history.forget(nowMs);
@@ -229,6 +235,7 @@ export class PartitionModel {
     details?: PublishDetails,
     sessionId = 0,
     labels?: MessageLabels,
+    command?: CommandOf<"publish" | "transfer">,
   ): ModelReply & { kind: "published" } {
     const { index, term, timestampMs: publishedAtMs } = meta;
     const { nowMs } = this.#shard;
@@ -296,6 +303,10 @@ export class PartitionModel {
       const detail = `${this.queueName}/${this.number}/${by}`;
       this.note(HistoryEventKind.replaced, { offset: message.offset, detail });
     }
+    if (command?.batchMembers !== undefined) {
+      const stored = this.messages.slice(firstOffset);
+      this.jobBatches.join(stored, command.batchMembers, command.kind === "transfer", repeats);
+    }
     if (labels !== undefined) this.#copy(this.messages.slice(firstOffset), labels);
     this.#dropOldest();
     const receipt = { firstOffset, count, index, term, publishedAtMs, duplicate: false };
@@ -318,6 +329,20 @@ export class PartitionModel {
       (one.state === "delayed" && one.dueMs > nowMs ||
         nowMs - (one.burstAtMs ?? nowMs) < debounceMaxMs)
     );
+  }
+
+  createBatch(meta: CommandMeta, command: CommandOf<"createBatch">): ModelReply {
+    const { jobBatches, settings } = this;
+    const known = jobBatches.batches.find((one) => one.command.token === command.token);
+    if (known !== undefined) return jobBatches.replyWith(known);
+    if (this.isDeadLetterPartition) return refused("invalidArgument");
+    if (this.isFull) return refused("queueFull");
+    const atMs = Math.max(0, this.#shard.nowMs + this.#shard.calendarAheadMs + command.expiresInMs);
+    const at = () => ({ atMs, priority: command.priority, ttlMs: COMMAND_BOUNDS.messageTimeMsMax });
+    this.settings = { ...settings, ttlMs: 0, retroactiveTtl: true };
+    this.store(meta, 1, command.bytes, { hasOptions: true, at });
+    this.settings = settings;
+    return jobBatches.open(this.messages.at(-1)!, command, atMs);
   }
 
   /** Whether a message's deduplication key is still in effect. */
@@ -514,6 +539,7 @@ export class PartitionModel {
 
   /** Ends the delay of a waiting message. */
   promote(message: ModelMessage): ModelReply {
+    if (this.jobBatches.isHeld(message)) return refused("batchRunning");
     const { nowMs } = this.#shard;
     if (message.state !== "delayed") return refused("messageReady");
     if (message.expiresAtMs <= nowMs || isParked(message)) return refused("messageGone");

@@ -62,6 +62,11 @@ export class JobBatchIndex {
     return this.#find(partitionId)?.jobBatches?.batches ?? new Map();
   }
 
+  /** A partition's counts for the batches of its members. */
+  sourcesOf(partitionId: number): MemberSource[] {
+    return [...this.#find(partitionId)?.jobBatches?.members.sources.values() ?? []];
+  }
+
   /** Call after a command has changed a partition that has job batch state. */
   update(partition: Partition): void {
     const state = partition.jobBatches!;

@@ -38,6 +38,7 @@ import { scheduleStep } from "../_model/schedule_steps.ts";
 import { commandOf, type Step } from "../_model/step_commands.ts";
 import { viewsOf } from "../_model/view_model.ts";
 import type { Transfer } from "../format/transfer.ts";
+import { jobBatchStep } from "../_model/job_batch_steps.ts";
 
 const anyStep = fc.oneof(
   { weight: 15, arbitrary: step },
@@ -122,6 +123,7 @@ class Pair {
       assertSame(machine.partition(partition.id)?.stats(), partition.stats(), "stats");
       this.#compareHistory(partition);
       this.#compareViews(partition);
+      this.#compareJobBatches(partition);
       for (const consumer of partition.consumers.all) {
         const { sessionId, consumerId, partitionId } = consumer;
         const leases = machine.partition(partitionId)!.leases(sessionId, consumerId);
@@ -150,6 +152,17 @@ class Pair {
       a.partitionId - b.partitionId;
     assertSame(machine.drained().sort(byId), model.drained().sort(byId), "drained");
     assertSame(machine.catalog?.tasks(), model.catalog.tasks(), "tasks");
+  }
+
+  #compareJobBatches({ id, jobBatches: model }: PartitionModel): void {
+    const index = this.machine.jobBatches;
+    const batches = Array.from(index.batchesOf(id).values(), (batch) => batch.info());
+    assertSame(batches, model.batches.map((batch) => model.infoOf(batch)), "job batches");
+    assertSame(
+      index.sourcesOf(id).map((one) => [one.ticket, one.canceledAtMs ?? one.counts.encode()]),
+      model.sources.map((one) => [one.ticket, one.canceledAtMs ?? model.countsOf(one)]),
+      "the counts of batch members",
+    );
   }
 
   /** Compares a page from some offset, or a full paged scan: in each state, or for a key. */
@@ -425,6 +438,10 @@ function compare(
 
 Deno.test("ShardMachine.apply() matches the reference model", () => {
   compare(settings, anyStep, RUNS);
+});
+
+Deno.test("ShardMachine.apply() matches the reference model with job batches", () => {
+  compare(settings, fc.oneof(step, jobBatchStep), Math.ceil(RUNS / 10));
 });
 
 Deno.test("ShardMachine.apply() matches the reference model with key runs", () => {
