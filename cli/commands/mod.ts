@@ -11,6 +11,7 @@ import type { Command } from "../flags/command.ts";
 import type { HelpSection } from "../flags/help.ts";
 import { backup } from "./cluster/backup.ts";
 import { backupCheck } from "./cluster/backup_check.ts";
+import { batchCommands } from "./queue/batch.ts";
 import { bench } from "./bench.ts";
 import { benchRole } from "./bench_role.ts";
 import { clusterEdit } from "./cluster/cluster_edit.ts";
@@ -76,6 +77,7 @@ export const commandSections: readonly HelpSection[] = [
     commands: [queuePeek, msgGet, msgHistory, ...messageChangeCommands, queueReplay],
   },
   { title: "Jobs", commands: [jobCancel] },
+  { title: "Job batches", commands: batchCommands },
   { title: "Dead letters", commands: [...deadLetterCommands, ...redriveCommands] },
   { title: "Schedules", commands: scheduleCommands },
   { title: "Monitor and troubleshoot", commands: [top, explain, clusterStatus, ping, verify] },

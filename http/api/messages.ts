@@ -33,7 +33,7 @@ export const preview = integerParameter(
 );
 
 /** Builds a message id from the path parameters. */
-function idOf(
+export function idOf(
   { queue, partition, offset }: { queue: string; partition: string; offset: string },
 ): string {
   if (/^\d{1,15}$/.test(partition) && /^\d{1,15}$/.test(offset)) {

@@ -7,6 +7,7 @@
 import { type Handler, type HttpHost, pathOf } from "../common/host.ts";
 import { notFound, rejectionResponse } from "../common/problem.ts";
 import { publicUrlOf } from "../common/public_url.ts";
+import { batchOperations } from "./batches.ts";
 import { clusterOperations } from "./cluster.ts";
 import { deadLetterOperations } from "./dead_letters.ts";
 import { messageOperations } from "./messages.ts";
@@ -28,6 +29,7 @@ const OPERATIONS = [
   ...queueOperations,
   ...messageOperations,
   ...deadLetterOperations,
+  ...batchOperations,
   ...scheduleOperations,
   ...clusterOperations,
   watch,

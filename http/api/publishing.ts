@@ -69,6 +69,7 @@ const query = {
     "With debounce: the maximum wait, measured from the first message of a burst.",
     messageTimeMsMax,
   ),
+  join: text("The ticket of a job batch. The message becomes a member of it."),
   create: booleanParameter("Whether to create the queue if it does not exist. Default: true."),
   lines: booleanParameter(
     "Whether the body is JSON Lines, with one message per line. Default: decided by Content-Type.",
@@ -83,6 +84,7 @@ const OPTIONS: Readonly<Record<string, string>> = {
   "unique-until": "uniqueUntil",
   debounce: "debounceMs",
   "debounce-max": "debounceMaxMs",
+  join: "batchTicket",
   timeout: "timeoutMs",
   header: "headers",
 };
@@ -121,6 +123,10 @@ export const publishMessage = operation({
   async handle({ request, host, client, path, query: { lines, ...query }, warn }) {
     const options = optionsOf(query);
     const key = request.headers.get("idempotency-key");
+    if (key !== null && options.batchTicket !== undefined) {
+      // A retry would get the original response, and yet count as another member.
+      throw new RequestError("Cannot use Idempotency-Key and join together: remove one of them");
+    }
     const ignored = OPTION_HEADERS.find((name) => request.headers.has(name));
     if (ignored !== undefined) {
       warn("header-ignored", `${ignored} has no effect: options belong in the query`);

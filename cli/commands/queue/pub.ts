@@ -36,6 +36,7 @@ import { withProperties } from "../../../http/common/published_message.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
 import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
+import { checkTicket } from "./batch.ts";
 
 const flags = {
   key: textFlag({
@@ -75,6 +76,10 @@ const flags = {
     help: "With --debounce, the maximum wait, measured from the first message of a burst.",
     minimumMs: 1,
     maximumMs: messageTimeMsMax,
+  }),
+  join: textFlag({
+    valueName: "TICKET",
+    help: "Add the messages to the job batch with this ticket, from flowmq batch create.",
   }),
   lines: switchFlag({ help: "Publish each line of stdin as a message. The default without BODY." }),
   whole: switchFlag({ help: "Publish all of stdin as one message, unmodified." }),
@@ -139,6 +144,7 @@ function publishOptions(values: Values, terminal: Terminal): PublishMessageOptio
     ...omitUndefined({ unique, uniqueForMs: uniqueFor, uniqueUntil }),
     ...omitUndefined({ debounceMs: debounce, debounceMaxMs: debounceMax }),
     ...(header.length === 0 ? {} : { headers: collectHeaders(header, terminal) }),
+    ...(values.join === undefined ? {} : { batchTicket: checkTicket(values.join) }),
     create: !noCreate,
   };
 }

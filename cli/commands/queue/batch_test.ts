@@ -1,0 +1,22 @@
+import { assertEquals, assertMatch } from "@std/assert";
+import { withNode } from "../../_testing.ts";
+import { ExitCode } from "../../terminal/exit_codes.ts";
+
+Deno.test("flowmq batch creates, seals, awaits, lists and cancels batches", async () => {
+  await withNode(async (call) => {
+    const ticket = (await call("batch create albums album-7")).stdout.trim();
+    await call(`pub photos one --join ${ticket}`);
+    assertEquals((await call("pub photos one --join albums/0/0")).code, ExitCode.usage);
+    assertEquals((await call(`batch seal ${ticket}`)).code, ExitCode.usage);
+    assertMatch((await call(`batch seal ${ticket} --count 1`)).stdout, /albums\/0\/0 is sealed/);
+    await call("sub photos --count 1");
+    const done = await call(`batch wait ${ticket} --json`);
+    assertEquals([done.code, JSON.parse(done.stdout).succeeded], [ExitCode.ok, 1]);
+    assertEquals((await call("sub albums --count 1")).stdout, "album-7\n");
+    await call("batch create albums");
+    assertMatch((await call("batch cancel albums/0/1")).stdout, /is canceled/);
+    assertEquals((await call("batch wait albums/0/1")).code, ExitCode.failed);
+    assertMatch((await call("batch ls albums")).stdout, /0\/0 +completed[^]*0\/1 +canceled/);
+    assertEquals((await call("batch get albums/0/2")).code, ExitCode.notFound);
+  });
+});
