@@ -70,6 +70,13 @@ import {
   type ListBatchesOptions,
   waitForBatch,
 } from "./batches/batch_requests.ts";
+import {
+  jobPlace,
+  type JobStatus,
+  jobStatus,
+  waitForJob,
+  type WaitForJobOptions,
+} from "./manage/jobs.ts";
 
 /** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {
@@ -79,6 +86,14 @@ export interface QueueOptions<Value, Body = Value> {
    * Schema](https://standardschema.dev).
    */
   readonly schema: StandardSchema<Body, Value>;
+}
+
+/** Options for `Client.queue()`, with a schema for the results of jobs. */
+export interface JobQueueOptions<Value, Body, Result> {
+  /** See {@linkcode QueueOptions.schema}. */
+  readonly schema?: StandardSchema<Body, Value>;
+  /** Validates each result before its job is acked, and again in `job()` and `waitForJob()`. */
+  readonly resultSchema: StandardSchema<unknown, Result>;
 }
 
 /** A subset of a queue's settings, and changes to its tags. */
@@ -101,7 +116,9 @@ export interface CloseOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-const queueOptionNames: OptionNames<QueueOptions<unknown>> = ["schema"];
+type AnyQueueOptions = Partial<JobQueueOptions<unknown, unknown, unknown>>;
+
+const queueOptionNames: OptionNames<AnyQueueOptions> = ["schema", "resultSchema"];
 
 /** Extracts the queue settings that the caller specified. */
 function settingsOf(options: CreateQueueOptions): GivenSettings {
@@ -120,11 +137,12 @@ function settingsOf(options: CreateQueueOptions): GivenSettings {
  */
 function schemaOf(
   queue: string,
-  options: QueueOptions<unknown> | undefined,
+  options: AnyQueueOptions | undefined,
+  name: keyof AnyQueueOptions,
 ): MessageSchema<unknown> | undefined {
   if (typeof options !== "object" || options === null) return undefined;
   checkOptionNames("use a queue", options, queueOptionNames, queueOptionNames);
-  return "schema" in options ? new MessageSchema(queue, options.schema) : undefined;
+  return name in options ? new MessageSchema(queue, options[name]!) : undefined;
 }
 
 /** Exposes a client's internals to CLI commands that send requests outside the public API. */
@@ -183,9 +201,20 @@ export class Client implements AsyncDisposable {
    * await mails.work(async (mail) => await send(mail.value.to, mail.value.text));
    * ```
    */
-  queue<Value, Body>(name: string, options: QueueOptions<Value, Body>): Queue<Value, Body>;
+  queue<Value, Body, _Result = unknown>(
+    name: string,
+    options: QueueOptions<Value, Body> & { readonly resultSchema?: never },
+  ): Queue<Value, Body>;
+  /** Returns a handle to a queue whose job results are validated and typed by a schema. */
+  queue<Value = unknown, Body = MessageBody, Result = unknown>(
+    name: string,
+    options: JobQueueOptions<Value, Body, Result>,
+  ): Queue<Value, Body, Result>;
   /** The same, with an explicit message type: `client.queue<Mail>("mails", { schema })`. */
-  queue<Value, _Body = Value>(name: string, options: QueueOptions<Value, unknown>): Queue<Value>;
+  queue<Value, _Body = Value, _Result = unknown>(
+    name: string,
+    options: QueueOptions<Value, unknown>,
+  ): Queue<Value>;
   /**
    * Returns a handle for publishing to or consuming from a queue, without contacting the cluster.
    *
@@ -196,18 +225,23 @@ export class Client implements AsyncDisposable {
    * @returns The queue handle.
    * @throws {TypeError} when the name is not a string.
    */
-  // All three overloads have the same number of type parameters, so that TypeScript can unify them
+  // All overloads have the same number of type parameters, so that TypeScript can unify them
   // when a single function, such as a mock, stands in for them.
-  queue<Value = unknown, _Body = Value>(
+  queue<Value = unknown, _Body = Value, _Result = unknown>(
     name: string,
   ): Queue<Value, unknown extends Value ? MessageBody : Value>;
-  queue(name: string, options?: QueueOptions<unknown>): Queue<unknown, MessageBody> {
+  queue(name: string, options?: AnyQueueOptions): Queue<unknown, MessageBody> {
     if (typeof name !== "string") {
       throw argumentTypeError(
         `Cannot use a queue name that is not a string: current type is ${typeof name}`,
       );
     }
-    return new Queue(name, this.#queues, schemaOf(name, options));
+    return new Queue(
+      name,
+      this.#queues,
+      schemaOf(name, options, "schema"),
+      schemaOf(name, options, "resultSchema"),
+    );
   }
 
   /**
@@ -503,6 +537,37 @@ export class Client implements AsyncDisposable {
    */
   async message(id: string, options: WaitOptions = {}): Promise<MessageReport> {
     return await findMessage(this.#core, messagePlace(id), options);
+  }
+
+  /**
+   * Returns the status of a job: its state, attempts, last error, progress and result. In a queue
+   * without a `resultTtlMs`, only the state and attempts of unfinished jobs are available.
+   *
+   * @param id The job's id, which is the `id` of its publish receipt.
+   * @param options The timeout and abort signal.
+   * @returns The status of the job.
+   * @throws {FlowMQError} with code `jobNotFound` when no such job was published,
+   *   `jobRecordExpired` when its record has expired, or `noJobRecords` when it has finished in a
+   *   queue that keeps no records.
+   */
+  async job(id: string, options: WaitOptions = {}): Promise<JobStatus> {
+    return await jobStatus(this.#core, jobPlace(id), options);
+  }
+
+  /**
+   * Waits until a job has finished, also through failovers and outages. Its queue must have a
+   * `resultTtlMs`.
+   *
+   * @param id The job's id, which is the `id` of its publish receipt.
+   * @param options The longest wait, and an abort signal.
+   * @returns The return value of the handler; `undefined` if the job was acked without a result.
+   * @throws {JobFailedError} when the job was dead-lettered, expired, dropped or removed.
+   * @throws {JobCanceledError} when it was canceled.
+   * @throws {RequestTimeoutError} when it has not finished within `timeoutMs`.
+   * @throws {FlowMQError} with the codes of {@linkcode job}.
+   */
+  async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<unknown> {
+    return await waitForJob(this.#core, jobPlace(id), options);
   }
 
   /**

@@ -9,6 +9,7 @@ export {
   type CloseOptions,
   type CreateQueueOptions,
   type EditQueueOptions,
+  type JobQueueOptions,
   type QueueOptions,
   type SomeQueueSettings,
 } from "./client.ts";
@@ -39,6 +40,8 @@ export {
   RequestTimeoutError,
 } from "./common/errors.ts";
 export { JobCanceledError } from "./common/job_canceled.ts";
+export { JobFailedError, type JobStatus, type WaitForJobOptions } from "./manage/jobs.ts";
+export type { JobState } from "../queue/format/job_status.ts";
 export type { Cancellation } from "./manage/cancel_job.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";
 export type { Explanation, ExplanationReason } from "./manage/explanation.ts";

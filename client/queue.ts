@@ -62,6 +62,14 @@ import { encodeBody, type MessageBody } from "./typed/message_body.ts";
 import type { MessageSchema } from "./typed/message_schema.ts";
 import type { JobHandler, WorkOptions, WorkReport } from "./worker/work_options.ts";
 import { work } from "./worker/worker.ts";
+import {
+  jobPlace,
+  type JobStatus,
+  jobStatus,
+  waitForJob,
+  type WaitForJobOptions,
+} from "./manage/jobs.ts";
+import { reportLeaseProgress } from "./receive/lease_progress.ts";
 
 /**
  * A handle for a queue. `Client.queue()` returns one without contacting the cluster.
@@ -72,21 +80,29 @@ import { work } from "./worker/worker.ts";
 export class Queue<
   Value = unknown,
   Body = unknown extends Value ? string | Uint8Array : Value,
+  Result = unknown,
 > {
   /** The queue name. */
   readonly name: string;
   readonly #host: QueueHost;
   readonly #schema: MessageSchema<Value> | undefined;
+  readonly #resultSchema: MessageSchema<Result> | undefined;
 
   /**
    * Use `Client.queue()` to get a queue.
    *
    * @ignore
    */
-  constructor(name: string, host: QueueHost, schema?: MessageSchema<Value>) {
+  constructor(
+    name: string,
+    host: QueueHost,
+    schema?: MessageSchema<Value>,
+    resultSchema?: MessageSchema<Result>,
+  ) {
     this.name = name;
     this.#host = host;
     this.#schema = schema;
+    this.#resultSchema = resultSchema;
   }
 
   /**
@@ -266,7 +282,7 @@ export class Queue<
    * ```
    */
   consume(options: ConsumeOptions = {}): Consumer<Value> {
-    return new Consumer(this.#host.core, this.name, options, this.#schema);
+    return new Consumer(this.#host.core, this.name, options, this.#schema, this.#resultSchema);
   }
 
   /**
@@ -301,7 +317,7 @@ export class Queue<
    * ```
    */
   work(handler: JobHandler<Value>, options: WorkOptions<Value> = {}): Promise<WorkReport> {
-    return work(this.#host.core, this.name, handler, options, this.#schema);
+    return work(this.#host.core, this.name, handler, options, this.#schema, this.#resultSchema);
   }
 
   /**
@@ -360,8 +376,50 @@ export class Queue<
   settle(settles: readonly LeaseSettle[], options: WaitOptions = {}): Promise<SettleResult[]> {
     const { settler } = this.#host.leases(this.name);
     const span = this.#host.core.tracing?.startSettleAll(this.name, settles?.length);
-    if (span === undefined) return settler.settle(settles, options);
-    return span.endWith(settler.settle.bind(settler, settles, options));
+    if (span === undefined) return settler.settle(settles, options, this.#resultSchema);
+    return span.endWith(settler.settle.bind(settler, settles, options, this.#resultSchema));
+  }
+
+  /**
+   * Stores the progress of a job from {@linkcode receive}. Each call is one write: workers and
+   * consumers use `job.progress()`, which coalesces updates.
+   *
+   * @param leaseId The `leaseId` of the message.
+   * @param value Any JSON value of up to 1,024 bytes.
+   * @param options The timeout and abort signal.
+   * @returns `ok`, or why the lease is no longer valid.
+   * @throws {FlowMQError} with code `noJobRecords` when the queue has no `resultTtlMs`.
+   */
+  async progress(
+    leaseId: string,
+    value: unknown,
+    options: WaitOptions = {},
+  ): Promise<SettleResult["status"]> {
+    return await reportLeaseProgress(this.#host.core, this.name, leaseId, value, options);
+  }
+
+  /**
+   * Like `Client.job()`, with the result validated and typed by the `resultSchema`.
+   *
+   * @param id The id of a job in this queue.
+   * @param options The timeout and abort signal.
+   * @returns The status of the job.
+   * @throws {MessageInvalidError} when the stored result does not match the schema.
+   */
+  async job(id: string, options: WaitOptions = {}): Promise<JobStatus<Result>> {
+    return await jobStatus(this.#host.core, jobPlace(id, this.name), options, this.#resultSchema);
+  }
+
+  /**
+   * Like `Client.waitForJob()`, with the result validated and typed by the `resultSchema`.
+   *
+   * @param id The id of a job in this queue.
+   * @param options The longest wait, and an abort signal.
+   * @returns The result of the job.
+   * @throws {MessageInvalidError} when the stored result does not match the schema.
+   */
+  async waitForJob(id: string, options: WaitForJobOptions = {}): Promise<Result> {
+    return await waitForJob(this.#host.core, jobPlace(id, this.name), options, this.#resultSchema);
   }
 
   /**

@@ -42,6 +42,8 @@ export interface PushTarget {
   ended(ended: PushOf<"consumerEnded">): void;
   /** Called when partitions were added to the queue. */
   grown(grown: PushOf<"queueGrown">): void;
+  /** Called with what the consumer needs to run jobs. */
+  noticed(notice: PushOf<"jobNotice">): void;
   /** Called when a delivered message was canceled. */
   canceled(canceled: PushOf<"jobCanceled">): void;
 }
@@ -142,6 +144,8 @@ export class ClientCore {
         return this.#target(frame, push.consumerId)?.grown(push);
       case "jobCanceled":
         return this.#target(frame, push.consumerId)?.canceled(push);
+      case "jobNotice":
+        return this.#target(frame, push.consumerId)?.noticed(push);
       case "sessionEnded":
         return this.sessions.find(frame.shard, push.sessionId)?.detached(
           connection,

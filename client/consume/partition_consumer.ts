@@ -59,6 +59,9 @@ import {
 } from "./settle_batch.ts";
 import { traceSettleAll } from "./settle_spans.ts";
 import { Settler, type SettlerEvents } from "./settler.ts";
+import type { JobSettings } from "../../queue/format/job_status.ts";
+import type { MessageSchema } from "../typed/message_schema.ts";
+import { ConsumerJobs } from "./consumer_jobs.ts";
 
 /** Callbacks from a partition consumer to the queue consumer. */
 export interface PartitionConsumerEvents {
@@ -102,10 +105,14 @@ export interface PartitionConsumerOptions {
   /** The lease duration, or `undefined` to follow the queue's setting. */
   readonly leaseMs: number | undefined;
   readonly renewer: LeaseRenewer;
+  /** As last looked up. The cluster reports changes. @default {no limits and no results} */
+  readonly jobSettings?: JobSettings;
+  readonly resultSchema?: MessageSchema<unknown> | undefined;
 }
 
 export class PartitionConsumer implements SessionMember, PushTarget, SettlerEvents {
   partition: PartitionLocation;
+  readonly jobs: ConsumerJobs;
   readonly #core: ClientCore;
   #session: Session;
   #options: PartitionConsumerOptions;
@@ -155,6 +162,23 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     this.#options = options;
     this.#share = options.share;
     this.#events = events;
+    this.jobs = new ConsumerJobs(
+      {
+        nowMs: () => core.nowMs,
+        isHeld: (offset, deliveryCount) => this.#held.get(offset) === deliveryCount,
+        send: (lists) => {
+          const { id: sessionId, shard, connection } = this.#session;
+          const head = {
+            sessionId,
+            consumerId: this.#consumerId,
+            partitionId: partition.partitionId,
+          };
+          return connection?.request({ kind: "reportProgress", ...head, ...lists }, shard);
+        },
+      },
+      options.jobSettings ?? { maxDeliveries: 0, resultBytesMax: 0 },
+      options.resultSchema,
+    );
     this.#consumerId = core.register(this);
     this.#session = core.sessions.get(partition.shard, "consumers");
     this.#settler = new Settler(core, this.#session, partition, this);
@@ -239,10 +263,13 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     delivery: Delivery,
     incarnation: number,
     options: SettleOptions = plainSettle,
+    result?: Uint8Array,
   ): Promise<AckResult> {
     const { tracing } = this.#core;
-    if (tracing === undefined) return this.#settle(operation, delivery, incarnation, options);
-    const settle = this.#settle.bind(this, operation, delivery, incarnation, options);
+    if (tracing === undefined) {
+      return this.#settle(operation, delivery, incarnation, options, result);
+    }
+    const settle = this.#settle.bind(this, operation, delivery, incarnation, options, result);
     return tracing.settle(operation, delivery, settle);
   }
 
@@ -251,11 +278,12 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     delivery: Delivery,
     incarnation: number,
     options: SettleOptions,
+    result: Uint8Array | undefined,
   ): Promise<AckResult> {
     if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
       return Promise.reject(this.#staleError(delivery));
     }
-    return this.#addToBatch(operation, delivery, options);
+    return this.#addToBatch(operation, delivery, options, result);
   }
 
   /** Settles several deliveries of this consumer in the same way; see `ConsumerBatch`. */
@@ -279,7 +307,10 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
       to = from + clientLimits.settleCountSoft - batch.count;
       const part = current.slice(from, to);
       parts.push({ deliveries: part, position: batch.count, outcome: batch.outcome });
-      for (const { offset, deliveryCount } of part) batch.add(offset, deliveryCount);
+      for (const { offset, deliveryCount } of part) {
+        this.jobs.settling(offset);
+        batch.add(offset, deliveryCount);
+      }
     }
     const { tracing } = this.#core;
     if (tracing !== undefined) traceSettleAll(tracing, this.partition.queue, operation, parts);
@@ -302,9 +333,11 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     operation: SettleOperation,
     { offset, deliveryCount }: Pick<Delivery, "offset" | "deliveryCount">,
     options: SettleOptions,
+    result?: Uint8Array,
   ): Promise<AckResult> {
+    if (operation !== SettleOperation.extend) this.jobs.settling(offset);
     const batch = this.#settler.batchFor(operation, options, this.#consumerId);
-    return batch.result(batch.add(offset, deliveryCount));
+    return batch.result(batch.add(offset, deliveryCount, result));
   }
 
   /** Acks a delivery and publishes messages atomically; see `Delivery`. */
@@ -312,16 +345,20 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     delivery: Delivery,
     incarnation: number,
     messages: readonly MessageToQueue<MessageBody>[],
+    jobResult?: Uint8Array,
   ): Promise<AckResult> {
     const { tracing } = this.#core;
-    if (tracing === undefined) return this.#ackAndPublish(delivery, incarnation, messages);
-    const ack = this.#ackAndPublish.bind(this, delivery, incarnation);
+    if (tracing === undefined) {
+      return this.#ackAndPublish(delivery, incarnation, jobResult, messages);
+    }
+    const ack = this.#ackAndPublish.bind(this, delivery, incarnation, jobResult);
     return tracing.ackAndPublish(delivery, messages, ack);
   }
 
   async #ackAndPublish(
     delivery: Delivery,
     incarnation: number,
+    jobResult: Uint8Array | undefined,
     messages: readonly MessageToQueue<MessageBody>[],
   ): Promise<AckResult> {
     if (this.#isStale(incarnation) || this.isCanceled(delivery.offset)) {
@@ -334,7 +371,8 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
       // If the consumer is closing, `close()` waits for this ack, because it started earlier.
       const isOver = incarnation !== this.#incarnation || this.#state === "closed";
       if (this.#core.isClosed || isOver) throw this.#staleError(delivery);
-      result = this.#settler.ackAndPublish(delivery, prepared, this.#consumerId);
+      this.jobs.settling(delivery.offset);
+      result = this.#settler.ackAndPublish(delivery, prepared, this.#consumerId, jobResult);
     } finally {
       this.#preparing--;
       this.#detachWhenSettled();
@@ -384,7 +422,26 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   /** Extends leases and times out acks. Runs ten times per second. */
   sweep(nowMs: number): void {
     this.#extendLeases(nowMs);
+    this.jobs.sweep(nowMs);
     this.#settler.sweep(nowMs);
+  }
+
+  sending(): void {
+    this.jobs.flush();
+  }
+
+  pause(ms: number): Promise<void> {
+    return this.#core.pause(ms, this.#core.cluster.closed);
+  }
+
+  noticed(notice: PushOf<"jobNotice">): void {
+    if (notice.partitionId !== this.partition.partitionId) return;
+    this.jobs.noticed(notice, this.#heldMax);
+  }
+
+  /** See `delivered()`. */
+  get #heldMax(): number {
+    return Math.max(1_000, 4 * this.#options.share.prefetch);
   }
 
   settling(): void {
@@ -456,6 +513,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
   ready(): void {
     const connection = this.#session.connection!;
     if (this.#state === "open" || this.#state === "lingering") void this.#attach(connection);
+    this.jobs.resend();
     // Settles are checked against the leases in the log, so they need not wait for the attach
     // response.
     this.#settler.resend(connection);
@@ -540,7 +598,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     // A consumer that never settles keeps receiving messages as its leases expire, so `#held` must
     // be bounded. Entries older than several times the prefetch cannot still be leased. Use the
     // initial prefetch: the share shrinks when partitions are added, but existing leases remain.
-    this.#held.dropOldest(Math.max(1_000, 4 * this.#options.share.prefetch));
+    this.#held.dropOldest(this.#heldMax);
   }
 
   drained(connection: Connection, { partitionId, term }: PushOf<"drained">): void {
@@ -594,6 +652,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
     if (batch.operation !== SettleOperation.extend) {
       for (let i = 0; i < batch.count; i++) {
         this.#held.remove(batch.offsets[i]!, batch.deliveryCounts[i]!);
+        this.jobs.settled(batch.offsets[i]!);
       }
     }
     const { renewer } = this.#options;
@@ -630,6 +689,7 @@ export class PartitionConsumer implements SessionMember, PushTarget, SettlerEven
           drain: this.#state === "open" && this.#options.drain,
           ...(this.#options.leaseMs === undefined ? {} : { leaseMs: this.#options.leaseMs }),
           partitionCount: this.#share.partitionCount,
+          jobSettings: this.jobs.settings,
           held: [...this.#held],
         },
         shard,

@@ -5,6 +5,7 @@
  */
 
 import {
+  emptyBytes,
   messageTimeMsMax,
   reasonBytesMax,
   type SettleCommand,
@@ -116,6 +117,9 @@ export class SettleBatch {
   readonly offsets: number[] = [];
   /** Identifies the delivery of each message. Only that delivery is settled. */
   readonly deliveryCounts: number[] = [];
+  /** For acks in a queue with job records: the result of each. Sparse. */
+  #results: Uint8Array[] | undefined;
+  resultBytes = 0;
   /** The number of send attempts that may have taken effect. */
   attemptsInDoubt = 0;
   /** Set after a temporary rejection, such as overload. The next sweep resends the batch. */
@@ -156,9 +160,19 @@ export class SettleBatch {
   }
 
   /** Adds a message, and returns its position. */
-  add(offset: number, deliveryCount: number): number {
+  add(offset: number, deliveryCount: number, result?: Uint8Array): number {
+    if (result !== undefined) {
+      (this.#results ??= [])[this.count] = result;
+      this.resultBytes += result.length;
+    }
     this.deliveryCounts.push(deliveryCount);
     return this.offsets.push(offset) - 1;
+  }
+
+  /** The job result of each message; `undefined` if none has one. */
+  get jobResults(): Uint8Array[] | undefined {
+    const results = this.#results;
+    return results && this.offsets.map((_, position) => results[position] ?? emptyBytes);
   }
 
   /** The result for one message. Rejects if it was not settled. */

@@ -4,12 +4,13 @@
  * @module
  */
 
-import { SettleOperation } from "../../wire/mod.ts";
+import { ErrorCode, SettleOperation } from "../../wire/mod.ts";
 import type { Delivery, NackResult, SettleObserver } from "../consume/delivery.ts";
-import { LeaseExpiredError, MessageTooLargeError, RequestTimeoutError } from "../common/errors.ts";
+import { hasCode, LeaseExpiredError, RequestTimeoutError } from "../common/errors.ts";
 import { warnOnce } from "../common/warnings.ts";
 import { isUnrecoverable } from "./unrecoverable_error.ts";
 import type { JobHandler, WorkReport } from "./work_options.ts";
+import { MessageInvalidError } from "../typed/message_schema.ts";
 
 /** How long a handler may keep running after its signal is aborted. After that, it is abandoned. */
 export const unwindMs = 5_000;
@@ -200,6 +201,15 @@ export class Job implements SettleObserver {
             "Pass the reply to the ack: job.ack({ answer }).",
         );
       }
+      if (
+        operation === SettleOperation.ack && hasValue && !hasReply && delivery.resultBytesMax > 0
+      ) {
+        warnOnce(
+          "result after ack",
+          "cannot store the return value of a handler that has acked the job itself. " +
+            "Pass the result to the ack: job.ack({ answer }).",
+        );
+      }
       return { count: countOf(operation), ...thrown };
     }
     if (operation !== SettleOperation.ack) {
@@ -259,9 +269,10 @@ export class Job implements SettleObserver {
       return this.#host.isOver ? { count: "lost", error } : undefined;
     }
     if (count === "acked") {
-      // An invalid reply dead-letters the message, because a retry would repeat the job's side
+      // An invalid reply or result dead-letters the message, because a retry would repeat the job's side
       // effects and produce the same reply.
-      const isReplyInvalid = error instanceof TypeError || error instanceof MessageTooLargeError;
+      const isReplyInvalid = error instanceof TypeError || error instanceof MessageInvalidError ||
+        hasCode(error, ErrorCode.messageTooLarge);
       return await (isReplyInvalid ? this.#reject(error) : this.#fail(error));
     }
     // Stop extending the lease so that it expires, or the message would never be redelivered.

@@ -49,6 +49,7 @@ export async function work<Value>(
   handler: JobHandler<Value>,
   options: WorkOptions<Value> = {},
   schema?: MessageSchema<Value>,
+  resultSchema?: MessageSchema<unknown>,
 ): Promise<WorkReport> {
   if (typeof handler !== "function") {
     throw argumentTypeError(
@@ -61,7 +62,7 @@ export async function work<Value>(
       "Cannot start a worker with a generator function as the handler: use an async function",
     );
   }
-  const checked = checkWorkOptions(options as WorkOptions);
+  const checked = { ...checkWorkOptions(options as WorkOptions), resultSchema };
   if (core.isClosed || core.isShuttingDown) throw new ClientClosedError();
   const validated = schema === undefined ? handler : validating(core, schema, handler);
   const worker = new Worker(core, queue, validated as JobHandler, checked);

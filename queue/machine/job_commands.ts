@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type CommandOf, type SettleCommand, SettleStatus } from "../format/commands.ts";
+import { type CommandOf, type SettleCommand } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { areSameJobSettings, jobSettingsOf } from "../format/job_status.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
@@ -65,7 +65,7 @@ export function reportProgress(tables: ShardTables, command: CommandOf<"reportPr
   let hasFit = true;
   for (const [at, offset] of offsets.entries()) {
     if (!partition.isHeldBy(sessionId, consumerId, offset, deliveryCounts[at]!)) {
-      statuses[at] = SettleStatus.leaseLost;
+      statuses[at] = partition.lostStatus(offset);
     } else if (!jobs.annotate(offset, { progress: values[at]! })) hasFit = false;
   }
   return hasFit ? { kind: "settled", statuses } : recordsFull(tables, "jobRecordsFull");

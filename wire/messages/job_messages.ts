@@ -62,6 +62,6 @@ export const jobReplies = {
       "finishedAtMs?": uint,
     }),
   ],
-  /** One byte per job: 0 if its progress was stored, and 1 if its lease is lost. */
+  /** One byte per job: its status, as in `settled`. */
   progressReported: [171, { statuses: bytes, term: uint, index: uint }],
 } as const;
