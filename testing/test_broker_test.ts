@@ -186,6 +186,29 @@ test("idle() waits for a worker that serves more partitions than it has slots", 
   }
 });
 
+test("idle() includes a cancellation, and advance() expires a batch", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  const states: string[] = [];
+  void client.queue("done").work(async (job) => {
+    states.push((await client.batch(job.batchId!)).state);
+  });
+  const started = Promise.withResolvers<string>();
+  void client.queue("jobs").work(async (job, signal) => {
+    started.resolve(job.id);
+    await new Promise((resolve) => signal.addEventListener("abort", resolve));
+    states.push("aborted");
+  });
+  const completion = { queue: "done", body: "x" };
+  const batch = await client.createBatch({ completion, expiresInMs: DAY });
+  await batch.add("jobs", "x");
+  await client.cancelJob(await started.promise);
+  await broker.idle();
+  assertEquals(states, ["aborted"]);
+  await broker.advance(DAY);
+  assertEquals(states, ["aborted", "expired"]);
+});
+
 test("brokers have separate data and clocks, and concurrent advances add up", async () => {
   await using one = await startTestBroker();
   await using other = await startTestBroker();
