@@ -252,6 +252,14 @@ test(
   },
 );
 
+test("a traced job stores its result", async (client, telemetry) => {
+  await client.createQueue("sums", { resultTtlMs: 60_000 });
+  const { id } = await client.queue("sums").publish("x");
+  await client.queue("sums").work(() => 3, { maxJobs: 1 });
+  assertEquals(await client.waitForJob(id), 3);
+  assertEquals(telemetry.paths.at(-1), "publish sums > process sums > ack sums");
+});
+
 test("a faulty SDK neither fails, loses nor repeats a message", async (client, telemetry) => {
   const queue = client.queue("faulty");
   const exercise = async () => {
