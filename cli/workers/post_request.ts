@@ -39,6 +39,8 @@ export function requestHeaders(
   return {
     "user-agent": `flowmq/${version}`,
     ...headers,
+    "flowmq-job-id": encodeURI(job.jobId),
+    "flowmq-last-attempt": `${job.isLastAttempt}`,
     ...Object.fromEntries(endpoint.headers),
     ...webhookHeaders(id, Date.now(), job.body, endpoint.signingKeys),
   };

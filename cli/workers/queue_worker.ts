@@ -161,10 +161,15 @@ async function createIfMissing(client: Client, queue: string, signal: AbortSigna
   }
 }
 
-/** Returns the buffer for a job's reply, or `undefined` if it has none. */
+/** Returns the buffer for a job's reply or result, or `undefined` if it needs neither. */
 function outputOf(client: Client, job: Delivery, reply: boolean): JobOutput | undefined {
-  if (!reply || !job.isRequest) return undefined;
-  return new JobOutput(true, coreOf(client).cluster.messageBytesMax, "the limit for a message");
+  const { isRequest, resultBytesMax } = job;
+  // The result of a request is its reply, which is empty without --reply.
+  if (isRequest ? !reply : resultBytesMax === 0) return undefined;
+  const { messageBytesMax } = coreOf(client).cluster;
+  return isRequest && (resultBytesMax === 0 || messageBytesMax < resultBytesMax)
+    ? new JobOutput(true, messageBytesMax, "the limit for a message")
+    : new JobOutput(isRequest, resultBytesMax, "the queue's --max-result-bytes");
 }
 
 /**

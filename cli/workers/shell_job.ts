@@ -36,7 +36,15 @@ const variableLengthMax = 32_768;
 /** The message fields that are passed to the command. */
 export type ShellMessage = Pick<
   Delivery,
-  "id" | "queue" | "key" | "headers" | "deliveryCount" | "publishedAt" | "body"
+  | "id"
+  | "jobId"
+  | "isLastAttempt"
+  | "queue"
+  | "key"
+  | "headers"
+  | "deliveryCount"
+  | "publishedAt"
+  | "body"
 >;
 
 /** The command succeeded, but its stdout could not be written. */
@@ -171,9 +179,11 @@ function variablesOf(
     ...traceVariables(headers),
     MESSAGE_QUEUE: queue,
     MESSAGE_ID: id,
+    MESSAGE_JOB_ID: job.jobId,
     MESSAGE_KEY: key,
     MESSAGE_HEADERS: JSON.stringify(headers),
     MESSAGE_DELIVERY_COUNT: `${deliveryCount}`,
+    MESSAGE_LAST_ATTEMPT: `${job.isLastAttempt}`,
     MESSAGE_PUBLISHED_AT: publishedAt.toISOString(),
   });
   // A value that is too long or contains NUL cannot be passed, so the command gets an empty string.

@@ -447,15 +447,16 @@ export const sub = clusterCommand({
     "With --exec, the shell runs a command for each message, with the body as its stdin. The queue is created if it " +
     "does not exist. Exit code 0 acks the message. Any other exit code is a failed attempt, with the end of stderr " +
     "as its reason: the message is retried, and dead-lettered after too many attempts. The command's environment has " +
-    "MESSAGE_ID, MESSAGE_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS " +
-    "(JSON); MESSAGE_HEADER_CONTENT_TYPE is the header content-type.",
+    "MESSAGE_ID, MESSAGE_JOB_ID, MESSAGE_KEY, MESSAGE_QUEUE, MESSAGE_DELIVERY_COUNT, MESSAGE_LAST_ATTEMPT (true or " +
+    "false), MESSAGE_PUBLISHED_AT and MESSAGE_HEADERS (JSON); MESSAGE_HEADER_CONTENT_TYPE is the header " +
+    "content-type. If the queue keeps results (--result-ttl), stdout is also the job's result.",
     "A message is acked only after its command's stdout is written. If that fails, for example on a full disk or a " +
     "closed pipe, the message is released and sub exits with 1.",
     "After Ctrl-C or SIGTERM, running commands have the time of --grace to finish. Then they get SIGTERM, their " +
     "messages are released whatever their exit code, and sub exits with 130. --count only limits how many commands " +
     "start: they run to completion.",
     "With --post, each message is the body of an HTTP POST request, signed as Standard Webhooks specifies if a " +
-    "secret is set. A 2xx response acks the message. 429, or any error with Retry-After, releases it with a delay. " +
+    "secret is set. A 2xx response acks the message, and its body is the job's result. 429, or any error with Retry-After, releases it with a delay. " +
     "Other statuses, redirects, network errors and timeouts are failed attempts. Requests slow down while the " +
     "endpoint is down or overloaded. Shutdown works as with --exec.",
     "With --json, each line is an object with queue, partition, offset, key, headers, " +

@@ -1,4 +1,5 @@
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { connect } from "../../../mod.ts";
 import { flowmq, withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 import { MemoryTerminal } from "../../terminal/memory_terminal.ts";
@@ -246,4 +247,29 @@ Deno.test("canceling a job stops its command", () =>
     await call("job cancel jobs/0/0");
     const { code, stderr } = await worker;
     assertEquals([code, stderr], [ExitCode.ok, ["flowmq: jobs/0/0 was canceled"]]);
+  }));
+
+Deno.test("stdout is printed, and becomes the result if the queue keeps results", () =>
+  withNode(async (call, server) => {
+    await using client = await connect(server);
+    const run = (command: string, count = 1) =>
+      call(["sub", "jobs", "--exec", command, "--count", `${count}`]);
+    await call("pub jobs", "unlimited\nretried\nlarge\n");
+    assertEquals((await run("head -c 2000000 /dev/zero")).stderr, []);
+
+    await call(
+      "queue edit jobs --result-ttl 1m --max-result-bytes 5 --max-deliveries 2 --backoff 0ms",
+    );
+    const retried = await run("echo $MESSAGE_LAST_ATTEMPT; $MESSAGE_LAST_ATTEMPT", 2);
+    assertEquals([retried.stdout, await client.waitForJob("jobs/0/1")], [
+      "false\ntrue\n",
+      "true\n",
+    ]);
+
+    assertEquals((await run("echo large")).stdout, "large\n");
+    const error = "the result has 6 bytes, and the queue's --max-result-bytes is 5";
+    await assertRejects(() => client.waitForJob("jobs/0/2"), Error, error);
+
+    const [, request] = await Promise.all([run("echo text"), call("request jobs x")]);
+    assertEquals(request.stdout, "\n");
   }));

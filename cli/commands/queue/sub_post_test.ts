@@ -1,4 +1,11 @@
-import { assert, assertEquals, assertMatch, assertStringIncludes, assertThrows } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+  assertThrows,
+} from "@std/assert";
 import { Webhook, WebhookVerificationError } from "npm:standardwebhooks@1.4.2";
 import { connect } from "../../../mod.ts";
 import { until } from "../../../tests/waiting.ts";
@@ -138,6 +145,7 @@ Deno.test("message headers cannot inject or override request headers", () =>
       "flowmq-id": "jobs/0/0",
       "flowmq-key": "%C3%BC%0D%0Ax%3A%201",
       "flowmq-delivery-count": "1",
+      "flowmq-last-attempt": "false",
     });
     assertEquals(JSON.parse(others!).tracestate, headers.tracestate);
     assertEquals(second.headers["flowmq-key"], undefined);
@@ -293,4 +301,19 @@ Deno.test("canceling a job or losing its lease aborts its request", () =>
     const { code, stderr } = await worker;
     assertEquals([code, stderr[0]], [ExitCode.ok, "flowmq: jobs/0/0 was canceled"]);
     assertMatch(stderr[1]!, /jobs\/0\/1 failed: .*lease/);
+  }));
+
+Deno.test("the response body is the job's result, up to resultBytesMax", () =>
+  withNode(async (call, server) => {
+    await using endpoint = startEndpoint(({ text, headers }) =>
+      text === "large"
+        ? new Response("x".repeat(101))
+        : Response.json({ isLast: headers["flowmq-last-attempt"], id: headers["flowmq-job-id"] })
+    );
+    await using client = await connect(server);
+    await call("queue add jobs --result-ttl 1m --max-result-bytes 100 --max-deliveries 1");
+    await call("pub jobs", "small\nlarge\n");
+    await call(`sub jobs --post ${endpoint.url} --count 2`);
+    assertEquals(await client.waitForJob("jobs/0/0"), { isLast: "true", id: "jobs/0/0" });
+    await assertRejects(() => client.waitForJob("jobs/0/1"), Error, "--max-result-bytes is 100");
   }));
