@@ -63,6 +63,7 @@ import { top } from "./top.ts";
 import { userCommands } from "./user.ts";
 import { verify } from "./verify.ts";
 import { version } from "./version.ts";
+import { jobGet, jobWait } from "./queue/job_status.ts";
 
 /** The documented commands under their headings, with the everyday ones first. */
 export const commandSections: readonly HelpSection[] = [
@@ -76,7 +77,7 @@ export const commandSections: readonly HelpSection[] = [
     title: "Inspect and manage messages",
     commands: [queuePeek, msgGet, msgHistory, ...messageChangeCommands, queueReplay],
   },
-  { title: "Jobs", commands: [jobCancel] },
+  { title: "Jobs", commands: [jobGet, jobWait, jobCancel] },
   { title: "Job batches", commands: batchCommands },
   { title: "Dead letters", commands: [...deadLetterCommands, ...redriveCommands] },
   { title: "Schedules", commands: scheduleCommands },

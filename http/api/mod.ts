@@ -20,6 +20,7 @@ import { makeRequest } from "./requests.ts";
 import { scheduleOperations } from "./schedules.ts";
 import { userOperations } from "./users.ts";
 import { watch } from "./watch.ts";
+import { jobOperations } from "./jobs.ts";
 
 /** The first matching operation handles a request, so the most frequent ones come first. */
 const OPERATIONS = [
@@ -28,6 +29,7 @@ const OPERATIONS = [
   makeRequest,
   ...queueOperations,
   ...messageOperations,
+  ...jobOperations,
   ...deadLetterOperations,
   ...batchOperations,
   ...scheduleOperations,

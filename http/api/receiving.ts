@@ -32,6 +32,7 @@ import {
 } from "../common/json_schema.ts";
 import * as shapes from "../common/shapes.ts";
 import type { Warn } from "./warnings.ts";
+import { anyJson } from "../common/job_json.ts";
 
 const tag = "Messages";
 
@@ -51,6 +52,33 @@ function leasedJson(message: LeasedMessage): Serializable<shapes.Leased> {
   const { id, leaseId, leaseEndsAtMs } = message;
   const leaseEndsAt = new Date(leaseEndsAtMs).toISOString();
   return { id, leaseId, leaseEndsAt, ...deliveryJson(message) };
+}
+
+/** The response to a receiver that no longer has its lease. */
+export function lostLeaseResponse(isCanceled: boolean): ReturnType<typeof rejectionResponse> {
+  if (isCanceled) {
+    return rejectionResponse(409, "jobCanceled", "The job was canceled: stop working on it");
+  }
+  return rejectionResponse(
+    409,
+    "leaseLost",
+    "The lease was lost: the message will be redelivered, or another consumer has leased it",
+  );
+}
+
+/** Decodes the binary result of a settle in a request body. */
+function withAnswer(
+  { answerBase64, ...settle }: LeaseSettle & { readonly answerBase64?: string },
+): LeaseSettle {
+  if (answerBase64 === undefined) return settle;
+  if (settle.answer !== undefined) {
+    throw new RequestError("Pass either answer or answerBase64, not both");
+  }
+  try {
+    return { ...settle, answer: Uint8Array.fromBase64(answerBase64) };
+  } catch {
+    throw new RequestError(`The answerBase64 of lease ${settle.leaseId} is not valid Base64`);
+  }
 }
 
 /** The operations that each option of a settle applies to. */
@@ -166,6 +194,8 @@ export const receivingOperations = [
       "delayMs?": annotate(uint, { maximum: messageTimeMsMax }),
       "reason?": string,
       "leaseMs?": annotate(positive, { maximum: leaseMax }),
+      "answer?": annotate(anyJson, "For an ack: the job's result, if the queue has a resultTtlMs."),
+      "answerBase64?": annotate(string, "Instead of answer: a binary result."),
     }, { additionalProperties: false })], { maxItems: httpLimits.messagesMax }),
     isBodyOptional: true,
     answers: {
@@ -195,7 +225,7 @@ export const receivingOperations = [
         ...(query.release ?? []).map((leaseId) => {
           return { leaseId, operation: "release" as const, delayMs, reason };
         }),
-        ...body,
+        ...body.map(withAnswer),
       ];
       if (settles.length === 0) {
         throw new RequestError("No leases to settle. Pass a lease id, as in ?ack=12.4051.1");
@@ -207,14 +237,7 @@ export const receivingOperations = [
         if (lost > 0) warn("partial-failure", `${lost} of ${results.length} leases were lost`);
         return json({ results });
       }
-      if (results.every(({ status }) => status === "canceled")) {
-        return rejectionResponse(409, "jobCanceled", "The job was canceled: stop working on it");
-      }
-      return rejectionResponse(
-        409,
-        "leaseLost",
-        "The lease was lost: the message will be redelivered, or another consumer has leased it",
-      );
+      return lostLeaseResponse(results.every(({ status }) => status === "canceled"));
     },
   }),
 ];

@@ -70,7 +70,10 @@ export class Model implements ModelShard {
     }
     this.#advanceTime();
     for (const { jobBatches } of this.partitions) jobBatches.observe();
+    const acking = "results" in command ? this.#partition(command.partitionId)?.jobs : undefined;
+    if (acking !== undefined) acking.hasResults = true;
     const reply = this.#execute(meta, command);
+    if (acking !== undefined) acking.hasResults = false;
     for (const { jobBatches } of this.partitions) jobBatches.observe();
     for (const partition of byId(this.partitions)) partition.dispatcher.dispatch();
     for (const { jobBatches } of this.partitions) jobBatches.observe();
@@ -287,8 +290,17 @@ export class Model implements ModelShard {
         partition.remove(message);
         return { kind: "ok" };
       }
-      case "reportProgress":
-        throw new Error(`The model does not know ${command.kind}`);
+      case "reportProgress": {
+        const { sessionId = 0 } = command;
+        if (this.level < 3) return refused("overloaded");
+        if (sessionId !== 0 && this.sessions.find(sessionId) === undefined) {
+          return refused("sessionNotFound");
+        }
+        const partition = this.#partition(command.partitionId);
+        if (partition === undefined) return refused("partitionNotFound");
+        if (!partition.jobs.isEnabled) return refused("noJobRecords");
+        return { kind: "settled", statuses: partition.reportProgress(command) };
+      }
       case "replay": {
         const partition = this.#partition(command.partitionId);
         if (partition === undefined) return refused("partitionNotFound");
@@ -531,6 +543,7 @@ export class Model implements ModelShard {
     }
     const { details, labels } = command;
     const { firstOffset } = partition.store(meta, count, bytes, details, 0, labels, command);
+    if (command.returning !== undefined) partition.jobs.link(firstOffset, command.returning);
     partition.taken.set(sourceShard, lastId);
     return { kind: "transferred", takenId: lastId, firstOffset };
   }

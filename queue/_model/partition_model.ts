@@ -37,6 +37,7 @@ import type { QueueSettings } from "../format/settings.ts";
 import { DedupWindowsModel } from "./dedup_windows_model.ts";
 import { JobBatchesModel } from "./job_batch_model.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";
+import { JobsModel } from "./jobs_model.ts";
 
 /** The fields of a partition that change with its queue. */
 type ModelQueueState = Omit<QueueState, "growingFrom"> & { growingFrom?: number | undefined };
@@ -75,6 +76,7 @@ export class PartitionModel {
   growingFrom: number | undefined;
   readonly messages: ModelMessage[] = [];
   readonly keys: KeyModel;
+  readonly jobs: JobsModel;
   readonly consumers: ConsumersModel;
   /** The id of the last transfer stored from each shard. */
   readonly taken = new Map<number, number>();
@@ -108,6 +110,7 @@ export class PartitionModel {
     this.growingFrom = growingFrom;
     this.feedPartitions = command.feedPartitions ?? [];
     this.keys = new KeyModel(settings, shard);
+    this.jobs = new JobsModel(this, shard);
     this.#shard = shard;
     this.consumers = new ConsumersModel(this, shard);
     this.#outcomes = new OutcomesModel(this, shard);
@@ -190,6 +193,7 @@ export class PartitionModel {
       ...this.#pendingRanges.map(({ expiresAtMs }) => expiresAtMs),
       ...this.keys.rests.values(),
       this.#texts.firstDeadlineMs,
+      this.jobs.firstDeadlineMs,
       this.jobBatches.firstDeadlineMs,
       this.cancellations.firstDeadlineMs,
       this.dispatcher.restsUntilMs,
@@ -202,6 +206,7 @@ export class PartitionModel {
    */
   advanceTime(countMax: number): number {
     const count = this.#advanceHistory(countMax);
+    this.jobs.dropExpired();
     this.cancellations.dropExpired(this.#shard.nowMs);
     return count + this.#texts.dropExpired(countMax - count);
   }
@@ -399,6 +404,22 @@ export class PartitionModel {
     return statuses;
   }
 
+  /** Stores the progress of the messages that the sender has leased. */
+  reportProgress(command: CommandOf<"reportProgress">): number[] {
+    const { sessionId = 0, consumerId, offsets, deliveryCounts, values } = command;
+    return offsets.map((offset, at) => {
+      const { state, holder, deliveryCount: newest } = this.messages[offset] ?? {};
+      const count = deliveryCounts[at]!;
+      const isHolder = sessionId === 0 && consumerId === 1
+        ? holder === this.consumers.sharedHolder && count > 0 && count <= newest!
+        : holder?.sessionId === sessionId && count === newest &&
+          (sessionId === 0 || holder.consumerId === consumerId);
+      if (state !== "leased" || !isHolder) return this.cancellations.find(offset) ? 3 : 1;
+      this.jobs.set(offset, { progress: values[at]! });
+      return 0;
+    });
+  }
+
   isHeld(consumer: ModelConsumer | undefined, offset: number, deliveryCount: number): boolean {
     const message = this.messages[offset];
     return consumer !== undefined && message?.state === "leased" && message.holder === consumer &&
@@ -584,6 +605,7 @@ export class PartitionModel {
     Object.assign(this, { settings, paused, revision, growingFrom, feedPartitions });
     if (this.dispatcher.rate !== rate) this.dispatcher.resetRate();
     this.keys.update(this.messages, settings);
+    this.jobs.applySettings();
     this.remember();
     consumers.all.forEach((consumer, at) => {
       if (consumers.leaseMs(consumer) !== lastedMs[at]) consumers.extendAll(consumer);
@@ -671,6 +693,7 @@ export class PartitionModel {
   /** Records an event, if history is enabled. */
   note(kind: HistoryEventKind, event: PartialEvent): void {
     this.history.note(kind, event, this.#shard);
+    this.jobs.observe(kind, event);
   }
 
   /** Records an event of a delivery. */

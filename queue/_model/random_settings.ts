@@ -40,6 +40,7 @@ export const settings: fc.Arbitrary<QueueSettings> = fc.record({
   rateBurst: fc.constantFrom(0, 0, 4),
   fairKeys: fc.boolean(),
   historyMs: fc.constantFrom(0, 300, 2_500),
+  resultTtlMs: fc.constantFrom(0, 200, 3_000),
   feeds: fc.constantFrom<QueueSettings["feeds"]>(
     [],
     [],

@@ -39,6 +39,7 @@ import { commandOf, type Step } from "../_model/step_commands.ts";
 import { viewsOf } from "../_model/view_model.ts";
 import type { Transfer } from "../format/transfer.ts";
 import { jobBatchStep } from "../_model/job_batch_steps.ts";
+import { withJobs } from "../_model/job_steps.ts";
 
 const anyStep = fc.oneof(
   { weight: 15, arbitrary: step },
@@ -79,7 +80,8 @@ class Pair {
     }
     this.#clockMs += step.passMs;
     const command = commandOf(step, this.model, this.#index);
-    if (command !== undefined) this.apply(command);
+    const queueOf = (id: number) => this.machine.identity(id)?.queueName;
+    if (command !== undefined) this.apply(withJobs(command, this.#index, queueOf));
   }
 
   apply(command: Command): void {
@@ -123,6 +125,7 @@ class Pair {
       assertSame(machine.partition(partition.id)?.stats(), partition.stats(), "stats");
       this.#compareHistory(partition);
       this.#compareViews(partition);
+      this.#compareJobs(partition);
       this.#compareJobBatches(partition);
       for (const consumer of partition.consumers.all) {
         const { sessionId, consumerId, partitionId } = consumer;
@@ -217,6 +220,15 @@ class Pair {
   /**
    * Performs one of the catalog's pending tasks, as the reconciler would, but always in this shard.
    */
+  #compareJobs({ id, number, jobs, messages }: PartitionModel): void {
+    const view = this.machine.partition(id)!;
+    // A sample of the offsets, which is different after each command.
+    for (let offset = this.#index % 4; offset <= messages.length; offset += 4) {
+      const home = offset < 5 && this.#index % 3 === 0 ? 1 - Math.min(1, number) : number;
+      assertSame(view.job(offset, home), jobs.find(offset, home), "a job");
+    }
+  }
+
   #reconcile(pickItem: number): void {
     const items = this.model.catalog.tasks();
     const item = items[pickItem % items.length];

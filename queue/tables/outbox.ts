@@ -99,7 +99,7 @@ export class Outbox {
     if (this.freeCapacity <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
-    const { deliveryCount, reason, detail, stack, atMs } = death;
+    const { deliveryCount, reason, detail, stack, origin, atMs } = death;
     this.#add({
       id: this.#nextId++,
       target,
@@ -113,6 +113,7 @@ export class Outbox {
         reason,
         ...(detail === undefined ? {} : { detail }),
         ...(stack === undefined ? {} : { stack }),
+        ...(origin === undefined ? {} : { origin }),
         atMs,
       },
     });
