@@ -79,7 +79,6 @@ export async function prepareMessages(
   const messages = new PublishBatch(ackPublishArena);
   if (checked.some(({ isBatchMember }) => isBatchMember)) messages.markBatchMembers();
   for (const { body, key, headers, options } of checked) messages.add(body, key, headers, options);
-  if (checked.some(({ isBatchMember }) => isBatchMember)) messages.markBatchMembers();
   if (messages.bytes > clientLimits.batchBytesMax) {
     throw argumentRangeError(
       `Cannot publish more than ${clientLimits.batchBytesMax} bytes with an ack: ` +

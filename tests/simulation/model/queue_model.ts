@@ -52,6 +52,7 @@ import { SessionModel } from "./session_model.ts";
 import { DoneAcks, SettleModel } from "./settle_model.ts";
 import type { ShardHost } from "./shard_host.ts";
 import type { World } from "../world/world.ts";
+import { JobBatchModel } from "./job_batch_model.ts";
 
 /** A batch that a client publishes, or the message of a schedule. */
 interface PublishedBatch {
@@ -75,6 +76,7 @@ export interface ClusterModel {
   /** Partitions in transit between shards. */
   readonly travelling: Map<number, PartitionInTransit>;
   readonly doneAcks: DoneAcks;
+  readonly jobBatches: JobBatchModel;
   /** The progress of redrives, by partition and id. */
   readonly redrives: Map<string, Pick<Redrive, "moved" | "nextOffset">>;
   /**
@@ -100,6 +102,7 @@ export function newClusterModel(keyOrder: KeyOrderChecker): ClusterModel {
     queueOf: new Map(),
     travelling: new Map(),
     doneAcks: new DoneAcks(),
+    jobBatches: new JobBatchModel(),
     redrives: new Map(),
     repeats: new Map(),
     timedTexts: new Map(),
@@ -176,12 +179,16 @@ export class ShardModel implements PartitionHost, ShardHost {
       this.#sessions.beginTerm();
       for (const partition of this.partitions.values()) partition.renewLeases(() => true);
     }
-    for (const partition of this.partitions.values()) partition.passTime();
+    for (const partition of this.partitions.values()) {
+      partition.passTime();
+      this.#cluster.jobBatches.passTime(partition);
+    }
     const replaced = this.#replacedBy(command);
     for (const { sessionId } of effects.sessionsEnded) {
       if (!replaced.has(sessionId)) this.#sessions.timedOut(entry, sessionId);
     }
     this.#follow(entry, command, reply, transfers);
+    this.#cluster.jobBatches.posted(command, transfers);
     this.#deliveries.withdraw();
     for (const partition of this.partitions.values()) partition.sendParked();
     this.outbox.compare(entry, transfers, (target, entryIndex) => {
@@ -408,6 +415,18 @@ export class ShardModel implements PartitionHost, ShardHost {
         }
         this.#schedules.forgetPartition(command.partitionId);
         return this.#moves.deleted(command.partitionId);
+      case "createBatch":
+        return this.#createBatch(entry, command, reply);
+      case "sealBatch":
+      case "cancelBatch":
+      case "reportBatch": {
+        const partition = this.partition(entry, command.partitionId);
+        return this.#cluster.jobBatches.changed(this, entry, partition, command.offset, reply);
+      }
+      case "finishMembers": {
+        const partition = this.partition(entry, command.partitionId);
+        return this.#cluster.jobBatches.finishMembers(this, entry, partition, command);
+      }
       case "fireSchedule":
         this.#schedules.apply(entry, command, reply, this.#calendarMs);
         this.count("queue: schedules fired");
@@ -439,11 +458,6 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "moveQueue":
       case "cancelMove":
       case "partitionMoved":
-      case "createBatch":
-      case "sealBatch":
-      case "cancelBatch":
-      case "reportBatch":
-      case "finishMembers":
       case "batchAnnounced":
       case "addShards":
       case "foundShards":
@@ -598,6 +612,19 @@ export class ShardModel implements PartitionHost, ShardHost {
     this.count("queue: messages stored", messages.length);
   }
 
+  /** Stores the completion job of a new batch, delayed until the batch expires. */
+  #createBatch(entry: Entry, command: Command & { kind: "createBatch" }, reply: Reply): void {
+    const { jobBatches } = this.#cluster;
+    if (reply.kind !== "jobBatch") this.violated("a batch is created", entry, reply.kind);
+    if (jobBatches.has(command.token)) return;
+    const partition = this.partition(entry, command.partitionId);
+    const [message] = readMessages(entry, partition.settings, this, 1);
+    const dueMs = this.nowMs + command.expiresInMs;
+    const held = { ...message!, dueMs, isDated: true, expiresAtMs: Infinity, isPinned: true };
+    this.#store(entry, partition, reply.batch.offset, [held], false);
+    jobBatches.create(command.token, partition.messages.at(-1)!);
+  }
+
   /** Checks that the response lists the duplicates, and that a retry lists the same ones. */
   #checkRepeats(entry: Entry, expected: string, repeats: readonly Duplicate[] = []): void {
     const told = JSON.stringify(repeats);
@@ -656,6 +683,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       const where = number === partition.number ? {} : { partition: number };
       repeats.push({ position, offset, index, term, ...where });
     }
+    this.#cluster.jobBatches.stored(this, entry, partition, firstOffset);
     if (areNew) partition.copyFrom(firstOffset);
     partition.dropOldest();
     return repeats;
