@@ -13,6 +13,7 @@ const PAGES = [
   "DEDUPLICATION",
   "FAN_OUT",
   "GETTING_STARTED",
+  "JOBS",
   "ORDERING",
   "PUBLISHING",
   "QUEUES",
