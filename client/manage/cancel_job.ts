@@ -5,9 +5,11 @@
  */
 
 import { CANCELLATION_BOUNDS } from "../../queue/format/cancellation.ts";
+import { isPendingJob } from "../../queue/format/job_status.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
+import { locateJob } from "./jobs.ts";
 import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
 
 /**
@@ -15,7 +17,7 @@ import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
  *
  * - `canceledWaiting`: this call canceled it while it was ready, delayed or waiting for a retry.
  * - `canceledRunning`: this call canceled it while it was leased. Its handler may still be running.
- * - `alreadyCanceled`: another call canceled it recently.
+ * - `alreadyCanceled`: another call canceled it, recently or according to its job record.
  * - `finished`: it had already left the queue, for example because it was acked or dead-lettered.
  * - `unknown`: it has left the queue, but a response was lost, and the cluster no longer has a
  *   record of whether this call canceled it.
@@ -27,8 +29,34 @@ export type Cancellation =
   | "finished"
   | "unknown";
 
-/** Cancels a job; see `Client.cancelJob()`. */
+/** Cancels a job, following it through redrives if it has a record; see `Client.cancelJob()`. */
 export async function cancelJob(
+  core: ClientCore,
+  place: MessagePlace,
+  options: WaitOptions,
+  precondition?: MessagePrecondition,
+): Promise<Cancellation> {
+  for (let message = place;;) {
+    const cancellation = await cancelMessage(core, message, options, precondition);
+    if (cancellation !== "finished" && cancellation !== "unknown") return cancellation;
+    const { settings } = await core.queues.find(place.queue, options);
+    if (!settings.resultTtlMs) return cancellation;
+    const { found: { state, offset }, partition: { number: partition } } = await locateJob(
+      core,
+      place,
+      options,
+    );
+    if (state === "unrecorded") return cancellation;
+    const isTried = partition === message.partition && offset === message.offset;
+    if (state === "canceled") {
+      return isTried && cancellation === "unknown" ? "unknown" : "alreadyCanceled";
+    }
+    if (isTried || !isPendingJob(state)) return "finished";
+    message = { queue: place.queue, partition, offset };
+  }
+}
+
+async function cancelMessage(
   core: ClientCore,
   place: MessagePlace,
   options: WaitOptions,

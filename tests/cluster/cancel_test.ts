@@ -1,10 +1,10 @@
 /**
- * Job cancellation through threads, moved partitions, HTTP and the command line.
+ * Job cancellation through threads, moved partitions, HTTP and redrives.
  *
  * @module
  */
 
-import { assertEquals, assertInstanceOf } from "@std/assert";
+import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { JobCanceledError } from "../../mod.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
@@ -45,4 +45,29 @@ Deno.test("a sessionless holder learns of a cancellation when it settles", async
   const response = await node.ask(`POST /v1/queues/jobs/messages:settle?extend=${leaseId}`);
   assertEquals([response.status, (await response.text()).includes('"jobCanceled"')], [409, true]);
   assertEquals((await client.messageHistory(id)).happenings.at(-1)!.what, "canceled");
+});
+
+Deno.test("a redriven job is canceled by its original id, and its waiter gets JobCanceledError", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("jobs", { resultTtlMs: 60_000, partitions: 3 });
+  const queue = client.queue("jobs");
+  const { id } = await queue.publish("job");
+  await queue.work((job) => job.reject("broken"), { maxJobs: 1 });
+  assertEquals(await client.cancelJob(id), "finished");
+  await until(
+    "the job is dead-lettered",
+    async () => (await client.queue("jobs.dead").info().catch(() => undefined))?.ready === 1,
+  );
+  await queue.redrive();
+  await until("the job is back", async () => (await queue.info()).ready === 1);
+  await using consumer = queue.consume();
+  const delivery = (await consumer.next()).value!;
+  const waiter = assertRejects(() => client.waitForJob(id), JobCanceledError, id);
+  assertEquals(await client.cancelJob(id), "canceledRunning");
+  await assertRejects(() => delivery.ack({ answer: "late" }), JobCanceledError);
+  await waiter;
+  const { state, hasResult } = await client.job(id);
+  assertEquals([state, hasResult], ["canceled", false]);
+  assertEquals(await client.cancelJob(id), "alreadyCanceled");
 });
