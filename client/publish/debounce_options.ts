@@ -12,7 +12,6 @@ import {
 } from "../../wire/mod.ts";
 import { showValue } from "../../runtime/realms.ts";
 import { wholeMs } from "../common/options.ts";
-import type { MessageProperties } from "./message_properties.ts";
 
 /** Options that also determine when a message is due, or how long its key applies. */
 const CONFLICTING = [
@@ -24,13 +23,18 @@ const CONFLICTING = [
   "uniqueDigest",
 ] as const;
 
+/** The message properties that debouncing depends on. */
+type DebounceProperties =
+  & { readonly [Name in "debounceMs" | "debounceMaxMs" | "ttlMs"]?: number | undefined }
+  & { readonly [Name in "unique" | (typeof CONFLICTING)[number]]?: unknown };
+
 /**
  * Validates the options of a message that has `debounceMs` or `debounceMaxMs`.
  *
  * @throws {TypeError} when an option is missing, or two options are mutually exclusive.
  * @throws {RangeError} when a value is out of range.
  */
-export function debounceOptionsOf(properties: MessageProperties): DedupWindowOptions {
+export function debounceOptionsOf(properties: DebounceProperties): DedupWindowOptions {
   const { unique, ttlMs = Infinity } = properties;
   if (properties.debounceMs === undefined) {
     throw argumentTypeError("Cannot publish with debounceMaxMs: it requires debounceMs");

@@ -205,7 +205,9 @@ export class Deduplicator {
    * also ends when the TTL passes, because the message will never be delivered.
    */
   #isActive({ offset, endsAtDelivery }: DedupKeyOwner, nowMs: number): boolean {
-    return endsAtDelivery ? this.#awaitsDelivery(offset, nowMs) : this.#messages.has(offset);
+    const messages = this.#messages;
+    if (!endsAtDelivery) return messages.has(offset);
+    return this.#awaitsDelivery(offset, nowMs);
   }
 
   #awaitsDelivery(offset: number, nowMs: number): boolean {

@@ -60,3 +60,16 @@ Deno.test("messages can be debounced over HTTP", async () => {
   const { delayed, repeated } = await (await node.ask("GET /v1/queues/docs")).json();
   assertEquals([delayed, repeated], [1, 1]);
 });
+
+Deno.test("a waiter learns what replaced its job, and a batch does not wait for that job", async () => {
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  await client.createQueue("docs", { resultTtlMs: 60_000 });
+  const batch = await client.createBatch({ completion: { queue: "done", body: "done" } });
+  const { id } = await batch.add("docs", "first", HOUR);
+  await batch.seal();
+  const waiting = assertRejects(() => client.waitForJob(id), FlowMQError, "replaced by docs/0/1");
+  await client.queue("docs").publish("second", HOUR);
+  await waiting;
+  assertEquals((await client.queue("done").receive({ waitMs: 10_000 })).length, 1);
+});
