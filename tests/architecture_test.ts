@@ -73,6 +73,16 @@ const constants = new Set([
   "matches",
   "encodeDuplicateDetail",
   "decodeDuplicateDetail",
+  "JOB_BATCH_STATES",
+  "BATCH_TOKEN_LENGTH",
+  "JobBatchHeader",
+  "formatMembership",
+  "parseMembership",
+  "formatTicket",
+  "parseTicket",
+  "renameTicket",
+  "batchIdOfTicket",
+  "isFinished",
 ]);
 
 interface Import {

@@ -17,6 +17,7 @@ import {
   argumentTypeError,
   checkHeaders,
   COMMAND_BOUNDS,
+  encodeHeaders,
   type MessageHeaders,
 } from "../../wire/mod.ts";
 
@@ -49,6 +50,17 @@ export function childMembership(parent: MessageHeaders): Membership | undefined 
 
 export function withMembership(headers: MessageHeaders, membership: Membership): MessageHeaders {
   return { ...checkHeaders(headers), [JobBatchHeader.member]: formatMembership(membership) };
+}
+
+const encodedMemberships = new WeakMap<Membership, Uint8Array>();
+
+/** The encoded headers of a member that has no others. */
+export function encodeMembership(membership: Membership): Uint8Array {
+  let encoded = encodedMemberships.get(membership);
+  if (encoded === undefined) {
+    encodedMemberships.set(membership, encoded = encodeHeaders(withMembership({}, membership)));
+  }
+  return encoded;
 }
 
 /** The id of the batch of which a message is a member or the completion job. */

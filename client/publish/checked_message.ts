@@ -23,7 +23,7 @@ import { MessageTooLargeError } from "../common/errors.ts";
 import { encodeBody, type MessageBody } from "../typed/message_body.ts";
 import { encodeProperties, type MessageProperties, uniqueTimeOf } from "./message_properties.ts";
 import type { Membership } from "../../queue/format/job_batch.ts";
-import { membershipOf, withMembership } from "./batch_membership.ts";
+import { encodeMembership, membershipOf, withMembership } from "./batch_membership.ts";
 
 /** A validated message, with encoded headers and options. */
 export interface CheckedMessage {
@@ -111,6 +111,9 @@ function headersOf(
   request: ReplyAddress | undefined,
   membership: Membership | undefined,
 ): Uint8Array | undefined {
+  if (membership !== undefined && given === undefined && request === undefined) {
+    return encodeMembership(membership);
+  }
   let headers = given && withoutBatchHeaders(given);
   if (membership !== undefined) headers = withMembership(headers ?? {}, membership);
   if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));

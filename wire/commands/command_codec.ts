@@ -24,7 +24,7 @@ import { FEATURE_LEVEL } from "../../queue/format/feature_level.ts";
 import { nonDefaultSettings, sharedSettings } from "../../queue/format/settings.ts";
 import { decodeCborMap, encodeCbor } from "../format/cbor.ts";
 import { LaterVersionError, MalformedFrameError } from "../format/errors.ts";
-import { CommandLabels } from "./message_labels.ts";
+import { BatchMemberLabels, CommandLabels } from "./message_labels.ts";
 import { deathReason, skippedDeadLetters } from "../messages/redrive_messages.ts";
 import { newBytes } from "../format/new_bytes.ts";
 import {
@@ -122,7 +122,7 @@ function decodePublish(bytes: Uint8Array): PublishCommand {
   const details = publishDetails(bytes);
   if (details === undefined) return command;
   return hasBatchMembers(bytes)
-    ? { ...command, details, batchMembers: command.labels }
+    ? { ...command, details, batchMembers: new BatchMemberLabels(bytes) }
     : { ...command, details };
 }
 

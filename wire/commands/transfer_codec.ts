@@ -56,7 +56,7 @@ import {
 } from "./command_header.ts";
 import { MalformedFrameError } from "../format/errors.ts";
 import { settleCountMax, type WireLimits } from "../format/limits.ts";
-import { CommandLabels } from "./message_labels.ts";
+import { BatchMemberLabels, CommandLabels } from "./message_labels.ts";
 import { pair, readerOf, text, uint } from "../format/readers.ts";
 import { readSettleList, settleItemBytes, writeSettleList } from "./settle_codec.ts";
 import {
@@ -186,7 +186,7 @@ export function decodeSettleAndPublish(bytes: Uint8Array): SettleAndPublishComma
     },
   } as const;
   if ((readU32(bytes, messagesStart(bytes) + featuresOffset) & batchMembersFeature) !== 0) {
-    return { ...command, batchMembers: new CommandLabels(publishedWith(bytes)) };
+    return { ...command, batchMembers: new BatchMemberLabels(publishedWith(bytes)) };
   }
   const replyQueue = targets[0]?.[0] ?? "";
   const areReplies = isReplyQueue(replyQueue) &&
@@ -274,7 +274,7 @@ export function decodeTransfer(bytes: Uint8Array): TransferCommand {
     count: publishCount(bytes),
     bytes: publishAreaBytes(bytes),
     ...(details === undefined ? {} : { details, keys: labels }),
-    ...(hasBatchMembers(bytes) ? { batchMembers: labels } : {}),
+    ...(hasBatchMembers(bytes) ? { batchMembers: new BatchMemberLabels(bytes) } : {}),
     ...(comesBack ? { returning: labels } : { labels }),
   };
 }
