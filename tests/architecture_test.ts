@@ -53,6 +53,7 @@ const constants = new Set([
   "FEATURE_LEVEL",
   "FEATURES",
   "hasFeature",
+  "isPendingJob",
   "LEVEL_VERSIONS",
   "EntryKind",
   "SHARED_CONSUMER_ID",
