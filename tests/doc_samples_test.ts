@@ -10,6 +10,7 @@ import { repositoryRoot } from "./paths.ts";
 
 const PAGES = [
   "../README",
+  "BATCHES",
   "DEDUPLICATION",
   "FAN_OUT",
   "GETTING_STARTED",

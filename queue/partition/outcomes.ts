@@ -193,9 +193,9 @@ export class Outcomes {
       if (this.#parked!.isEmpty) this.#parked = undefined;
     }
     this.#messages.end(offset);
-    this.jobBatches?.ended(offset, state);
     if (this.#releaseCounts.size > 0) this.#releaseCounts.delete(offset);
     if (this.poisonCandidates.size > 0) this.poisonCandidates.delete(offset);
+    this.jobBatches?.ended(offset, state);
   }
 
   /**
