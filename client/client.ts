@@ -76,7 +76,7 @@ import {
   jobStatus,
   waitForJob,
   type WaitForJobOptions,
-} from "./manage/jobs.ts";
+} from "./jobs/job_status.ts";
 
 /** Options for `Client.queue()`. */
 export interface QueueOptions<Value, Body = Value> {

@@ -40,7 +40,7 @@ export {
   RequestTimeoutError,
 } from "./common/errors.ts";
 export { JobCanceledError } from "./common/job_canceled.ts";
-export { JobFailedError, type JobStatus, type WaitForJobOptions } from "./manage/jobs.ts";
+export { JobFailedError, type JobStatus, type WaitForJobOptions } from "./jobs/job_status.ts";
 export type { JobState } from "../queue/format/job_status.ts";
 export type { Cancellation } from "./manage/cancel_job.ts";
 export type { MessageProperties, OutgoingMessage } from "./publish/message_properties.ts";

@@ -68,7 +68,7 @@ import {
   jobStatus,
   waitForJob,
   type WaitForJobOptions,
-} from "./manage/jobs.ts";
+} from "./jobs/job_status.ts";
 import { reportLeaseProgress } from "./receive/lease_progress.ts";
 
 /**

@@ -40,6 +40,7 @@ const NAMED_TYPES: Readonly<Record<string, string>> = {
   timing: "TIMING",
   block: "BLOCK",
   held: "HELD",
+  releases: "[offset, count]",
   body: "bytes",
 };
 

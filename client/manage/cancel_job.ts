@@ -9,7 +9,7 @@ import { isPendingJob } from "../../queue/format/job_status.ts";
 import type { ClientCore } from "../cluster/core.ts";
 import type { MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
-import { locateJob } from "./jobs.ts";
+import { locateJob } from "../jobs/job_status.ts";
 import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
 
 /**

@@ -5,7 +5,7 @@
  */
 
 import { coreOf } from "../../client/client.ts";
-import { jobPlace, jobStatus } from "../../client/manage/jobs.ts";
+import { jobPlace, jobStatus } from "../../client/jobs/job_status.ts";
 import { anyJson, jobJson, jobShape } from "../common/job_json.ts";
 import { annotate, text } from "../common/json_schema.ts";
 import { httpLimits } from "../common/limits.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type CommandOf, type SettleCommand } from "../format/commands.ts";
+import type { CommandOf, SettleCommand } from "../format/commands.ts";
 import { hasFeature } from "../format/feature_level.ts";
 import { areSameJobSettings, jobSettingsOf } from "../format/job_status.ts";
 import { COMMAND_BOUNDS } from "../format/limits.ts";

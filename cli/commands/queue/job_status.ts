@@ -5,7 +5,7 @@
  */
 
 import { coreOf } from "../../../client/client.ts";
-import { failureOf, finishedJob, jobPlace } from "../../../client/manage/jobs.ts";
+import { failureOf, finishedJob, jobPlace } from "../../../client/jobs/job_status.ts";
 import { jobJson } from "../../../http/common/job_json.ts";
 import { type JobStatus, RequestTimeoutError } from "../../../mod.ts";
 import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";

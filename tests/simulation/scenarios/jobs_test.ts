@@ -196,7 +196,6 @@ Deno.test("an id survives repeated dead-lettering, redrives and added partitions
     await stage.pass(2_000);
     assertEquals(await stage.wait(client.queue("jobs").redrive()), 7);
   }
-  await stage.pass(200);
   const statuses = await stage.wait(Promise.all(ids.map((id) => client.job(id))));
   assertEquals(new Set(statuses.map(({ state }) => state)), new Set(["waiting"]));
   assert(statuses.some(({ messageId }) => !messageId.startsWith("jobs/0/")));
