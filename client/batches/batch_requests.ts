@@ -66,6 +66,8 @@ export interface CreateBatchOptions extends WaitOptions {
 export interface ListBatchesOptions extends WaitOptions {
   /** Only batches that are `open` or `sealed`. @default {false} */
   readonly unfinished?: boolean | undefined;
+  /** The maximum number of batches. The oldest are returned. @default {Infinity} */
+  readonly limit?: number | undefined;
 }
 
 /** The state and counts of a job batch. */
@@ -209,8 +211,15 @@ export async function listBatches(
   queue: string,
   options: ListBatchesOptions,
 ): Promise<BatchStatus[]> {
-  checkOptionNames<ListBatchesOptions>("list batches", options, ["unfinished", ...waitOptionNames]);
-  const { unfinished = false } = options;
+  checkOptionNames<ListBatchesOptions>("list batches", options, [
+    "unfinished",
+    "limit",
+    ...waitOptionNames,
+  ]);
+  const { unfinished = false, limit = Infinity } = options;
+  if (limit !== Infinity && !(Number.isSafeInteger(limit) && limit > 0)) {
+    throw argumentRangeError(`Cannot list batches: limit must be a positive integer, got ${limit}`);
+  }
   const wait = waitOf(options);
   const list = async ({ id, shard, number }: PartitionInfo) => {
     const found: BatchStatus[] = [];
@@ -219,13 +228,13 @@ export async function listBatches(
       const page: { batches: readonly JobBatchInfo[]; nextOffset?: number } = await core.shards
         .request("list batches", request, wait, shard);
       found.push(...page.batches.map((batch) => statusOf(queue, number, batch)));
-      fromOffset = page.nextOffset;
+      fromOffset = found.length < limit ? page.nextOffset : undefined;
     }
     return found;
   };
   const { partitions } = await core.queues.refresh(queue, wait);
   const all = (await Promise.all(partitions.map(list))).flat();
-  return all.sort((a, b) => a.createdAtMs - b.createdAtMs);
+  return all.sort((a, b) => a.createdAtMs - b.createdAtMs).slice(0, limit);
 }
 
 function placeOf(id: string): MessagePlace {

@@ -14,6 +14,7 @@ import {
   positive,
   text,
   timestamped,
+  type TypeOf,
   uint,
   withTimestamps,
   word,
@@ -22,7 +23,7 @@ import { RequestError } from "../common/problem.ts";
 import * as shapes from "../common/shapes.ts";
 import { idOf } from "./messages.ts";
 import { json, jsonBody, jsonResponseSpec, operation } from "./operation.ts";
-import { booleanParameter, duration } from "./parameters.ts";
+import { booleanParameter, duration, integerParameter } from "./parameters.ts";
 import { withDecodedBody } from "./schedules.ts";
 
 const tag = "Batches";
@@ -43,6 +44,7 @@ const { offset: _offset, ...fields } = fieldsOf(jobBatchInfo, {
   skipped: "Members that were deduplicated, or replaced by a debounced message.",
 });
 
+export type Batch = TypeOf<typeof batch>;
 const batch = named("Batch", timestamped({ id, ...fields }));
 
 export const batchOperations = [
@@ -87,10 +89,13 @@ export const batchOperations = [
     path: "/v1/queues/{queue}/batches",
     tag,
     summary: "List the job batches of a completion queue",
-    query: { unfinished: booleanParameter("Lists only open and sealed batches.") },
+    query: {
+      unfinished: booleanParameter("Lists only open and sealed batches."),
+      limit: integerParameter("The maximum number of batches. Default: all.", { minimum: 1 }),
+    },
     answers: { 200: jsonResponseSpec("The batches, oldest first", { batches: [batch] }) },
-    async handle({ client, path, query: { unfinished }, wait }) {
-      const batches = await client.batches(path.queue, { unfinished, ...wait });
+    async handle({ client, path, query: { unfinished, limit }, wait }) {
+      const batches = await client.batches(path.queue, { unfinished, limit, ...wait });
       return json({ batches: withTimestamps(batches) });
     },
   }),
