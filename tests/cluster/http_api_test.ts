@@ -40,6 +40,11 @@ const tries: Record<string, readonly [what: string, status: number, asked?: Http
     body: "one",
   }],
   receiveMessages: ["POST /v1/queues/orders/messages:receive?max=5&wait=1s&lease=1m", 200],
+  getJob: ["GET /v1/queues/orders/messages/0/0/job", 200],
+  // An unknown lease. `jobs_test.ts` has the other cases.
+  reportProgress: ["POST /v1/queues/orders/messages:progress", 404, {
+    body: { leaseId: "1.0.1", progress: 50 },
+  }],
   settleMessages: ["POST /v1/queues/orders/messages:settle?nack=LEASE&delay=0", 200],
   peekMessages: ["GET /v1/queues/orders/messages?max=5&state=ready&preview=1", 200],
   getMessage: ["GET /v1/queues/orders/messages/0/0", 200],

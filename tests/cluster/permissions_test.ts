@@ -53,6 +53,16 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Client.messageHistory": [({ name }, client) => client.messageHistory(`${name}/0/0`), "consume"],
   "Client.promoteMessage": [({ name }, client) => client.promoteMessage(`${name}/0/0`), "manage"],
   "Client.cancelJob": [({ name }, client) => client.cancelJob(`${name}/0/0`), "manage"],
+  "Client.job": [
+    ({ name }, client) => withoutRecords(client.job(`${name}/0/0`)),
+    "publish",
+    "consume",
+  ],
+  "Client.waitForJob": [
+    ({ name }, client) => withoutRecords(client.waitForJob(`${name}/0/0`)),
+    "publish",
+    "consume",
+  ],
   "Client.removeMessage": [({ name }, client) => client.removeMessage(`${name}/0/0`), "manage"],
   "Client.explain": [({ name }, client) => client.explain(name), ...ALL],
 
@@ -70,6 +80,16 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
   "Queue.settle": [async (queue, client) => {
     const { partitions } = (await client.queues()).find(({ name }) => name === queue.name)!;
     await queue.settle([{ leaseId: `${partitions[0]!.id}.0.1`, operation: "ack" }]);
+  }, "consume"],
+  "Queue.job": [(queue) => withoutRecords(queue.job(`${queue.name}/0/0`)), "publish", "consume"],
+  "Queue.waitForJob": [
+    (queue) => withoutRecords(queue.waitForJob(`${queue.name}/0/0`)),
+    "publish",
+    "consume",
+  ],
+  "Queue.progress": [async (queue, client) => {
+    const { partitions } = (await client.queues()).find(({ name }) => name === queue.name)!;
+    await withoutRecords(queue.progress(`${partitions[0]!.id}.0.1`, 50));
   }, "consume"],
   "Queue.request": [async (queue) => {
     // No worker replies, so a timeout means that the request was permitted.
@@ -140,6 +160,13 @@ const WHO_MAY: Readonly<Record<string, Row>> = {
     await users.removeToken(name, user.tokens[0]!.hash);
   }],
 };
+
+/** The queues keep no job records, and only a permitted request learns that. */
+async function withoutRecords(call: Promise<unknown>): Promise<void> {
+  await call.catch((error) => {
+    if (error.code !== ErrorCode.noJobRecords) throw error;
+  });
+}
 
 /** Members that need no permission, because they send no request to the cluster. */
 const OTHERS = /\.(constructor|close|queue|prepare|schedules|liveReports)$/;
