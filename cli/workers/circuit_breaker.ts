@@ -1,8 +1,10 @@
 /**
- * Slows requests to an endpoint that is down or overloaded.
+ * Slows requests to an endpoint that is unreachable.
  *
  * Delaying the failed message is not enough: with a backlog, the next message would be sent at
- * once, and an outage would use up the attempts of every message.
+ * once, and an outage would use up the attempts of every message. Only a failure to connect may open
+ * the breaker. Any later failure can be specific to its message, and a few such messages would take
+ * every probe and starve the others.
  *
  * @module
  */
@@ -44,14 +46,14 @@ export class CircuitBreaker {
     return true;
   }
 
-  /** Records that the endpoint is down or overloaded. Concurrent failures count once. */
+  /** Records that the endpoint is unreachable. Concurrent failures count once. */
   open(): void {
     if (this.#open !== undefined) return;
     this.#open = new AbortController();
     this.#scheduleProbe();
   }
 
-  /** Records that the endpoint has handled a request, and admits all waiting requests. */
+  /** Records that the endpoint is reachable, and admits all waiting requests. */
   close(): void {
     this.#open?.abort(NO_LONGER_NEEDED);
     this.#open = undefined;

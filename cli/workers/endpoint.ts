@@ -7,9 +7,11 @@
 import type { ExplicitValue } from "../flags/arguments.ts";
 import { type FlagValues, pathFlag, textFlag, textsFlag } from "../flags/flags.ts";
 import { parseHeader } from "../flags/flag_values.ts";
+import { variableName } from "../flags/variables.ts";
 import { readCertificates } from "../node/pem_files.ts";
 import { readSecret } from "../node/secret_file.ts";
 import { CommandError, UsageError } from "../terminal/failures.ts";
+import type { Terminal } from "../terminal/terminal.ts";
 import { parseSigningKeys } from "./webhook_signature.ts";
 
 /**
@@ -60,10 +62,12 @@ export function endpointOf(
   address: string,
   values: FlagValues<typeof endpointFlags>,
   given: ReadonlyMap<string, ExplicitValue>,
+  terminal: Pick<Terminal, "environment">,
 ): Endpoint {
   const { postSecret, postSecretFile, postHeader, postHeaderFile, postCa } = values;
   const url = parseUrl(address);
   const secrets = postSecretFile === undefined ? postSecret : readSecret(postSecretFile);
+  if (secrets === undefined) rejectEmptySecretVariables(terminal);
   const fileLines = postHeaderFile === undefined ? [] : readSecret(postHeaderFile).split(/[\r\n]+/);
   return {
     url,
@@ -76,6 +80,14 @@ export function endpointOf(
       : parseSigningKeys(secrets, postSecretFile ?? given.get("postSecret")!.place),
     caCerts: postCa === undefined ? [] : readCertificates(postCa),
   };
+}
+
+/** An empty variable usually counts as unset, but here it is more likely a secret that failed to load. */
+function rejectEmptySecretVariables(terminal: Pick<Terminal, "environment">): void {
+  for (const variable of ["postSecret", "postSecretFile"].map(variableName)) {
+    if (terminal.environment(variable) !== "") continue;
+    throw new UsageError(`${variable} is empty: set it, or unset it to send unsigned requests`);
+  }
 }
 
 function parseUrl(address: string): URL {

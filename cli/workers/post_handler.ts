@@ -25,6 +25,13 @@ export const postTimeoutMsDefault = 30_000;
 /** Statuses with which a gateway reports that the endpoint is down or overloaded. */
 const unavailableStatuses: readonly number[] = [502, 503, 504];
 
+/**
+ * How long a first delivery keeps its concurrency slot after a sign of overload, so that the worker
+ * does not race through a backlog. Redeliveries do not pause: their own delay has paced them, and
+ * they could otherwise occupy every slot.
+ */
+const overloadPauseMs = 100;
+
 /** How long to wait for the uid of a new cluster. One with nodes of 0.1.0 never has one. */
 const uidWaitMs = 2_000;
 
@@ -82,8 +89,13 @@ export class PostHandler implements JobHandler, Disposable {
       const isOutcome = error instanceof StatusError || error instanceof ReleaseError ||
         error instanceof UnrecoverableError;
       if (isOutcome) throw error;
-      this.#breaker.open();
-      throw new Error(this.#describeNetworkError(error, request.signal.aborted));
+      const reason = this.#describeNetworkError(error, request.signal.aborted);
+      if (isConnectError(error)) this.#breaker.open();
+      else {
+        this.#breaker.close();
+        await pauseAfterOverload(run);
+      }
+      throw new Error(reason);
     } finally {
       clearTimeout(timer);
       stopForwarding();
@@ -91,10 +103,11 @@ export class PostHandler implements JobHandler, Disposable {
   }
 
   async #post(
-    { job, output }: JobRun,
+    run: JobRun,
     headers: Record<string, string>,
     signal: AbortSignal,
   ): Promise<unknown> {
+    const { job, output } = run;
     const response = await fetch(this.#endpoint.url, {
       method: "POST",
       headers,
@@ -104,15 +117,15 @@ export class PostHandler implements JobHandler, Disposable {
       client: this.#http,
       signal,
     });
+    this.#breaker.close();
     if (response.ok) {
-      this.#breaker.close();
       return await (output === undefined ? discardBody(response) : readResult(response, output));
     }
     const delayMs = releaseDelayMs(response, job.deliveryCount, Date.now());
-    if (delayMs !== undefined || unavailableStatuses.includes(response.status)) {
-      this.#breaker.open();
-    } else this.#breaker.close();
     const reason = await describeResponse(response, this.#redact);
+    if (delayMs !== undefined || unavailableStatuses.includes(response.status)) {
+      await pauseAfterOverload(run);
+    }
     throw delayMs === undefined ? new StatusError(reason) : new ReleaseError(reason, { delayMs });
   }
 
@@ -128,7 +141,11 @@ export class PostHandler implements JobHandler, Disposable {
       "",
     )
       .replaceAll(/https?:\/\/\S+/g, "(URL)");
-    return `the request to ${host} failed: ${this.#redact(detail)}`;
+    const hint = detail.includes("CaUsedAsEndEntity")
+      ? ". The server's certificate is a CA certificate: create it with " +
+        "openssl req -addext basicConstraints=critical,CA:FALSE"
+      : "";
+    return `the request to ${host} failed: ${this.#redact(detail)}${hint}`;
   }
 
   /** The uid is part of every `webhook-id`, which must not change between attempts. */
@@ -137,6 +154,16 @@ export class PostHandler implements JobHandler, Disposable {
     const untilMs = performance.now() + uidWaitMs;
     while (!cluster.hasUid && performance.now() < untilMs) await sleep(20);
   }
+}
+
+async function pauseAfterOverload({ job, stopping }: JobRun): Promise<void> {
+  if (job.deliveryCount === 1) await sleep(overloadPauseMs, stopping);
+}
+
+/** Whether DNS, TCP, the proxy or TLS failed, before any part of the message was sent. */
+function isConnectError(error: unknown): boolean {
+  // `fetch` has no error codes.
+  return reasonOf(error)?.includes("client error (Connect)") ?? false;
 }
 
 /** The endpoint has responded with a status that counts as a failed attempt. */

@@ -12,6 +12,9 @@ import type { JobOutput } from "./job_output.ts";
 const delayMsMin = 1_000;
 const delayMsMax = 3_600_000;
 
+/** The limit of the backoff. Only `Retry-After` sets a longer delay. */
+const backoffMsMax = 300_000;
+
 /** How much of an unneeded body is read. Reading to the end keeps the connection reusable. */
 const discardBytesMax = 1024 * 1024;
 
@@ -22,8 +25,9 @@ const excerptLengthMax = 500;
 /**
  * Returns the delay before a redelivery, or `undefined` if the response is an ordinary failure.
  *
- * @param deliveryCount Sets the backoff of a 429 without `Retry-After`. The queue's backoff does
- *   not apply to a release.
+ * @param deliveryCount Sets the backoff, because the queue's backoff does not apply to a release. It
+ *   also extends a short `Retry-After`. Otherwise throttled messages could be ready again before the
+ *   worker reaches the messages behind them.
  */
 export function releaseDelayMs(
   { status, headers }: Pick<Response, "status" | "headers">,
@@ -31,8 +35,9 @@ export function releaseDelayMs(
   nowMs: number,
 ): number | undefined {
   const requestedMs = parseRetryAfter(headers.get("retry-after") ?? "", nowMs);
-  if (requestedMs !== undefined) return Math.min(Math.max(requestedMs, delayMsMin), delayMsMax);
-  return status === 429 ? Math.min(delayMsMin * 2 ** (deliveryCount - 1), 60_000) : undefined;
+  if (requestedMs === undefined && status !== 429) return undefined;
+  const backoffMs = Math.min(delayMsMin * 2 ** (deliveryCount - 1), backoffMsMax);
+  return Math.min(Math.max(requestedMs ?? 0, backoffMs), delayMsMax);
 }
 
 /** Parses seconds or an HTTP date (RFC 9110, section 10.2.3). */

@@ -24,7 +24,12 @@ Deno.test("Retry-After is read as seconds or an HTTP date, and bounded", () => {
 Deno.test("a 429 without Retry-After backs off exponentially", () => {
   const response = { status: 429, headers: new Headers() };
   const delays = [1, 2, 3, 5_000].map((count) => releaseDelayMs(response, count, 0));
-  assertEquals(delays, [1_000, 2_000, 4_000, 60_000]);
+  assertEquals(delays, [1_000, 2_000, 4_000, 300_000]);
+});
+
+Deno.test("the backoff extends a short Retry-After", () => {
+  const response = { status: 429, headers: new Headers({ "retry-after": "5" }) };
+  assertEquals([1, 3, 4].map((count) => releaseDelayMs(response, count, 0)), [5_000, 5_000, 8_000]);
 });
 
 Deno.test("a response body becomes a JSON value, a string, bytes or nothing", async () => {

@@ -458,7 +458,7 @@ export const sub = clusterCommand({
     "With --post, each message is the body of an HTTP POST request, signed as Standard Webhooks specifies if a " +
     "secret is set. A 2xx response acks the message, and its body is the job's result. 429, or any error with Retry-After, releases it with a delay. " +
     "Other statuses, redirects, network errors and timeouts are failed attempts. Requests slow down while the " +
-    "endpoint is down or overloaded. Shutdown works as with --exec.",
+    "endpoint is unreachable or overloaded. Shutdown works as with --exec.",
     "With --json, each line is an object with queue, partition, offset, key, headers, " +
     "options, body, deliveryCount and publishedAt. A body that is not UTF-8 is in bodyBase64 " +
     "instead. flowmq pub --from-json reads this format. On a terminal, control characters in " +
@@ -497,7 +497,7 @@ export const sub = clusterCommand({
       );
     }
     const { exec, post, jobTimeout } = values;
-    const endpoint = post === undefined ? undefined : endpointOf(post, values, given);
+    const endpoint = post === undefined ? undefined : endpointOf(post, values, given, terminal);
     return withCluster(async (client) => {
       using poster = endpoint &&
         new PostHandler(client, endpoint, jobTimeout ?? postTimeoutMsDefault, terminal.stderr);

@@ -195,6 +195,39 @@ Deno.test("429 and Retry-After release a message with a delay", () =>
     assertMatch((await call("msg get jobs/0/0")).stdout, /delayed/);
   }));
 
+Deno.test("messages that are throttled or fail individually do not starve healthy ones", () =>
+  withNode(async (call) => {
+    await using endpoint = startEndpoint((request) => {
+      if (request.text === "slow") return hang(request);
+      const headers = request.text === "429" ? { "retry-after": "1" } : undefined;
+      return new Response(null, { status: Number(request.text), ...headers && { headers } });
+    });
+    await call("queue add jobs --backoff 500ms");
+    await call("pub jobs", "429\n504\n".repeat(15) + "slow\n".repeat(10) + "200\n".repeat(20));
+    const terminal = new MemoryTerminal();
+    const startMs = performance.now();
+    const flags = "--concurrency 10 --job-timeout 200ms --grace 1s";
+    const worker = call(`sub jobs --post ${endpoint.url} ${flags}`, terminal);
+    const healthy = () => endpoint.requests.filter(({ text }) => text === "200").length;
+    await until("the healthy messages have arrived", () => healthy() >= 20).finally(() => {
+      terminal.interrupt();
+      return worker;
+    });
+    // Each slot has paused after each of its first deliveries.
+    assert(performance.now() - startMs >= 550);
+  }));
+
+Deno.test("an empty secret variable is rejected instead of disabling signatures", async () => {
+  for (const name of ["FLOWMQ_POST_SECRET", "FLOWMQ_POST_SECRET_FILE"]) {
+    const { code, stderr } = await flowmq(
+      "sub jobs --post http://127.0.0.1:1/ -s 127.0.0.1:1 --timeout 1s".split(" "),
+      new MemoryTerminal({ variables: { [name]: "" } }),
+    );
+    assertStringIncludes(stderr.join(), `${name} is empty`);
+    assertEquals(code, ExitCode.usage);
+  }
+});
+
 Deno.test("an endpoint that is down does not use up a backlog, or delay a shutdown", () =>
   withNode(async (call) => {
     const endpoint = startEndpoint(ok);
@@ -286,6 +319,7 @@ Deno.test("inherited variables turn on neither --post nor --job-timeout", () =>
     const command = ["sub", "jobs", "--count", "1", "--exec", "sleep 0.2; cat"];
     const executed = await call(command, new MemoryTerminal({ variables }));
     assertEquals([printed.stdout, executed.stdout, endpoint.requests], ["a\n", "b", []]);
+    assertMatch(printed.stderr[0]!, /FLOWMQ_POST is ignored.*Pass --post/);
   }));
 
 Deno.test("canceling a job or losing its lease aborts its request", () =>
