@@ -57,6 +57,7 @@ export interface Telemetry {
     inject(context: TelemetryContext, carrier: object): void;
     extract(context: TelemetryContext, carrier: object): TelemetryContext;
     fields(): string[];
+    deleteBaggage?(context: TelemetryContext): TelemetryContext;
   };
   /** The trace API. */
   readonly trace: {

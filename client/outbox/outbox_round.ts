@@ -15,7 +15,8 @@ import { hasCode, MessageTooLargeError } from "../common/errors.ts";
 import { checkMessage } from "../publish/checked_message.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
 import type { Publisher } from "../publish/publisher.ts";
-import { type OutboxRow, rowBytesMax, type RowError } from "./outbox_table.ts";
+import { checkedColumn, type ColumnText } from "./column_text.ts";
+import { type OutboxHead, type OutboxRow, rowBytesMax, type RowError } from "./outbox_table.ts";
 import type { CheckedRelayOptions } from "./relay_options.ts";
 
 /** What a round needs from its relay. */
@@ -42,13 +43,15 @@ export class OutboxRound {
   blocked: RowError | undefined;
   readonly #host: RoundHost;
   readonly #queue: string;
+  readonly #storedQueue: ColumnText;
   readonly #startMs: { readonly wall: number; readonly monotonic: number };
   /** The first row of each partition that must be retried. */
   readonly #errors = new Map<OutboxRow, unknown>();
 
-  constructor(host: RoundHost, queue: string) {
+  constructor(host: RoundHost, { queue, storedQueue }: OutboxHead) {
     this.#host = host;
     this.#queue = queue;
+    this.#storedQueue = storedQueue;
     this.#startMs = { wall: host.core.runtime.clock.now(), monotonic: host.core.nowMs };
   }
 
@@ -75,6 +78,7 @@ export class OutboxRound {
       if (row.bytes > rowBytesMax) {
         throw new MessageTooLargeError(row.bytes, core.cluster.messageBytesMax);
       }
+      checkedColumn("queue", this.#storedQueue);
       const message = messageOfRow(row, options.uniqueForMs);
       checkMessage(core, message.body, message);
       return [{ row, message }];
@@ -91,7 +95,7 @@ export class OutboxRound {
       : await queues.find(this.#queue, { timeoutMs, signal });
     const parts = partitions.map((): ValidRow[] => []);
     for (const one of rows) {
-      parts[partitionOfKey(one.row.key ?? one.row.token, parts.length)]!.push(one);
+      parts[partitionOfKey(one.message.key ?? one.row.token, parts.length)]!.push(one);
     }
     return parts.filter((part) => part.length > 0);
   }
@@ -102,7 +106,7 @@ export class OutboxRound {
     if (this.#isStale) return false;
     try {
       const messages = rows.map(({ message }) => message);
-      await this.#host.publisher(this.#queue).publishBatch(messages, { create, timeoutMs, signal });
+      await this.#host.publisher(this.#queue).relayBatch(messages, { create, timeoutMs, signal });
       for (const { row } of rows) this.published.push(row);
       return true;
     } catch (error) {
@@ -134,8 +138,8 @@ export class OutboxRound {
 function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
   return {
     body: row.body ?? row.body_bytes ?? "",
-    key: row.key ?? undefined,
-    headers: parseHeaders(row.headers),
+    key: row.key === null ? undefined : checkedColumn("key", row.key),
+    headers: row.headers === null ? undefined : parseHeaders(checkedColumn("headers", row.headers)),
     priority: row.priority ?? undefined,
     delayMs: row.delay_ms ?? undefined,
     at: row.deliver_at ?? undefined,
@@ -145,9 +149,9 @@ function messageOfRow(row: OutboxRow, uniqueForMs: number): OutgoingMessage {
   };
 }
 
-function parseHeaders(json: string | null): OutgoingMessage["headers"] {
+function parseHeaders(json: string): OutgoingMessage["headers"] {
   try {
-    return json === null ? undefined : JSON.parse(json) ?? undefined;
+    return JSON.parse(json) ?? undefined;
   } catch (error) {
     throw argumentTypeError(
       `Cannot publish a row: headers must be a JSON object of strings: ${messageOf(error)}`,

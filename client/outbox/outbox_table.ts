@@ -11,12 +11,15 @@
 
 import { argumentTypeError, frameBytesMax } from "../../wire/mod.ts";
 import { messageOf } from "../../runtime/thrown.ts";
+import { type ColumnText, decodeColumn } from "./column_text.ts";
 import type { OutboxQuery, RelayOptions } from "./relay_options.ts";
 
 /** The oldest pending row of a queue. Its `retry_at` applies to the whole queue. */
 export interface OutboxHead {
   readonly token: string;
   readonly queue: string;
+  /** The name as it was read. It differs from `queue` if it is not valid UTF-8. */
+  readonly storedQueue: ColumnText;
   /** The number of failed attempts to publish it. */
   readonly attempts: number;
 }
@@ -26,11 +29,11 @@ export interface OutboxRow {
   readonly token: string;
   /** The size of body, key and headers. */
   readonly bytes: number;
-  readonly body: string | null;
+  readonly body: ColumnText | null;
   readonly body_bytes: Uint8Array | null;
-  readonly key: string | null;
+  readonly key: ColumnText | null;
   /** JSON. */
-  readonly headers: string | null;
+  readonly headers: ColumnText | null;
   readonly priority: number | null;
   readonly delay_ms: number | null;
   /** Milliseconds since the epoch. */
@@ -55,6 +58,8 @@ interface Dialect {
   readonly now: string;
   after(ms: string): string;
   epochMs(time: string): string;
+  /** A text value, in a form that no driver alters. */
+  text(value: string): string;
   /** Whether a subquery returns the row's `token`, in a form that uses the index. */
   isAmong(subquery: string): string;
   /** A subquery that returns the tokens in a JSON array. */
@@ -74,6 +79,7 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     now: "now()",
     after: (ms) => `now() + ${ms}::float8 * interval '1 millisecond'`,
     epochMs: (time) => `extract(epoch FROM ${time}) * 1000`,
+    text: (value) => value,
     isAmong: (subquery) => `token = ANY (ARRAY(${subquery}))`,
     tokens: (json) => `SELECT json_array_elements_text(${json}::text::json)::uuid`,
     members: (json) => `json_each_text(${json}::text::json)`,
@@ -85,6 +91,11 @@ const dialects: Record<RelayOptions["dialect"], Dialect> = {
     now: sqliteNow,
     after: (ms) => `${sqliteNow} + CAST(${ms} AS INTEGER)`,
     epochMs: (time) => time,
+    // Some drivers truncate text at NUL, or read an empty BLOB as NULL. The cast yields UTF-8 only if
+    // that is the database's encoding.
+    text: (value) =>
+      `CASE WHEN CAST('a' AS BLOB) = x'61' AND octet_length(${value}) > 0
+        THEN CAST(${value} AS BLOB) ELSE ${value} END`,
     isAmong: (subquery) => `token IN (${subquery})`,
     tokens: (json) => `SELECT value FROM json_each(${json})`,
     members: (json) => `json_each(${json})`,
@@ -112,17 +123,17 @@ export class OutboxTable {
    * Lists the heads that are neither claimed nor waiting for a retry, oldest first. It takes one
    * index lookup per queue, so the backlog of a blocked queue does not slow down the others.
    */
-  heads(countMax: number): Promise<OutboxHead[]> {
+  async heads(countMax: number): Promise<OutboxHead[]> {
     const pending = `FROM ${this.#name} AS o WHERE o.failed_at IS NULL`;
-    return this.#run((bind) =>
+    const heads = await this.#run<Omit<OutboxHead, "queue">>((bind) =>
       `WITH RECURSIVE flowmq_queues (name) AS (
         SELECT (SELECT o.queue ${pending} ORDER BY o.queue LIMIT 1)
         UNION ALL
         SELECT (SELECT o.queue ${pending} AND o.queue > q.name ORDER BY o.queue LIMIT 1)
         FROM flowmq_queues AS q WHERE q.name IS NOT NULL
       )
-      SELECT CAST(token AS text) AS token, queue, attempts FROM ${this.#name}
-      WHERE ${
+      SELECT CAST(token AS text) AS token, ${this.#dialect.text("queue")} AS "storedQueue", attempts
+      FROM ${this.#name} WHERE ${
         this.#dialect.isAmong(
           `SELECT (SELECT o.token ${pending} AND o.queue = q.name ORDER BY o.id LIMIT 1)
           FROM flowmq_queues AS q`,
@@ -130,6 +141,7 @@ export class OutboxTable {
       } AND ${this.#isDue}
       ORDER BY id LIMIT CAST(${bind(countMax)} AS integer)`
     );
+    return heads.map((head) => ({ ...head, queue: decodeColumn(head.storedQueue) }));
   }
 
   /** Claims the queues of these heads, and returns the heads that no other relay claimed first. */
@@ -146,9 +158,14 @@ export class OutboxTable {
     return heads.filter((head) => claimed.some(({ token }) => token === head.token));
   }
 
+  /** Returns the heads that are still available, as they are after a claim that had no effect. */
+  unclaimed(heads: readonly OutboxHead[]): Promise<OutboxHead[]> {
+    return this.#pending(heads, this.#isDue);
+  }
+
   /** Reads the oldest pending rows of a queue, up to the row that reaches `bytesMax`. */
   read(head: OutboxHead, countMax: number, bytesMax: number): Promise<OutboxRow[]> {
-    const { epochMs, isAmong } = this.#dialect;
+    const { epochMs, isAmong, text } = this.#dialect;
     const size = ["body", "body_bytes", '"key"', "CAST(headers AS text)"]
       .map((column) => `CAST(coalesce(octet_length(${column}), 0) AS bigint)`).join(" + ");
     const ifSmall = (value: string) => `CASE WHEN ${size} <= ${rowBytesMax} THEN ${value} END`;
@@ -163,8 +180,8 @@ export class OutboxTable {
         SELECT token, sum(bytes) OVER (ORDER BY id) - bytes AS bytes_before FROM flowmq_oldest
       )
       SELECT CAST(token AS text) AS token, ${double(size)} AS bytes,
-        ${ifSmall("body")} AS body, ${ifSmall("body_bytes")} AS body_bytes,
-        ${ifSmall('"key"')} AS "key", ${ifSmall("CAST(headers AS text)")} AS headers,
+        ${ifSmall(text("body"))} AS body, ${ifSmall("body_bytes")} AS body_bytes,
+        ${ifSmall(text('"key"'))} AS "key", ${ifSmall(text("CAST(headers AS text)"))} AS headers,
         ${double("priority")} AS priority, ${double("delay_ms")} AS delay_ms,
         ${double(epochMs("deliver_at"))} AS deliver_at, ${double("ttl_ms")} AS ttl_ms
       FROM ${this.#name} WHERE ${
@@ -175,20 +192,30 @@ export class OutboxTable {
     );
   }
 
-  async delete(rows: readonly OutboxRow[]): Promise<void> {
-    await this.#run((bind) =>
+  /** Returns the rows that are still pending, because a policy or a trigger has kept them. */
+  async delete(rows: readonly OutboxRow[]): Promise<OutboxRow[]> {
+    const deleted = await this.#run((bind) =>
       `DELETE FROM ${this.#name} WHERE ${this.#isOneOf(rows, bind)} RETURNING 1`
     );
+    // Usually another relay, or an attempt whose result was lost, has deleted the rest.
+    return deleted.length === rows.length ? [] : await this.#pending(rows);
   }
 
-  /** Records the errors of invalid rows, which no relay reads again. */
+  /** Records the errors of rows, which no relay reads again. Throws if a row stays pending. */
   async fail(rows: readonly RowError[]): Promise<void> {
     const { now, members, tokenType } = this.#dialect;
     const errors = Object.fromEntries(rows.map(({ token, error }) => [token, errorText(error)]));
-    await this.#run((bind) =>
+    const updated = await this.#run<{ failed_at: unknown }>((bind) =>
       `UPDATE ${this.#name} SET failed_at = ${now}, retry_at = NULL, error = e.value
       FROM ${members(bind(JSON.stringify(errors)))} AS e
-      WHERE token = CAST(e.key AS ${tokenType}) RETURNING 1`
+      WHERE token = CAST(e.key AS ${tokenType}) RETURNING failed_at`
+    );
+    if (updated.filter((row) => row.failed_at !== null).length === rows.length) return;
+    const [kept] = await this.#pending(rows);
+    if (kept === undefined) return;
+    throw new Error(
+      `Cannot mark row ${kept.token} as failed, so its queue is stopped: ${noEffect("UPDATE")}. ` +
+        `The row's error is: ${errorText(kept.error)}`,
     );
   }
 
@@ -199,6 +226,18 @@ export class OutboxTable {
         retry_at = ${this.#dialect.after(bind(delayMs))}
       WHERE ${this.#isOneOf([row], bind)} RETURNING 1`
     );
+  }
+
+  async #pending<Row extends { readonly token: string }>(
+    rows: readonly Row[],
+    condition = "true",
+  ): Promise<Row[]> {
+    const found = await this.#run<{ token: string }>((bind) =>
+      `SELECT CAST(token AS text) AS token FROM ${this.#name}
+      WHERE ${this.#isOneOf(rows, bind)} AND failed_at IS NULL AND ${condition}`
+    );
+    const tokens = new Set(found.map(({ token }) => token));
+    return rows.filter(({ token }) => tokens.has(token));
   }
 
   get #isDue(): string {
@@ -221,6 +260,11 @@ export class OutboxTable {
         "in an array or as { rows }",
     );
   }
+}
+
+/** The end of an error message about a statement that succeeded without changing its row. */
+export function noEffect(statement: "UPDATE" | "DELETE"): string {
+  return `${statement} had no effect. Check the table's row-level security policies and triggers`;
 }
 
 /** An error may quote the row, but PostgreSQL rejects NUL and lone surrogates. */

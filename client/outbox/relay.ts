@@ -22,7 +22,7 @@ import { ClientClosedError, RequestTimeoutError } from "../common/errors.ts";
 import { withResolvers } from "../common/node_20.ts";
 import type { Publisher } from "../publish/publisher.ts";
 import { OutboxRound, type RoundHost } from "./outbox_round.ts";
-import { type OutboxHead, OutboxTable } from "./outbox_table.ts";
+import { noEffect, type OutboxHead, type OutboxRow, OutboxTable } from "./outbox_table.ts";
 import {
   type CheckedRelayOptions,
   checkRelayOptions,
@@ -37,6 +37,9 @@ const BATCHES_MAX = 8;
 
 /** The most concurrent rounds, including those that retry a blocked queue with a single row. */
 const ROUNDS_MAX = 128;
+
+/** The most heads whose failed claims are remembered. */
+const UNCLAIMED_MAX = 1_024;
 
 /** A round reads no further row once it has this many bytes. */
 const ROUND_BYTES = 2 * 1024 * 1024;
@@ -69,6 +72,10 @@ class OutboxRelay implements ClientPart, RoundHost {
   readonly #skipped = new Set<string>();
   /** Heads that were listed, and wait for a free round. */
   #heads: OutboxHead[] = [];
+  /** By token: when a head was first found available after a claim. */
+  readonly #unclaimedAtMs = new Map<string, number>();
+  /** With `drain`: the error of a statement that kept failing. */
+  #failure: { readonly error: unknown } | undefined;
   /** Set if the table may have changed since the heads were last listed. */
   #mustList = true;
   #endPause: (() => void) | undefined;
@@ -111,6 +118,7 @@ class OutboxRelay implements ClientPart, RoundHost {
       this.core.parts.delete(this);
       this.#done.resolve();
     }
+    if (this.#failure !== undefined) throw this.#failure.error;
     return this.#counts;
   }
 
@@ -175,12 +183,14 @@ class OutboxRelay implements ClientPart, RoundHost {
     }
     const heads = this.#heads.splice(0, countMax);
     if (heads.length === 0 || this.#stopping.signal.aborted) return;
-    for (const head of await this.#execute(() => this.#table.claim(heads, this.options.leaseMs))) {
+    const claimed = await this.#execute(() => this.#table.claim(heads, this.options.leaseMs));
+    for (const head of claimed) {
+      this.#unclaimedAtMs.delete(head.token);
       // A blocked queue is retried with one row, so that it holds little memory while it waits.
       const isBatch = Number(head.attempts) === 0;
       if (isBatch) this.#batchCount++;
       const round = this.#runRound(head, isBatch ? this.options.batchSize : 1)
-        .catch((error) => this.#report(error))
+        .catch((error) => this.#roundFailed(error))
         .finally(() => {
           if (isBatch) this.#batchCount--;
           this.#rounds.delete(head.queue);
@@ -188,19 +198,55 @@ class OutboxRelay implements ClientPart, RoundHost {
         });
       this.#rounds.set(head.queue, round);
     }
+    const missed = heads.filter((head) => !claimed.includes(head));
+    if (missed.length > 0) await this.#reportUnclaimed(missed);
+  }
+
+  /** Reports heads that no relay can claim. Another relay's claim locks a row only briefly. */
+  async #reportUnclaimed(missed: readonly OutboxHead[]): Promise<void> {
+    const unclaimed = await this.#execute(() => this.#table.unclaimed(missed));
+    const { nowMs } = this.core;
+    if (this.#unclaimedAtMs.size > UNCLAIMED_MAX) this.#unclaimedAtMs.clear();
+    for (const head of missed) {
+      const { token, queue } = head;
+      const sinceMs = this.#unclaimedAtMs.get(token) ?? nowMs;
+      this.#unclaimedAtMs.delete(token);
+      if (!unclaimed.includes(head)) continue;
+      if (!this.options.drain && nowMs - sinceMs < this.options.timeoutMs) {
+        this.#unclaimedAtMs.set(token, sinceMs);
+        continue;
+      }
+      const error = new Error(
+        `Cannot claim the oldest row of queue ${JSON.stringify(queue)}: another transaction ` +
+          `has locked it, or ${noEffect("UPDATE")}`,
+      );
+      this.#report(error, { token, queue, willRetry: true });
+    }
+  }
+
+  #roundFailed(error: unknown): void {
+    if (!this.options.drain || this.#stopping.signal.aborted) return this.#report(error);
+    this.#failure = { error };
+    this.#stopping.abort(NO_LONGER_NEEDED);
   }
 
   async #runRound(head: OutboxHead, countMax: number): Promise<void> {
     const { queue } = head;
     const table = this.#table;
     const { round, rows } = await this.#retry(async () => {
-      const round = new OutboxRound(this, queue);
+      const round = new OutboxRound(this, head);
       return { round, rows: await table.read(head, countMax, ROUND_BYTES) };
     });
     await round.publish(rows);
     const { published, invalid, blocked } = round;
     this.#counts.published += published.length;
-    if (published.length > 0) await this.#retry(() => table.delete(published));
+    for (const { token } of published.length === 0 ? [] : await this.#delete(published)) {
+      // A row that stays pending would be published again after each deduplication window.
+      const error = new Error(
+        `The row was published and must not be retried, but ${noEffect("DELETE")}`,
+      );
+      invalid.push({ token, error });
+    }
     if (invalid.length > 0) await this.#retry(() => table.fail(invalid));
     this.#counts.failed += invalid.length;
     for (const { token, error } of invalid) this.#report(error, { token, queue, willRetry: false });
@@ -215,11 +261,26 @@ class OutboxRelay implements ClientPart, RoundHost {
     if (published.length === 0) await sleep(this.core.runtime.clock, 0);
   }
 
+  /** Deletes published rows, and returns those that the database has kept without an error. */
+  #delete(rows: readonly OutboxRow[]): Promise<OutboxRow[]> {
+    return this.#retry(() => this.#table.delete(rows), (cause) => {
+      // This also renews the claim, so that no other relay publishes the rows again.
+      const error = `Cannot delete published rows, starting with this one: ${messageOf(cause)}`;
+      return this.#table.postpone({ token: rows[0]!.token, error }, this.options.leaseMs);
+    });
+  }
+
   /**
-   * Repeats a statement until it succeeds. The round keeps its queue meanwhile, so this relay does
+   * Repeats a statement until it succeeds, or with `drain` for `timeoutMs`. The round keeps its queue meanwhile, so this relay does
    * not publish a confirmed row again, however long the database is down.
+   *
+   * @param record A statement that stores the error. Its own failure is ignored.
    */
-  async #retry<T>(statement: () => Promise<T>): Promise<T> {
+  async #retry<T>(
+    statement: () => Promise<T>,
+    record?: (error: unknown) => Promise<void>,
+  ): Promise<T> {
+    const untilMs = this.options.drain ? this.core.nowMs + this.options.timeoutMs : Infinity;
     const { clock, random } = this.core.runtime;
     const backoff = new Backoff(BACKOFF, random);
     for (;;) {
@@ -227,7 +288,9 @@ class OutboxRelay implements ClientPart, RoundHost {
         return await this.#execute(statement);
       } catch (error) {
         this.abandoned.throwIfAborted();
+        if (this.core.nowMs > untilMs) throw error;
         this.#report(error);
+        if (record !== undefined) await this.#execute(() => record(error)).catch(() => {});
         await sleep(clock, backoff.next(), this.abandoned);
       }
     }

@@ -24,7 +24,7 @@ export interface OutboxFailure {
   readonly token: string;
   /** The row's `queue` column. */
   readonly queue: string;
-  /** `false` if the row is invalid: it stays in the table with `failed_at` set. */
+  /** `false` if the row is invalid, or was published but not deleted: it stays in the table with `failed_at` set. */
   readonly willRetry: boolean;
 }
 
@@ -44,7 +44,8 @@ export interface RelayOptions {
   readonly batchSize?: number | undefined;
   /**
    * The deduplication window, up to one week. A row that is still in the table this long after it
-   * was published is published again.
+   * was published is published again. The window also limits the sustained rate, to 1,300 rows per
+   * second and shard at the default.
    * @default {900_000}
    */
   readonly uniqueForMs?: number | undefined;
@@ -72,7 +73,7 @@ export interface RelayOptions {
 export interface RelayReport {
   /** Rows that the cluster confirmed, including those that another relay had published first. */
   readonly published: number;
-  /** Invalid rows, which were marked as failed. */
+  /** Rows that were marked as failed: invalid rows, and published rows that `DELETE` left in place. */
   readonly failed: number;
 }
 

@@ -343,7 +343,7 @@ export class PartitionProducer implements SessionMember {
     } else if (error.code === ErrorCode.unknownRequest && batch.messages.hasDedupWindows) {
       this.#rejectInvalid(batch, unsupportedDedupWindow(error));
     } else if (error instanceof QueueSizeLimitError && !batch.isInDoubt) {
-      this.#rejectInvalid(batch, largerThan(error.bytesMax, this.partition.queue));
+      this.#rejectInvalid(batch, largerThan(error.bytesMax, this.partition.queue), error.bytesMax);
     } else if (isTemporaryRejection(error)) {
       this.#resendAfterBackoff(error);
     } else if (needsAttach(error)) {
@@ -479,15 +479,16 @@ export class PartitionProducer implements SessionMember {
 
   /**
    * Fails the invalid messages and resends the others. Neither this batch nor any later one was
-   * stored.
+   * stored. Messages over `bytesMax` first lose their added trace headers.
    */
-  #rejectInvalid(first: Batch, errorOf: ErrorOfMessage): void {
+  #rejectInvalid(first: Batch, errorOf: ErrorOfMessage, bytesMax = Infinity): void {
     const { batches } = this.#window;
     this.#window.resetFrom(first);
     const rejected = batches.splice(batches.indexOf(first)).filter((batch) => !batch.isAbandoned);
     let bytes = 0;
-    for (const batch of rejected) {
-      const others = batch.without(errorOf);
+    for (const [i, batch] of rejected.entries()) {
+      rejected[i] = batch.fitted(bytesMax);
+      const others = rejected[i].without(errorOf);
       if (others.messages.count > 0) batches.push(others);
       bytes += batch.messages.bytes - others.messages.bytes;
     }

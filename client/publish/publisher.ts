@@ -189,6 +189,12 @@ export class Publisher implements ProducerEvents, ClientPart {
     return tracing.publishBatch(this.#queue, messages, this.#publishBatch.bind(this, options));
   }
 
+  /** Like `publishBatch`, for unrelated messages of other publishers. Adds no trace headers. */
+  relayBatch(messages: readonly OutgoingMessage[], options: PublishOptions): Promise<Receipt[]> {
+    const publish = () => this.#publishBatch(options, messages);
+    return this.#core.tracing?.relay(this.#queue, messages, publish) ?? publish();
+  }
+
   #publishBatch(
     options: PublishOptions,
     messages: readonly OutgoingMessage<MessageBody>[],

@@ -15,6 +15,7 @@ import type {
 import type { Attributes, Link } from "./guarded_span.ts";
 
 const SPAN = Symbol("span");
+export const BAGGAGE = Symbol("baggage");
 
 export interface RecordedSpan extends TelemetrySpanContext {
   readonly name: string;
@@ -56,6 +57,7 @@ export class RecordingTelemetry implements Telemetry {
 
   readonly propagation: Telemetry["propagation"] = this.#watched({
     fields: () => ["traceparent", "tracestate"],
+    deleteBaggage: (context) => context.setValue(BAGGAGE, undefined),
     inject(context, carrier) {
       const span = spanOf(context);
       if (span !== undefined) Object.assign(carrier, { traceparent: traceparentOf(span) });

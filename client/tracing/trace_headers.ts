@@ -56,7 +56,8 @@ export class TraceHeaders {
   }
 
   /**
-   * Returns a copy of a message with trace headers. The application's headers take precedence.
+   * Returns a copy of a message with trace headers. The application's headers take precedence, except
+   * for a malformed `traceparent`.
    *
    * @param copied The headers of the job that the message has copied its trace headers from. Those
    *   are replaced.
@@ -70,6 +71,11 @@ export class TraceHeaders {
     const stale = copied === undefined ? undefined : guarded(() => this.#api.propagation.fields());
     const headers: Record<string, string> = { ...own };
     for (const name of stale ?? []) if (headers[name] === copied![name]) delete headers[name];
+    // A message with a valid context of its own does not get here.
+    if (copied === undefined && "traceparent" in trace && "traceparent" in headers) {
+      delete headers["traceparent"];
+      delete headers["tracestate"];
+    }
     for (const name in trace) headers[name] ??= trace[name]!;
     this.#originals.set(headers, own);
     return withHeaders(message, headers);

@@ -110,6 +110,22 @@ export class Tracing {
     return span.endWith(() => publish(traced));
   }
 
+  /** Traces a batch of unrelated messages. Each one that has a context gets a span in that trace. */
+  relay<Result>(
+    queue: string,
+    messages: readonly WithHeaders[],
+    publish: () => Promise<Result>,
+  ): Promise<Result> {
+    const spans = messages.flatMap((message) =>
+      message.headers && guarded(() => {
+          const parent = this.#headers.extract(this.#api.context.active(), message);
+          if (this.#headers.spanOf(parent) === undefined) return undefined;
+          return this.#start("publish", queue, SpanKind.client, parent, {}, []);
+        }) || []
+    );
+    return spans.reduce((result, span) => span.endWith(() => result), publish());
+  }
+
   /** Traces a call that hands a message to the cluster, which publishes it later. */
   create<Message extends WithHeaders, Result>(
     queue: string,
@@ -319,7 +335,9 @@ export class Tracing {
         return { parent, attributes, links: this.#linksTo(messages, true) };
       }
       const ambient = this.#headers.spanOf(active);
-      let parent = this.#headers.extract(active, messages[0]!).setValue(PROCESSING, { messages });
+      // The baggage around `work()` belongs to none of its jobs.
+      const base = of === "job" && this.#api.propagation.deleteBaggage?.(active) || active;
+      let parent = this.#headers.extract(base, messages[0]!).setValue(PROCESSING, { messages });
       const creation = this.#headers.spanOf(parent);
       const links: Link[] = creation === undefined ? [] : [{ context: creation }];
       if (ambient !== undefined) {

@@ -2,7 +2,15 @@ import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/ass
 import { ClientClosedError, connect, type RelayOptions } from "../../mod.ts";
 import { sleep } from "../../cli/terminal/waiting.ts";
 import { countRows, insertNumbers, openSqlite } from "../outbox/databases.ts";
-import { numbers, relayOf, scenarios, start, takeValues, untilEmpty } from "../outbox/scenarios.ts";
+import {
+  numbers,
+  relayOf,
+  scenarios,
+  start,
+  takeAll,
+  takeValues,
+  untilEmpty,
+} from "../outbox/scenarios.ts";
 import { until } from "../waiting.ts";
 import { TestCluster } from "./test_cluster.ts";
 
@@ -21,6 +29,22 @@ Deno.test("the outbox relay with SQLite", async (t) => {
   for (const [name, scenario] of Object.entries(scenarios)) {
     await step(name, (db) => scenario(db, client, cluster));
   }
+
+  await step("text with NUL or invalid UTF-8 is published unchanged, or fails", async (db) => {
+    const [nul, invalid] = ["'a' || char(0) || 'b'", "CAST(x'61ff' AS text)"];
+    await db.run(
+      `INSERT INTO flowmq_outbox (queue, body, key, headers) VALUES
+      ('a', ${nul}, ${nul}, NULL), ('a', ${invalid}, NULL, NULL), ('a', '', '', NULL),
+      (${nul}, '', NULL, NULL), (${invalid}, '', NULL, NULL), ('a', '', ${invalid}, NULL),
+      ('a', '', NULL, '{}' || char(0) || 'x')`,
+    );
+    assertEquals(await client.relay(relayOf(db, { drain: true })), { published: 3, failed: 4 });
+    assertEquals((await takeAll(client, "a")).map(({ body, key }) => [[...body], key]), [
+      [[0x61, 0, 0x62], "a\0b"],
+      [[0x61, 0xff], undefined],
+      [[], ""],
+    ]);
+  });
 
   await step("two databases with the same ids feed one queue", async (db) => {
     using other = openSqlite();

@@ -6,9 +6,11 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { captureWarnings } from "../../client/_testing.ts";
-import { RecordingTelemetry, traceparentOf } from "../../client/tracing/_testing.ts";
+import { BAGGAGE, RecordingTelemetry, traceparentOf } from "../../client/tracing/_testing.ts";
 import { type Client, connect, MessageTooLargeError } from "../../mod.ts";
 import { coreOf } from "../../client/client.ts";
+import { insert, openSqlite } from "../outbox/databases.ts";
+import { relayOf } from "../outbox/scenarios.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -133,6 +135,61 @@ test("trace headers are omitted if they exceed the queue's size limit", async (c
   const names = (await headersIn(client, "small", 5)).map((one) => Object.keys(one as object));
   assertEquals(names, [[], ["a"], ["traceparent"], [], []]);
   await assertRejects(() => queue.publish(body + body), MessageTooLargeError);
+});
+
+test("trace headers are omitted after the queue's size limit is lowered", async (client) => {
+  await using other = await cluster.connect();
+  const queue = client.queue("lowered");
+  await queue.publish("first");
+  await using producer = await queue.producer("importer");
+  await other.editQueue("lowered", { messageBytesMax: 100 });
+  const [text, bytes] = ["é".repeat(45), new Uint8Array(90).fill(0x78)];
+  const published = Promise.all([
+    queue.publish(bytes, { key: "k", priority: 3, ttlMs: 60_000 }),
+    queue.publishBatch([{ body: text, headers: { a: "b" } }, { body: "fits" }]),
+    assertRejects(() => queue.publish(text + text), MessageTooLargeError, "is 180 bytes"),
+  ]);
+  bytes.fill(0);
+  await published;
+  await producer.publish(text);
+  const stored = (await Array.fromAsync(queue.peek())).sort((a, b) => a.offset - b.offset).slice(1);
+  assertEquals(stored.map((one) => [one.text(), ...Object.keys(one.headers)]), [
+    ["x".repeat(90)],
+    [text, "a"],
+    ["fits", "traceparent"],
+    [text],
+  ]);
+  assertEquals([stored[0]!.key, stored[0]!.options.priority], ["k", 3]);
+});
+
+test("a malformed traceparent is replaced", async (client, telemetry) => {
+  const headers = { traceparent: "junk", tracestate: "a=1", baggage: "b=2" };
+  await client.queue("junk").publish("x", { headers });
+  const traceparent = traceparentOf(telemetry.spans[0]!);
+  assertEquals(await headersIn(client, "junk"), [{ traceparent, baggage: "b=2" }]);
+});
+
+test("the baggage around work() does not reach its jobs", async (client, { context }) => {
+  await client.queue("baggage").publish("x");
+  const seen: unknown[] = [];
+  const handler = () => void seen.push(context.active().getValue(BAGGAGE));
+  await context.with(
+    context.active().setValue(BAGGAGE, "tenant=7"),
+    () => client.queue("baggage").work(handler, { maxJobs: 1 }),
+  );
+  assertEquals(seen, [undefined]);
+});
+
+test("a relay continues each row's own trace, and joins no rows", async (client, telemetry) => {
+  using db = openSqlite();
+  const headers = telemetry.inSpan("order", () => ({
+    traceparent: traceparentOf(telemetry.spans[0]!),
+  }));
+  const row = { queue: "rows", body: "x" };
+  await insert(db, row, { ...row, headers: JSON.stringify(headers) }, row);
+  await telemetry.inSpan("startup", () => client.relay(relayOf(db, { drain: true })));
+  assertEquals(await headersIn(client, "rows", 3), [{}, headers, {}]);
+  assertEquals(telemetry.paths, ["order", "order > publish rows", "startup"]);
 });
 
 test("a failed publish ends its span with the error", async (client, telemetry) => {

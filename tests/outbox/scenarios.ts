@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Client, LeasedMessage, OutboxFailure, RelayOptions } from "../../mod.ts";
 import type { TestCluster } from "../cluster/test_cluster.ts";
 import { until } from "../waiting.ts";
@@ -113,6 +113,21 @@ async function interrupt(
   return true;
 }
 
+/** Makes a statement skip its rows without an error, until the end of an `await using` block. */
+async function ignoring(db: TestDatabase, statement: string): Promise<AsyncDisposable> {
+  const name = `ignore_${statement.split(" ")[0]}`;
+  const trigger = `CREATE TRIGGER ${name} BEFORE ${statement} ON flowmq_outbox FOR EACH ROW`;
+  if (db.dialect === "sqlite") await db.run(`${trigger} BEGIN SELECT RAISE(IGNORE); END`);
+  else {
+    await db.run(
+      `CREATE FUNCTION ${name}() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'`,
+    );
+    await db.run(`${trigger} EXECUTE FUNCTION ${name}()`);
+  }
+  const drop = db.dialect === "sqlite" ? `DROP TRIGGER ${name}` : `DROP FUNCTION ${name} CASCADE`;
+  return { [Symbol.asyncDispose]: async () => void await db.run(drop) };
+}
+
 export const scenarios: Record<string, Scenario> = {
   async "every column reaches the message"(db, client) {
     const text = "it's \\x00 $1 ? é😀";
@@ -210,6 +225,43 @@ export const scenarios: Record<string, Scenario> = {
     const values = await takeValues(client, "keys") as number[];
     const byKey = (all: number[]) => all.toSorted((a, b) => a % 7 - b % 7);
     assertEquals(byKey(values), byKey(numbers(1, 300)));
+  },
+
+  async "a row that DELETE leaves in place is published once, and marked"(db, client) {
+    await using _trigger = await ignoring(db, "DELETE");
+    await insertNumbers(db, "kept", [1, 2]);
+    const errors: unknown[] = [];
+    const onError = (error: unknown) => errors.push(error);
+    const options = relayOf(db, { drain: true, leaseMs: 60_000, onError });
+    assertEquals(await client.relay(options), { published: 2, failed: 2 });
+    assertMatch(String(errors[0]), /was published.*DELETE had no effect/);
+    assertEquals(await countRows(db, "failed_at IS NOT NULL AND error LIKE '%DELETE%'"), 2);
+    assertEquals(await takeValues(client, "kept"), [1, 2]);
+  },
+
+  async "an UPDATE without effect is reported, and stops its queue"(db, client) {
+    await insertNumbers(db, "stuck", [1, 1]);
+    const errors: unknown[] = [];
+    const options = relayOf(db, { timeoutMs: 100, onError: (error) => errors.push(error) });
+    {
+      await using _trigger = await ignoring(db, "UPDATE");
+      await using _relay = start(client, options);
+      await until("the claim is reported", () => errors.length > 0);
+      assertMatch(String(errors[0]), /Cannot claim .*"stuck".*UPDATE had no effect/);
+    }
+    await db.run("UPDATE flowmq_outbox SET priority = 10");
+    await using _trigger = await ignoring(db, "UPDATE OF failed_at");
+    await assertRejects(() => client.relay({ ...options, drain: true }), Error, "Cannot mark row");
+  },
+
+  async "a DELETE that keeps failing is recorded, and fails a drain"(db, client) {
+    await client.createQueue("undeleted");
+    await insertNumbers(db, "undeleted", [1, 2]);
+    const query: RelayOptions["query"] = (sql, values) =>
+      sql.startsWith("DELETE") ? Promise.reject(new Error("denied")) : db.query(sql, values);
+    const relay = client.relay(relayOf(db, { query, drain: true, timeoutMs: 400 }));
+    await assertRejects(() => relay, Error, "denied");
+    assertEquals(await countRows(db, "error LIKE 'Cannot delete%denied'"), 1);
   },
 
   async "a round is limited in rows and bytes"(db, client) {
