@@ -236,15 +236,15 @@ Deno.test("an endpoint that is down does not use up a backlog, or delay a shutdo
     await call("pub jobs", "x\n".repeat(50));
     const terminal = new MemoryTerminal();
     const startMs = performance.now();
-    const worker = call(`sub jobs --post ${endpoint.url}/path-token --concurrency 2`, terminal);
-    await until("two probes have failed", () => terminal.stderr.lines.length >= 4);
+    const worker = call(`sub jobs --post ${endpoint.url}/path-token --concurrency 10`, terminal);
+    await until("two probes have failed", () => terminal.stderr.lines.length >= 12);
     assert(performance.now() - startMs >= 150);
     terminal.interrupt();
     const { code, stderr } = await worker;
     const failures = stderr.filter((line) => line.includes("failed"));
     assertMatch(failures[0]!, /failed: the request to 127.0.0.1:\d+ failed: .*refused/);
     assertEquals([code, stderr.join().includes("path-token")], [ExitCode.ok, false]);
-    assert(failures.length < 10);
+    assert(failures.length < 16);
     const left = (await call("sub jobs --no-wait")).stdout.trim().split("\n");
     assertEquals(left.length + failures.length, 50);
   }));
