@@ -53,7 +53,8 @@ const FATES: Readonly<Record<number, Fate>> = {
   43: "failsOnce",
   7: "isRejected",
   46: "isRejected",
-  9: "failsAlways",
+  // This one takes longest. As a root, it would hide a batch that does not wait for children.
+  47: "failsAlways",
 };
 
 export function nameOf({ batch, n }: Member): string {

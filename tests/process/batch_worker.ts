@@ -24,19 +24,21 @@ import {
   resultOf,
 } from "./batch_members.ts";
 
-const MEMBER_MS_MAX = 60;
+const TICK_MS = 10;
+const MEMBER_TICKS_MAX = 5;
 /** Long enough that some kills hit a running completion job. */
 const COMPLETION_MS_MAX = 1_000;
-const LOAD_INTERVAL_MS = 10;
 
 const client = await connect(Deno.args[0]!, { name: "worker", sessionTimeoutMs: 2_000 });
 const load = { started: 0, running: 0, completing: 0 };
+/** Members end on shared ticks, because only the acks of one turn are sent in one command. */
+let tick = Promise.withResolvers<void>();
 
 async function runMember(job: Delivery): Promise<MemberResult> {
   const member = job.json() as Member;
   if (job.deliveryCount === 1) load.started++;
   load.running++;
-  await sleep(MEMBER_MS_MAX * Math.random());
+  for (let left = MEMBER_TICKS_MAX * Math.random(); left >= 0; left--) await tick.promise;
   load.running--;
   const fate = fateOf(member);
   if (fate === "isRejected") throw new UnrecoverableError(nameOf(member));
@@ -66,7 +68,9 @@ let printed = "";
 setInterval(() => {
   const line = `load ${load.started} ${load.running} ${load.completing}`;
   if (line !== printed) console.log(printed = line);
-}, LOAD_INTERVAL_MS);
+  tick.resolve();
+  tick = Promise.withResolvers();
+}, TICK_MS);
 
 await Promise.all([
   ...MEMBER_QUEUES.map((name) => {
