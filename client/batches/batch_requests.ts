@@ -40,6 +40,7 @@ export interface BatchCompletion {
   readonly queue: string;
   /** Up to 64 KiB, with the headers. @default {""} */
   readonly body?: MessageBody | undefined;
+  /** Its message headers. @default {{}} */
   readonly headers?: MessageHeaders | undefined;
   /** From 0 to 9. @default {0} */
   readonly priority?: number | undefined;

@@ -19,7 +19,6 @@ export const JobBatchHeader = {
 /** What a failed member does to its batch. */
 export type BatchFailureRule = "continue" | "cancel";
 
-/** `open` and `sealed` batches are running. The other states are final. */
 export const JOB_BATCH_STATES = [
   "open",
   "sealed",
@@ -28,9 +27,17 @@ export const JOB_BATCH_STATES = [
   "canceled",
   "expired",
   "removed",
-] as const;
+] as const satisfies readonly JobBatchState[];
 
-export type JobBatchState = (typeof JOB_BATCH_STATES)[number];
+/** The state of a job batch. `open` and `sealed` batches are running. The other states are final. */
+export type JobBatchState =
+  | "open"
+  | "sealed"
+  | "completed"
+  | "failed"
+  | "canceled"
+  | "expired"
+  | "removed";
 
 /** What a partition does with its members of a batch: keep counting, cancel them, or stop counting. */
 export type MemberVerdict = "count" | "cancel" | "release";
@@ -48,6 +55,7 @@ export interface JobBatchInfo {
    * - `removed`: its completion job was removed, purged or canceled.
    */
   readonly state: JobBatchState;
+  /** Whether a failed member is counted, or fails the batch. */
   readonly onFailure: BatchFailureRule;
   /** The members known so far, including those that members have added. */
   readonly total: number;
@@ -63,7 +71,9 @@ export interface JobBatchInfo {
   readonly skipped: number;
   /** In milliseconds since the epoch, like the other times. */
   readonly createdAtMs: number;
+  /** When the batch expires unless it has finished. */
   readonly expiresAtMs: number;
+  /** When the batch reached its final state. */
   readonly finishedAtMs?: number;
   /** Set if the batch failed because it exceeded a limit. */
   readonly reason?: string;

@@ -19,7 +19,7 @@ export const JOB_STATES = [
   "dropped",
   "removed",
   "replaced",
-] as const;
+] as const satisfies readonly JobState[];
 
 /**
  * The state of a job.
@@ -35,7 +35,17 @@ export const JOB_STATES = [
  * - `removed`: purged, or removed by its id;
  * - `replaced`: replaced by a debounced message.
  */
-export type JobState = (typeof JOB_STATES)[number];
+export type JobState =
+  | "waiting"
+  | "delayed"
+  | "running"
+  | "completed"
+  | "failed"
+  | "canceled"
+  | "expired"
+  | "dropped"
+  | "removed"
+  | "replaced";
 
 /** Whether a job in this state has yet to finish. */
 export function isPendingJob(state: string): boolean {
