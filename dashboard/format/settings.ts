@@ -149,6 +149,13 @@ export function dataLossWarnings(
       "Older history will be deleted, and messages that were acked in that period can no longer be replayed.",
     );
   }
+  if (next.resultTtlMs < now.resultTtlMs) {
+    losses.push(
+      `${
+        next.resultTtlMs === 0 ? "All" : "Older"
+      } job records will be deleted, with their results.`,
+    );
+  }
   if (next.ttlMs > 0 && next.ttlMs !== now.ttlMs && !next.deadLetterExpired) {
     losses.push(
       `Messages that exceed the TTL are deleted, not dead-lettered. The queue has ${
