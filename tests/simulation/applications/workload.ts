@@ -25,6 +25,9 @@ import { consume } from "./consuming.ts";
 import type { PublishRecord } from "../checkers/queue_checker.ts";
 import { RequestChecker } from "../checkers/request_checker.ts";
 import type { Random } from "../world/random.ts";
+import { runBatches } from "./batcher.ts";
+import { runWorkers } from "./job_handler.ts";
+import { cancelJobs, watchJobs } from "./job_watcher.ts";
 import { moveQueues } from "./mover.ts";
 import { publishNumbered } from "./named_producers.ts";
 import { type OpenLease, receive } from "./receiving.ts";
@@ -35,6 +38,7 @@ import { manageUsers } from "./user_admin.ts";
 import {
   drawFanOutTargets,
   drawKeys,
+  drawResultTtl,
   SHARED_DEAD_QUEUE,
   type WorkloadSettings,
 } from "./workload_settings.ts";
@@ -83,6 +87,11 @@ export class Workload {
       add(`asker-${i}`, makeRequests);
       add(`answerer-${i}`, serveRequests);
     }
+    const { watchers, cancelers, batchers, workers } = settings.jobs;
+    for (let i = 0; i < watchers; i++) add(`watcher-${i}`, watchJobs);
+    for (let i = 0; i < cancelers; i++) add(`canceler-${i}`, cancelJobs);
+    for (let i = 0; i < batchers; i++) add(`batcher-${i}`, runBatches);
+    for (let i = 0; i < workers; i++) add(`worker-${i}`, runWorkers);
     if (cluster.settings.isSecured !== true || settings.guests === 0) return;
     for (let i = 0; i < settings.guests; i++) {
       add(`guest-publisher-${i}`, publish, `publisher-${i}`);
@@ -128,6 +137,13 @@ export class Workload {
     return this.applications.every(({ publishing }) => publishing === 0);
   }
 
+  /** Describes what the applications are waiting for. */
+  get waits(): string[] {
+    return this.applications.flatMap(({ lifeName, waits }) =>
+      [...waits].map(({ what }) => `${lifeName}: ${what}`)
+    );
+  }
+
   /** Closes all applications gracefully. */
   close(): void {
     for (const application of this.applications) application.close();
@@ -161,6 +177,8 @@ export class Application {
   #servers: readonly string[] = [];
   /** Number of in-flight publishes. */
   publishing = 0;
+  /** Requests and signals that must end once the queues are empty. A crash abandons them. */
+  readonly waits = new Set<{ readonly what: string; abandon?(): void }>();
   closed = false;
 
   constructor(
@@ -222,6 +240,8 @@ export class Application {
       }
     }
     this.publishing = 0;
+    for (const wait of this.waits) wait.abandon?.();
+    this.waits.clear();
   }
 
   close(): void {
@@ -401,6 +421,8 @@ async function manageQueues(application: Application, client: Client): Promise<v
           const since = application.nowMs - random.magnitude(100, 60_000);
           const { count } = await queue.replay({ since });
           world.counters.add("client: messages replayed", count);
+        } else if (settings.jobs.changesTtl && random.chance(0.5)) {
+          queueChecker.edited(await client.editQueue(name, { resultTtlMs: drawResultTtl(random) }));
         } else {
           const change = random.pick<SomeQueueSettings>([
             { leaseMs: Math.round(random.magnitude(500, 30_000)) },

@@ -16,31 +16,30 @@ import type { Command, CommandOf, Reply, Transfer } from "../../../queue/mod.ts"
 import type { Entry } from "../../../raft/mod.ts";
 import { decodeCommand } from "../../../wire/mod.ts";
 import { isAlive, type ModelMessage } from "./message_model.ts";
-import type { ModelPartition } from "./partition_model.ts";
+import type { ModelPartition, StoredMessage } from "./partition_model.ts";
 import type { ShardHost } from "./shard_host.ts";
 
 /** How long a partition cancels late members on arrival. */
 const CANCELS_FOR_MS = 60_000;
 
-interface Member {
-  readonly partition: ModelPartition;
-  readonly message: ModelMessage;
-}
-
-interface Batch {
-  readonly members: Member[];
+export interface ModelBatch {
+  readonly id: string;
+  readonly completion: ModelMessage;
+  readonly members: StoredMessage[];
   /** Members that an ack has added, and that have not reached their queue. */
   inTransit: number;
   isFinished: boolean;
+  /** Set when it finishes, unless it has expired or its completion job was removed. */
+  verdict?: "complete" | "cancel";
   /** When each partition applied the cancellation. */
   readonly canceledAtMs: Map<ModelPartition, number>;
 }
 
 export class JobBatchModel {
   /** By token. */
-  readonly #batches = new Map<string, Batch>();
+  readonly #batches = new Map<string, ModelBatch>();
   /** The batch of each completion job. */
-  readonly #completions = new Map<ModelMessage, Batch>();
+  readonly #completions = new Map<ModelMessage, ModelBatch>();
   /** Members that the next command of their shard cancels. */
   readonly #toCancel = new Map<ModelPartition, ModelMessage[]>();
 
@@ -48,8 +47,23 @@ export class JobBatchModel {
     return this.#batches.has(token);
   }
 
-  create(token: string, completion: ModelMessage): void {
-    const batch = { members: [], inTransit: 0, isFinished: false, canceledAtMs: new Map() };
+  get batches(): Iterable<ModelBatch> {
+    return this.#batches.values();
+  }
+
+  find(id: string): ModelBatch | undefined {
+    return this.#batches.values().find((batch) => batch.id === id);
+  }
+
+  create(token: string, { queue, number }: ModelPartition, completion: ModelMessage): void {
+    const batch: ModelBatch = {
+      id: `${queue}/${number}/${completion.offset}`,
+      completion,
+      members: [],
+      inTransit: 0,
+      isFinished: false,
+      canceledAtMs: new Map(),
+    };
     this.#batches.set(token, batch);
     this.#completions.set(completion, batch);
   }
@@ -120,13 +134,14 @@ export class JobBatchModel {
     const isCompleted = reply.kind === "jobBatch"
       ? reply.batch.state === "completed"
       : reply.kind === "batchVerdict" && reply.verdict === "release";
+    batch.verdict = isCompleted ? "complete" : "cancel";
     const live = batch.members.filter(({ message }) => isAlive(message)).length;
     if (!isCompleted || live + batch.inTransit === 0) return;
     const what = `${live} are live and ${batch.inTransit} in transit`;
     host.violated("a batch completes after all its members have ended", entry, what);
   }
 
-  #batchOf(ticket: string): Batch | undefined {
+  #batchOf(ticket: string): ModelBatch | undefined {
     return this.#batches.get(parseTicket(ticket)?.token ?? "");
   }
 }

@@ -74,6 +74,8 @@ export interface ModelMessage
     readonly atMs: number;
     readonly token: number;
     readonly outcomes: readonly string[];
+    /** The delivery that a consumer had leased at that time, if any. */
+    readonly heldDelivery: number | undefined;
   };
   deliveryCount: number;
   /** Number of deliveries that ended without a failure. */

@@ -12,6 +12,7 @@ import { isDeadLetterQueue, type QueueSettings, SHARED_CONSUMER_ID } from "../..
 import { backoffMs } from "../../../queue/messages/backoff.ts";
 import type { DeathReason } from "../../../queue/format/transfer.ts";
 import { FanOutModel } from "./fan_out_model.ts";
+import { JobRecordModel } from "./job_record_model.ts";
 import { KeyChecker } from "../checkers/key_checker.ts";
 import { RateChecker } from "../checkers/rate_checker.ts";
 import {
@@ -61,6 +62,12 @@ export interface PartitionHost {
   revived(partition: ModelPartition, message: ModelMessage): void;
   /** Increments a counter. */
   count(what: string, by?: number): void;
+}
+
+/** A message and its partition. */
+export interface StoredMessage {
+  readonly partition: ModelPartition;
+  readonly message: ModelMessage;
 }
 
 export class ModelPartition {
@@ -133,6 +140,7 @@ export class ModelPartition {
   readonly #mortal = new Set<ModelMessage>();
   /** The deduplication keys of its messages. */
   readonly texts: DedupModel;
+  readonly jobs: JobRecordModel;
   #host: PartitionHost;
 
   constructor(
@@ -148,6 +156,7 @@ export class ModelPartition {
     this.#host = host;
     this.keys = new KeyChecker(settings);
     this.texts = new DedupModel(number);
+    this.jobs = new JobRecordModel(settings.resultTtlMs);
     this.#limitRate();
   }
 
@@ -233,6 +242,7 @@ export class ModelPartition {
     }
     const before = this.settings;
     this.settings = settings;
+    this.jobs.update(settings.resultTtlMs, this.#host.nowMs);
     this.#limitRate();
     if (settings.retroactiveTtl && settings.ttlMs !== before.ttlMs) this.#changeTtl(before.ttlMs);
     if (settings.retroactiveDelay && before.delayMs > 0 && settings.delayMs !== before.delayMs) {
@@ -373,6 +383,7 @@ export class ModelPartition {
       if (message.lease?.consumer.sessionId === 0) message.lease.deadlineMs += laterMs;
     }
     this.texts.arrive(laterMs);
+    this.jobs.arrive(laterMs);
     this.history.arrive(index, laterMs);
     this.keys.arrive(laterMs);
     this.#rate.arrive(laterMs);
@@ -442,7 +453,7 @@ export class ModelPartition {
       if (message.lease!.consumer !== consumer) continue;
       if (message.lease!.isReserved) this.#withdraw(message);
       else if (how === "closed") this.giveBack(message);
-      else this.lose(message, 0);
+      else this.lose(message, 0, "sessionTimedOut");
     }
   }
 
@@ -484,7 +495,8 @@ export class ModelPartition {
    * Handles a lease that ended without a settle. The holder may have crashed on another message, so
    * the message is dead-lettered only after it has failed alone, as a poison candidate.
    */
-  lose(message: ModelMessage, delayMs?: number): void {
+  lose(message: ModelMessage, delayMs?: number, error = "leaseExpired"): void {
+    this.jobs.failed(message, error);
     const { maxDeliveries } = this.settings;
     const isUnclear = this.#host.level >= 1 && maxDeliveries > 1 &&
       !isDeadLetterQueue(this.queue, this.settings);
@@ -533,6 +545,7 @@ export class ModelPartition {
       if (message.expiresAtMs > nowMs || message.state === "leased" || message.parked) continue;
       this.#expire(message, 0);
     }
+    this.jobs.passTime(nowMs);
     this.history.forget(nowMs, this.settings.historyMs);
     for (const offset of this.history.take()) {
       this.#host.count("queue: messages replayed");
@@ -575,12 +588,15 @@ export class ModelPartition {
       // The first outcome of a leased message applies to a poison candidate that is only reserved.
       const outcomes = message.state === "leased" ? ["waiting", "running"] : ["waiting"];
       this.#host.count(`queue: ${message.state} messages canceled`);
+      const { lease, deliveryCount } = message;
+      const heldDelivery = lease?.consumer.sessionId ? deliveryCount : undefined;
       this.#become(message, "purged");
-      message.canceled = { atMs: this.#host.nowMs, token, outcomes };
+      message.canceled = { atMs: this.#host.nowMs, token, outcomes, heldDelivery };
       return outcomes;
     }
     const { canceled } = message;
-    if (canceled === undefined) return ["finished"];
+    // A batch cancels its members without a token, and leaves no record of undelivered ones.
+    if (canceled === undefined || canceled.token + message.deliveryCount === 0) return ["finished"];
     const outcomes = canceled.token === token ? canceled.outcomes : ["alreadyCanceled"];
     return this.remembersCanceled(offset) ? outcomes : [...outcomes, "finished"];
   }
@@ -651,6 +667,7 @@ export class ModelPartition {
   }
 
   #die(message: ModelMessage, reason: DeathReason, deliveryCount: number): void {
+    this.jobs.annotate(message, { reason });
     if (this.#host.parks(this, message)) {
       this.#become(message, "delayed");
       Object.assign(message, {
@@ -677,6 +694,7 @@ export class ModelPartition {
     this.#enter(message);
     if (isAlive(message)) return;
     message.goneIndex = this.#host.index;
+    this.jobs.ended(message, this.#host.nowMs);
     this.#mortal.delete(message);
   }
 

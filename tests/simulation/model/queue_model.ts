@@ -15,6 +15,8 @@
  * | `session_model.ts`               | sessions and their timeouts           |
  * | `outbox_model.ts`                | messages in transit to other queues   |
  * | `producer_model.ts`              | named producers                       |
+ * | `job_record_model.ts`            | job records                           |
+ * | `job_batch_model.ts`             | job batches                           |
  * | `schedule_model.ts`              | schedules                             |
  * | `moving_model.ts`                | partitions that move to other shards  |
  * | `../checkers/delivery_checker.ts` | delivery order and credit             |
@@ -44,8 +46,8 @@ import { nameOfAlive, nameOfReplay } from "./message_name.ts";
 import { readMessages } from "./message_reader.ts";
 import { MovingModel, type PartitionInTransit } from "./moving_model.ts";
 import { OutboxModel } from "./outbox_model.ts";
-import { nameOfConsumer, type NewMessage } from "./message_model.ts";
-import { ModelPartition, type PartitionHost } from "./partition_model.ts";
+import { isAlive, nameOfConsumer, type NewMessage } from "./message_model.ts";
+import { ModelPartition, type PartitionHost, type StoredMessage } from "./partition_model.ts";
 import { ProducerModel } from "./producer_model.ts";
 import { ScheduleModel } from "./schedule_model.ts";
 import { SessionModel } from "./session_model.ts";
@@ -77,6 +79,8 @@ export interface ClusterModel {
   readonly travelling: Map<number, PartitionInTransit>;
   readonly doneAcks: DoneAcks;
   readonly jobBatches: JobBatchModel;
+  /** The redriven and replayed messages, oldest first, by `QUEUE NAME`. */
+  readonly returns: Map<string, readonly StoredMessage[]>;
   /** The progress of redrives, by partition and id. */
   readonly redrives: Map<string, Pick<Redrive, "moved" | "nextOffset">>;
   /**
@@ -103,6 +107,7 @@ export function newClusterModel(keyOrder: KeyOrderChecker): ClusterModel {
     travelling: new Map(),
     doneAcks: new DoneAcks(),
     jobBatches: new JobBatchModel(),
+    returns: new Map(),
     redrives: new Map(),
     repeats: new Map(),
     timedTexts: new Map(),
@@ -489,7 +494,7 @@ export class ShardModel implements PartitionHost, ShardHost {
       case "leavePartition":
         return this.#moves.left(command);
       case "reportProgress":
-        return;
+        return this.#settles.reportProgress(entry, command);
       case "cancelJob": {
         const found = this.partition(entry, command.partitionId).cancel(
           command.offset,
@@ -622,7 +627,7 @@ export class ShardModel implements PartitionHost, ShardHost {
     const dueMs = this.nowMs + command.expiresInMs;
     const held = { ...message!, dueMs, isDated: true, expiresAtMs: Infinity, isPinned: true };
     this.#store(entry, partition, reply.batch.offset, [held], false);
-    jobBatches.create(command.token, partition.messages.at(-1)!);
+    jobBatches.create(command.token, partition, partition.messages.at(-1)!);
   }
 
   /** Checks that the response lists the duplicates, and that a retry lists the same ones. */
@@ -776,6 +781,11 @@ export class ShardModel implements PartitionHost, ShardHost {
       this.violated("only new messages are copied", entry, `${names}`);
     }
     this.#store(entry, partition, firstOffset, messages, areNew);
+    for (const message of comeBack ? partition.messages.slice(firstOffset).filter(isAlive) : []) {
+      const { returns } = this.#cluster;
+      const name = `${queue} ${message.id}`;
+      returns.set(name, [...returns.get(name) ?? [], { partition, message }]);
+    }
     this.count("queue: messages transferred", command.count);
     this.count("queue: dead letters stored", dead);
   }

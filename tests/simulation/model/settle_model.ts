@@ -23,6 +23,7 @@ import type { ShardHost } from "./shard_host.ts";
 
 type SettleCommand = Command & { kind: "settle" };
 type SettleAndPublishCommand = Command & { kind: "settleAndPublish" };
+type ProgressCommand = Command & { kind: "reportProgress" };
 
 /**
  * Records the completed acks that also publish messages, to recognize their retries. All shards
@@ -109,6 +110,7 @@ export class SettleModel {
       }
       if (!ok) this.#host.count("queue: settles too late");
       if (held === undefined) return;
+      if (failures.has(command.operation)) partition.jobs.failed(held, command.reason);
       if (held.lease === undefined) this.#executeLate(partition, held, command);
       else this.#execute(partition, held, command);
     });
@@ -154,7 +156,7 @@ export class SettleModel {
     }
     if (!isOk) return this.#host.count("queue: acks that publish too late");
     posts.add(name);
-    for (const offset of command.offsets) partition.ack(partition.messages[offset]!);
+    for (const offset of command.offsets) ack(partition, partition.messages[offset]!, command);
     if (storeReplies()) return this.#host.count("queue: replies stored directly");
     const comesBack = isDeadLetterQueue(partition.queue, partition.settings);
     for (const [position, id] of namesPublishedWith(entry, targets.length).entries()) {
@@ -163,6 +165,15 @@ export class SettleModel {
       this.#outbox.post(entry.index, position, id, targets[position]!, comesBack);
     }
     this.#host.count("queue: acks that publish");
+  }
+
+  /** Stores the progress of the jobs whose leases the sender holds. */
+  reportProgress(entry: Entry, command: ProgressCommand): void {
+    const partition = this.#host.partition(entry, command.partitionId);
+    for (const [at, progress] of command.values.entries()) {
+      const held = holdsOf(partition, command, at);
+      if (held !== undefined) partition.jobs.annotate(held, { progress });
+    }
   }
 
   /** Applies a settle whose lease has expired while no other consumer has leased the message. */
@@ -179,7 +190,7 @@ export class SettleModel {
   #execute(partition: ModelPartition, held: ModelMessage, command: SettleCommand): void {
     switch (command.operation) {
       case SettleOperation.ack:
-        return partition.ack(held);
+        return ack(partition, held, command);
       case SettleOperation.nack:
         this.#host.count("queue: messages nacked");
         return partition.fail(held, command.delayMs);
@@ -202,6 +213,22 @@ export class SettleModel {
     }
   }
 }
+
+/** Acks a message for its lease holder. */
+function ack(
+  partition: ModelPartition,
+  held: ModelMessage,
+  { sessionId }: SettleCommand | SettleAndPublishCommand,
+): void {
+  if (sessionId > 0) partition.jobs.annotate(held, { ackedDelivery: held.deliveryCount });
+  partition.ack(held);
+}
+
+/** The operations whose reason becomes the job's error. */
+const failures: ReadonlySet<SettleOperation> = new Set([
+  SettleOperation.nack,
+  SettleOperation.reject,
+]);
 
 /** The operations that put a message in a terminal state. */
 const endings: ReadonlySet<SettleOperation> = new Set([
@@ -228,7 +255,10 @@ function sharedOf(
 /** The message that a settle command refers to, if the sender holds its lease. */
 function holdsOf(
   { messages }: ModelPartition,
-  { sessionId, consumerId, offsets, deliveryCounts }: SettleCommand | SettleAndPublishCommand,
+  { sessionId = 0, consumerId, offsets, deliveryCounts }:
+    | SettleCommand
+    | SettleAndPublishCommand
+    | ProgressCommand,
   at: number,
 ): ModelMessage | undefined {
   const message = messages[offsets[at]!];
