@@ -117,13 +117,16 @@ export class FastForward {
   }
 
   /**
-   * Describes the messages that should be moving but are not: transfers between queues, and ready
-   * messages of a queue whose consumers are all idle. A worker moves its capacity from one
-   * partition to another only in its sweeps.
+   * Describes the work that should be moving but is not: transfers between queues, unreported counts
+   * of job batches, and ready messages of a queue whose consumers are all idle. A worker moves its
+   * capacity from one partition to another only in its sweeps.
    */
   #backlog(): string {
     const { machine } = this.#shard;
     let backlog = machine.outbox.size > 0 ? `outbox ${machine.outbox.size}` : "";
+    for (const task of machine.jobBatches.tasks()) {
+      if ("source" in task) backlog += `${task.source.ticket} ${task.source.counts.encode()}`;
+    }
     for (const { partitions } of machine.catalog!.list()) {
       if (!partitions.some(({ id }) => machine.available(id) > 0)) continue;
       const stats = partitions.flatMap(({ id }) => machine.stats(id) ?? []);

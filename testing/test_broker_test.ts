@@ -263,3 +263,18 @@ test("the memory of acked messages is freed", async () => {
   await node.stop();
   await clock.close();
 });
+
+Deno.test("idle() waits for the completion job of a batch", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  let completions = 0;
+  void client.queue("parts").work(() => {});
+  void client.queue("done").work(() => void completions++);
+  for (let round = 1; round <= 10; round++) {
+    const batch = await client.createBatch({ completion: { queue: "done", body: "" } });
+    await Promise.all([1, 2, 3].map((part) => batch.add("parts", part)));
+    await batch.seal();
+    await broker.idle();
+    assertEquals(completions, round);
+  }
+});

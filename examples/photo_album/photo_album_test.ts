@@ -45,8 +45,6 @@ async function startApp() {
     batchStates: async () => (await client.batches("albums")).map(({ state }) => state).sort(),
     async notifications(): Promise<unknown[]> {
       await client.ensureQueue("notifications");
-      // A message that an ack publishes arrives a moment later.
-      await broker.advance(5_000);
       const messages = await client.queue("notifications").receive({ max: 10, waitMs: 0 });
       return messages.map(({ value }) => value);
     },
