@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { JobBatch } from "../../queue/batches/job_batch.ts";
 import { parseTicket } from "../../queue/format/job_batch.ts";
 import { batchNotFound } from "../../queue/machine/job_batch_commands.ts";
 import { hasFeature, type PartitionIdentity } from "../../queue/mod.ts";
@@ -53,14 +54,28 @@ export function changeBatch(
   call: ShardCall,
   request: RequestOf<"sealBatch" | "cancelBatch">,
 ): void {
-  if (!rejectBeforeUpgrade(call)) call.propose(request, (done) => respondWithBatch(call, done));
+  if (rejectBeforeUpgrade(call)) return;
+  const applied = (done: Applied) => respondWithBatch(call, done);
+  if (request.kind === "sealBatch") return call.propose(request, applied);
+  const { token, ...command } = request;
+  if (token === undefined) return call.propose(command, applied);
+  // A partition never reuses an offset, so the command finds the batch that was checked.
+  readBatch(call, request, () => call.propose(command, applied));
 }
 
-export function findBatch(call: ShardCall, { partitionId, offset }: RequestOf<"findBatch">): void {
+export function findBatch(call: ShardCall, request: RequestOf<"findBatch">): void {
+  readBatch(call, request, (batch) => call.respond({ kind: "batchReply", batch: batch.info() }));
+}
+
+function readBatch(
+  call: ShardCall,
+  { partitionId, offset, token }: RequestOf<"findBatch" | "cancelBatch">,
+  serve: (batch: JobBatch) => void,
+): void {
   readPartition(call, partitionId, (identity) => {
     const batch = call.shard.machine.jobBatches.batchesOf(partitionId).get(offset);
-    if (batch === undefined) call.rejectWithReply(batchNotFound(identity, offset));
-    else call.respond({ kind: "batchReply", batch: batch.info() });
+    if (batch !== undefined && (token === undefined || token === batch.token)) serve(batch);
+    else call.rejectWithReply(batchNotFound(identity, offset));
   });
 }
 

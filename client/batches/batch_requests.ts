@@ -165,7 +165,8 @@ export async function findBatch(
   id: string,
   options: WaitOptions,
 ): Promise<BatchStatus> {
-  return await requestForBatch(core, placeOf(id), "find", { kind: "findBatch" }, options);
+  const { place, ...secret } = targetOf(id);
+  return await requestForBatch(core, place, "find", { kind: "findBatch", ...secret }, options);
 }
 
 export async function cancelBatch(
@@ -173,7 +174,8 @@ export async function cancelBatch(
   id: string,
   options: WaitOptions,
 ): Promise<BatchStatus> {
-  return await requestForBatch(core, placeOf(id), "cancel", { kind: "cancelBatch" }, options);
+  const { place, ...secret } = targetOf(id);
+  return await requestForBatch(core, place, "cancel", { kind: "cancelBatch", ...secret }, options);
 }
 
 /** Polls a batch until it has finished. Outlasts an outage of the cluster. */
@@ -184,10 +186,12 @@ export async function waitForBatch(
 ): Promise<BatchStatus> {
   checkOptionNames("wait for a batch", options, waitOptionNames);
   const { timeoutMs } = options;
+  // Errors must not quote a ticket.
+  const what = `wait for batch ${formatMessageId(targetOf(id).place)} to finish`;
   const deadline = timeoutMs === undefined ? undefined : new Deadline(
     core.runtime.clock,
     positiveMs("timeoutMs", timeoutMs),
-    new RequestTimeoutError(`wait for batch ${id} to finish`, timeoutMs, { maybeApplied: false }),
+    new RequestTimeoutError(what, timeoutMs, { maybeApplied: false }),
     options.signal,
   );
   const signal = deadline?.signal ?? options.signal;
@@ -238,9 +242,15 @@ export async function listBatches(
   return all.sort((a, b) => a.createdAtMs - b.createdAtMs).slice(0, limit);
 }
 
-function placeOf(id: string): MessagePlace {
+/** Parses a batch id or a ticket. */
+function targetOf(id: string): { readonly place: MessagePlace; readonly token?: string } {
+  const ticket = typeof id === "string" ? parseTicket(id) : undefined;
+  if (ticket !== undefined) {
+    const { token, ...place } = ticket;
+    return { place, token };
+  }
   const place = typeof id === "string" ? parseMessageId(id) : undefined;
-  if (place !== undefined) return place;
+  if (place !== undefined) return { place };
   throw argumentTypeError(`Invalid batch id ${showValue(id)}: expected QUEUE/PARTITION/OFFSET`);
 }
 
@@ -249,7 +259,7 @@ function requestForBatch(
   place: MessagePlace,
   verb: string,
   fields:
-    | { readonly kind: "findBatch" | "cancelBatch" }
+    | { readonly kind: "findBatch" | "cancelBatch"; readonly token?: string }
     | { readonly kind: "sealBatch"; readonly token: string; readonly count: number },
   options: WaitOptions,
 ): Promise<BatchStatus> {

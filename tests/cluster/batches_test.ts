@@ -1,12 +1,14 @@
-import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import {
   type BatchStatus,
   type Client,
+  connect,
   type Delivery,
   ErrorCode,
   FlowMQError,
   RequestTimeoutError,
 } from "../../mod.ts";
+import { checkJoinable } from "../../http/common/batch_ticket.ts";
 import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
@@ -117,6 +119,9 @@ Deno.test("job batches", async (t) => {
     assertEquals(batch.id, old.id);
     await old.add("shared", "");
     await assertCode(old.seal(), ErrorCode.batchNotFound);
+    for (const call of ["batch", "cancelBatch", "waitForBatch"] as const) {
+      await assertCode(client[call](old.ticket), ErrorCode.batchNotFound);
+    }
     await take(client, "shared", 1, (job) => job.ack());
     const other = client.openBatch(batch.ticket);
     await other.add("shared", "");
@@ -124,12 +129,73 @@ Deno.test("job batches", async (t) => {
     await other.seal({ count: 1 });
     await assertCode(batch.seal(), ErrorCode.batchSealed);
     await assertRejects(
-      () => client.waitForBatch(batch.id, { timeoutMs: 50 }),
+      () => client.waitForBatch(batch.ticket, { timeoutMs: 50 }),
       RequestTimeoutError,
+      `wait for batch ${batch.id} to`,
     );
     await client.removeMessage(batch.id);
     assertEquals(await finalSummary(client, batch.id), "removed, 1 pending");
     assertThrows(() => client.openBatch(batch.id), TypeError, "Invalid batch ticket");
+  });
+
+  await t.step("a debounced member is skipped when another job replaces it", async () => {
+    const [first, second] = [
+      await client.createBatch({ completion }),
+      await client.createBatch({ completion }),
+    ];
+    const debounced = { unique: "u", debounceMs: 60_000 };
+    for (const body of ["a", "b"]) await first.add("debounced", body, debounced);
+    const { id } = await second.add("debounced", "c", debounced);
+    await Promise.all([first.seal(), second.seal()]);
+    assertEquals(await finalSummary(client, first.id), "completed, 2 skipped");
+    assertEquals(summaryOf(await client.batch(second.id)), "sealed, 1 pending");
+    await client.promoteMessage(id);
+    await take(client, "debounced", 1, (job) => {
+      assertEquals([job.text(), job.batchId], ["c", second.id]);
+      return job.ack();
+    });
+    assertEquals(await finalSummary(client, second.id), "completed, 1 succeeded");
+  });
+
+  await t.step("a batch completes although its queues gain partitions", async () => {
+    const batch = await client.createBatch({ completion: { queue: "grown-done" } });
+    const add = () =>
+      Promise.all(Array.from({ length: 12 }, (_, i) => batch.add("grown", "", { key: `${i}` })));
+    await add();
+    for (const queue of ["grown", "grown-done"]) await client.editQueue(queue, { partitions: 3 });
+    const receipts = await add();
+    assert(receipts.some(({ partition }) => partition > 0));
+    await batch.seal();
+    await client.queue("grown").work(() => {}, { maxJobs: 24 });
+    assertEquals(await finalSummary(client, batch.id), "completed, 24 succeeded");
+    await take(client, "grown-done", 1, (job) => assertEquals(job.batchId, batch.id));
+  });
+
+  await t.step("only readers of members see the ticket", async () => {
+    const batch = await client.createBatch({ completion: { queue: "secret" } });
+    const token = batch.ticket.split(":")[0]!;
+    const { id } = await batch.add("secret", "");
+    const queue = client.queue("secret");
+    const peek = async () => (await Array.fromAsync(queue.peek())).map(({ headers }) => headers);
+    assert(JSON.stringify(await peek()).includes(token));
+    const shown: unknown[] = [await client.explain(id), await queue.info(), await queue.activity()];
+    await take(client, "secret", 1, (job) => job.reject());
+    await until("it is dead", async () => (await queue.deadLetters()).length === 1);
+    shown.push(
+      (await queue.deadLetters())[0]!.headers,
+      await peek(),
+      await client.batches("secret"),
+    );
+    assertEquals(JSON.stringify(shown).includes(token), false);
+  });
+
+  await t.step("joining needs no permission on the completion queue", async () => {
+    const { ticket } = await client.createBatch({ completion });
+    await client.users.add("admin", ["admin"]);
+    const { token } = await client.users.add("producer", ["publish=parts"]);
+    await using producer = await connect(cluster.server(), { token });
+    await assertCode(producer.batch(ticket), ErrorCode.permissionDenied);
+    await checkJoinable(producer, ticket, {});
   });
 });
 
@@ -143,13 +209,40 @@ Deno.test("a batch is created, joined, sealed and read over HTTP", async () => {
   const join = `POST /v1/queues/parts/messages?join=${encodeURIComponent(ticket)}`;
   assertEquals((await ask(join, "photo")).status, 201);
   assertEquals((await ask(join, "photo", { "idempotency-key": "k" })).status, 400);
+  assertEquals((await ask(join.replace(/=\w+/, `=${"0".repeat(32)}`), "photo")).status, 404);
+  assertEquals((await ask(join.replace(/=.*/, `=${id}`), "photo")).status, 400);
   const path = "/v1/queues/done/batches/0/0";
   assertEquals((await ask(`POST ${path}:seal`, { ticket, count: 1 })).state, "sealed");
   assertEquals((await ask(`POST ${path}:seal`, { ticket, count: 2 })).status, 409);
   assertEquals((await ask(`GET ${path}?wait=20ms`)).pending, 1);
   assertEquals((await ask(`POST ${path}:cancel`)).state, "canceled");
+  assertEquals((await ask(join, "photo")).status, 409);
   const { batches: [batch] } = await ask("GET /v1/queues/done/batches");
   assertEquals([batch.id, batch.ticket], [id, undefined]);
   assert(Date.parse(batch.finishedAt) > 0);
   assertEquals((await ask("GET /v1/queues/done/batches/0/9")).status, 404);
+});
+
+Deno.test("the job features name the required version until the upgrade is finalized", async () => {
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
+  await using client = await cluster.connect();
+  await Promise.all(["jobs", "members", "debounced"].map((name) => client.createQueue(name)));
+  const batchTicket = `${"0".repeat(32)}:jobs/0/0`;
+  const wait = { timeoutMs: 500 };
+  // Concurrently, because some are retried until their timeout.
+  await Promise.all([
+    () => client.createBatch({ completion: { queue: "jobs" } }),
+    () => client.openBatch(batchTicket).seal({ count: 0 }),
+    () => client.batch("jobs/0/0"),
+    () => client.batches("jobs"),
+    () => client.cancelBatch(batchTicket),
+    () => client.queue("members").publish("member", { batchTicket, ...wait }),
+    () => client.queue("debounced").publish("last", { unique: "a", debounceMs: 5, ...wait }),
+    () => client.cancelJob("jobs/0/0", wait),
+    () => client.editQueue("jobs", { resultTtlMs: 60_000, ...wait }),
+    () => client.editQueue("jobs", { maxConcurrency: 5, ...wait }),
+  ].map(async (attempt) => {
+    const error = await assertRejects(attempt, Error);
+    assertMatch(`${error} ${error.cause}`, /FlowMQ 0\.4\.0/, `${attempt}: ${error} ${error.cause}`);
+  }));
 });

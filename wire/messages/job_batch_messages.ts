@@ -34,6 +34,8 @@ export const jobBatchInfo: Reader<JobBatchInfo> = record({
 });
 
 const name = { partitionId: u32, offset: uint };
+/** With a `token`, a batch that has another one is not found. */
+const nameOrTicket = { ...name, "token?": text };
 const needs = { needs: "jobBatches" } as const;
 
 export const jobBatchRequests = {
@@ -55,8 +57,8 @@ export const jobBatchRequests = {
   ],
   /** States how many members were published. */
   sealBatch: [113, { ...name, token: text, count: uint }, "batchReply", needs],
-  cancelBatch: [114, name, "batchReply", needs],
-  findBatch: [115, name, "batchReply", "reads", needs],
+  cancelBatch: [114, nameOrTicket, "batchReply", needs],
+  findBatch: [115, nameOrTicket, "batchReply", "reads", needs],
   /** Lists a page of the batches from `fromOffset` on, oldest first. */
   listBatches: [
     116,

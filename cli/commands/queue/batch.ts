@@ -6,7 +6,7 @@
 
 import { withTimestamps } from "../../../http/common/json_schema.ts";
 import { type BatchStatus, parseMessageId } from "../../../mod.ts";
-import { batchIdOfTicket, parseTicket } from "../../../queue/format/job_batch.ts";
+import { parseTicket } from "../../../queue/format/job_batch.ts";
 import { COMMAND_BOUNDS } from "../../../wire/format/limits.ts";
 import { collectHeaders, priorityFlag } from "../../flags/common_arguments.ts";
 import {
@@ -35,9 +35,9 @@ export function checkTicket(ticket: string): string {
   );
 }
 
-function idOf(batch: string): string {
-  if (parseTicket(batch) !== undefined) return batchIdOfTicket(batch);
-  if (parseMessageId(batch) !== undefined) return batch;
+/** Returns a valid id or ticket, or throws a usage error. */
+function checkBatch(batch: string): string {
+  if (parseTicket(batch) !== undefined || parseMessageId(batch) !== undefined) return batch;
   throw new UsageError(
     `Invalid batch id ${JSON.stringify(batch)}: expected QUEUE/PARTITION/OFFSET`,
   );
@@ -132,7 +132,7 @@ const batchGet = clusterCommand({
   examples: { "flowmq batch get albums/0/17": "Show the progress of a batch." },
 
   async answer({ positionals: [batch] }, withCluster) {
-    const id = idOf(batch!);
+    const id = checkBatch(batch!);
     return outputOf(await withCluster((client) => client.batch(id)));
   },
 });
@@ -178,7 +178,7 @@ const batchWait = clusterCommand({
   examples: { "flowmq batch wait albums/0/17": "Wait, and print the final counts." },
 
   async answer({ positionals: [batch] }, withCluster, { interrupted: signal }) {
-    const id = idOf(batch!);
+    const id = checkBatch(batch!);
     const status = await withCluster((client) => client.waitForBatch(id, { signal }));
     const isSuccess = status.state === "completed" && status.failed + status.canceled === 0;
     return { ...outputOf(status), exitCode: isSuccess ? ExitCode.ok : ExitCode.failed };
@@ -196,7 +196,7 @@ const batchCancel = clusterCommand({
   examples: { "flowmq batch cancel albums/0/17": "Cancel a batch." },
 
   async answer({ positionals: [batch] }, withCluster) {
-    const id = idOf(batch!);
+    const id = checkBatch(batch!);
     return outputOf(await withCluster((client) => client.cancelBatch(id)));
   },
 });

@@ -20,3 +20,29 @@ Deno.test("flowmq batch creates, seals, awaits, lists and cancels batches", asyn
     assertEquals((await call("batch get albums/0/2")).code, ExitCode.notFound);
   });
 });
+
+Deno.test("commands reject the ticket of another batch, and pub that of a finished one", async () => {
+  await withNode(async (call) => {
+    const ticket = (await call("batch create albums")).stdout.trim();
+    const wrong = `${"0".repeat(32)}:albums/0/0`;
+    for (const command of ["batch get", "batch cancel", "batch wait", "pub photos one --join"]) {
+      assertEquals((await call(`${command} ${wrong}`)).code, ExitCode.notFound, command);
+    }
+    assertEquals(
+      (await call(`pub photos one --join ${ticket.replace("albums", "x")}`)).code,
+      ExitCode.notFound,
+    );
+    assertMatch((await call(`batch get ${ticket}`)).stdout, /is open/);
+    assertMatch((await call(`batch cancel ${ticket}`)).stdout, /is canceled/);
+    assertEquals((await call(`pub photos one --join ${ticket}`)).code, ExitCode.refused);
+    assertEquals((await call("queue info photos")).code, ExitCode.notFound);
+  });
+});
+
+Deno.test("flowmq export warns about jobs of batches", async () => {
+  await withNode(async (call) => {
+    await call("batch create albums");
+    await call("pub albums ordinary");
+    assertMatch((await call("export albums")).stderr.join(), /has 1 job of batches/);
+  });
+});

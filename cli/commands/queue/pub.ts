@@ -32,6 +32,7 @@ import {
   timeFlag,
 } from "../../flags/flags.ts";
 import { messageSource } from "../../messages/message_source.ts";
+import { checkJoinable } from "../../../http/common/batch_ticket.ts";
 import { withProperties } from "../../../http/common/published_message.ts";
 import { PublishRun, type SequencedReceipt } from "../../messages/publish_run.ts";
 import { inheritedTrace, withTrace } from "../../messages/trace_variables.ts";
@@ -252,6 +253,9 @@ export const pub = clusterCommand({
     const timeWarning = values.at && suspiciousTimeWarning(values.at.getTime(), Date.now());
     if (timeWarning !== undefined) terminal.stderr.line(`--at ${timeWarning}`);
     return await withCluster(async (client) => {
+      if (values.join !== undefined) {
+        await checkJoinable(client, values.join, { signal: terminal.interrupted });
+      }
       const queue = client.queue(name!);
       // The producer needs no cleanup here: closing the client closes it.
       const producer = await openProducer(queue, values);
