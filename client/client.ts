@@ -620,7 +620,8 @@ export class Client implements AsyncDisposable {
    * ```
    */
   async cancelJob(job: string | MessagePlace, options: WaitOptions = {}): Promise<Cancellation> {
-    return await cancelJob(this.#core, typeof job === "string" ? messagePlace(job) : job, options);
+    const place = typeof job === "object" && job !== null ? job : jobPlace(job);
+    return await cancelJob(this.#core, place, options);
   }
 
   /**

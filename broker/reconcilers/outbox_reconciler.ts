@@ -62,6 +62,8 @@ interface PartitionLocation {
   readonly shard: number;
   /** The partition count of its queue. */
   readonly partitions: number;
+  /** The id of its queue's partition 0. */
+  readonly firstPartitionId: number;
 }
 
 /**
@@ -136,7 +138,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
     const batch = first.filter(({ id }) => id <= lastId);
     if (batch.length === 0) throw new Error(BEHIND_MISROUTED);
     const { newestId } = this.shard.machine.outbox;
-    const { ids, replyQueues, command } = this.#read(batch, place.partitionId);
+    const { ids, replyQueues, command } = this.#read(batch, place);
     const { takenId, grownTo } = await client.transfer(place.shard, command);
     if (grownTo !== undefined) return await this.#reroute(target, grownTo, newestId, term);
     if (takenId < ids[0]!) this.#nearlyFull.add(lane);
@@ -212,7 +214,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
    */
   #read(
     transfers: readonly Transfer[],
-    partitionId: number,
+    { partitionId, firstPartitionId }: PartitionLocation,
   ): { ids: number[]; replyQueues: Map<number, string>; command: Uint8Array } {
     const messages = new PublishBatch(new PublishArena());
     const reader = new MessageReader(this.shard.store);
@@ -230,7 +232,7 @@ export class OutboxReconciler extends Reconciler<TransferTarget> {
       if (entryIndex !== lastIndex && ++reads > BATCH_READS_MAX) break;
       lastIndex = entryIndex;
       const data = this.#readMessage(reader, transfer);
-      addTransferred(messages, this.shard, transfer, data, reader.bounds);
+      addTransferred(messages, this.shard, transfer, data, reader.bounds, firstPartitionId);
       ids.push(id);
       const replyQueue = mayReply ? replyQueueFor(transfer, data, reader.bounds) : undefined;
       if (replyQueue !== undefined) replyQueues.set(id, replyQueue);
@@ -313,6 +315,7 @@ export function isReturn({ replayOf, as }: Transfer): boolean {
  * keeps its member header.
  *
  * @param source The shard that the message comes from.
+ * @param firstPartitionId The id of the target queue's partition 0; see `redrivenHeaders()`.
  */
 export function addTransferred(
   messages: PublishBatch,
@@ -320,8 +323,11 @@ export function addTransferred(
   { target, death, replayOf, as, position }: Transfer,
   data: Uint8Array,
   { start, end }: MessageBounds,
+  firstPartitionId = 0,
 ): void {
-  if (as === "redrive") return addRedriven(messages, target.queue, data, { start, end });
+  if (as === "redrive") {
+    return addRedriven(messages, target.queue, firstPartitionId, data, { start, end });
+  }
   const isUnchanged = death === undefined && replayOf === undefined;
   if (as === "member") messages.markBatchMembers();
   else if (isUnchanged && as !== "copy" && addWithoutBatch(messages, data, start, end)) return;
@@ -390,11 +396,12 @@ function scheduledUniqueTime(data: Uint8Array): { uniqueUntil: "delivery" } | un
 function addRedriven(
   messages: PublishBatch,
   queue: string,
+  firstPartitionId: number,
   data: Uint8Array,
   { start, end }: MessageBounds,
 ): void {
   const { key, headers, options: { priority = 0 }, body } = decodeMessage(data, start, end);
-  const own = redrivenHeaders(headers, queue);
+  const own = redrivenHeaders(headers, queue, firstPartitionId);
   const ttlMs = parseDeadLetterHeaders(headers)?.ttlMs;
   messages.add(
     body,
@@ -410,7 +417,8 @@ function locationIn(
 ): PartitionLocation | undefined {
   const found = queue?.partitions.find(({ number }) => number === partition);
   if (found === undefined) return undefined;
-  return { partitionId: found.id, shard: found.shard, partitions: queue!.partitions.length };
+  const { length: partitions, 0: first } = queue!.partitions;
+  return { partitionId: found.id, shard: found.shard, partitions, firstPartitionId: first!.id };
 }
 
 /** The settings of an automatically created dead-letter queue: no delivery limit. */

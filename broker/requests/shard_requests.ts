@@ -423,7 +423,13 @@ function rejectInvalidSettings(call: ShardCall, settings: Partial<QueueSettings>
   }
   const level = levelOfSettings(settings);
   if (call.shard.machine.level >= level) return false;
-  call.reject("overloaded", featureLevelMessage(level, call.shard));
+  // A deferred upgrade lasts until an operator finalizes it, so retries would only time out.
+  // Settings of earlier levels keep the retryable error that they were released with.
+  const { hasBegunTerm, clusterFacts } = call.shard;
+  const isDeferred = level >= FEATURES.jobRecords && hasBegunTerm && clusterFacts.isUpgradeHeld &&
+    !clusterFacts.includes(level);
+  const name = isDeferred ? "settingsInvalid" : "overloaded";
+  call.reject(name, featureLevelMessage(level, call.shard));
   return true;
 }
 

@@ -10,7 +10,7 @@
  */
 
 import type { JobSettings } from "../../queue/format/job_status.ts";
-import { ErrorCode, type PushOf, type TypedRequest } from "../../wire/mod.ts";
+import { ErrorCode, isRetryable, type PushOf, type TypedRequest } from "../../wire/mod.ts";
 import { asFlowMQError, needsAttach } from "../common/errors.ts";
 import { atEndOfTurn } from "../common/turn.ts";
 import { warnOnce } from "../common/warnings.ts";
@@ -35,8 +35,8 @@ interface Progress {
   readonly offset: number;
   readonly deliveryCount: number;
   value: string;
-  /** `sent` until the cluster confirms the value. */
-  state: "unsent" | "sent" | "stored";
+  /** `sent` until the cluster confirms the value. A `rejected` value would fail again. */
+  state: "unsent" | "sent" | "stored" | "rejected";
   nextSendMs: number;
 }
 
@@ -150,8 +150,9 @@ export class ConsumerJobs {
       await response;
     } catch (thrown) {
       const error = asFlowMQError(thrown);
-      if (needsAttach(error)) state = "unsent";
-      else if (error.code === ErrorCode.jobRecordsFull) {
+      const isFull = error.code === ErrorCode.jobRecordsFull;
+      state = isFull || needsAttach(error) || isRetryable(error.code) ? "unsent" : "rejected";
+      if (isFull) {
         warnOnce("progress not stored", `cannot store the progress of jobs: ${error.message}.`);
       }
     }

@@ -5,14 +5,7 @@
  */
 
 import { warnOnce } from "../common/warnings.ts";
-import {
-  argumentTypeError,
-  emptyBytes,
-  ErrorCode,
-  JOB_ID_HEADER,
-  originOfId,
-  SettleOperation,
-} from "../../wire/mod.ts";
+import { argumentTypeError, emptyBytes, ErrorCode, SettleOperation } from "../../wire/mod.ts";
 import { FlowMQError, hasCode, RequestTimeoutError } from "../common/errors.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
 import type { OutgoingMessage } from "../publish/message_properties.ts";
@@ -211,15 +204,6 @@ export class Delivery<Value = unknown> extends ReceivedMessage<Value> {
   /** The partition, from 0. */
   get partition(): number {
     return this.#source.partition.number;
-  }
-
-  /**
-   * The id for `Client.job()`. It is the message id, except after a redrive, when it is the id of
-   * the message that was first published.
-   */
-  get jobId(): string {
-    const id = this.headers[JOB_ID_HEADER];
-    return originOfId(this.queue, id) === undefined ? this.id : id!;
   }
 
   /**

@@ -8,9 +8,11 @@ import {
   decodeMessage,
   decodeUtf8,
   findBody,
+  JOB_ID_HEADER,
   type Message,
   type MessageHeaders,
   type MessageOptions,
+  originOfId,
 } from "../../wire/mod.ts";
 import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { MessageMemory } from "../common/message_memory.ts";
@@ -85,6 +87,15 @@ export abstract class ReceivedMessage<Value = unknown> implements MessagePlace {
   /** The message id, such as `orders/0/17`. */
   get id(): string {
     return formatMessageId(this);
+  }
+
+  /**
+   * The id for `Client.job()`. It is the message id, except after a redrive, when it is the id of
+   * the message that was first published.
+   */
+  get jobId(): string {
+    const id = this.headers[JOB_ID_HEADER];
+    return originOfId(this.queue, id) === undefined ? this.id : id!;
   }
 
   /** The publish time on the leader's clock. */

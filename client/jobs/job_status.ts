@@ -268,7 +268,7 @@ async function statusOf<Result>(
     if (found.resultTtlMs === 0) throw noRecords("get the outcome of finished", place);
     throw new FlowMQError(
       `Job ${id} has finished, but has no record: records expire after the queue's resultTtlMs ` +
-        `of ${found.resultTtlMs} ms`,
+        `of ${found.resultTtlMs} ms, and a discarded duplicate never has one`,
       { code: ErrorCode.jobRecordExpired },
     );
   }

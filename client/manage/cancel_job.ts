@@ -6,8 +6,10 @@
 
 import { CANCELLATION_BOUNDS } from "../../queue/format/cancellation.ts";
 import { isPendingJob } from "../../queue/format/job_status.ts";
+import { ErrorCode } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
-import type { MessagePlace } from "../common/message_id.ts";
+import { FlowMQError, hasCode } from "../common/errors.ts";
+import { formatMessageId, type MessagePlace } from "../common/message_id.ts";
 import type { WaitOptions } from "../common/options.ts";
 import { locateJob } from "../jobs/job_status.ts";
 import { locateMessage, type MessagePrecondition } from "./message_by_id.ts";
@@ -45,7 +47,16 @@ export async function cancelJob(
       core,
       place,
       options,
-    );
+    ).catch((error) => {
+      if (!hasCode(error, ErrorCode.permissionDenied)) throw error;
+      throw new FlowMQError(
+        `Cannot cancel job ${
+          formatMessageId(place)
+        }: its message has left the queue, and checking ` +
+          "whether the job was redriven needs the publish or consume permission on the queue",
+        { code: ErrorCode.permissionDenied, cause: error },
+      );
+    });
     if (state === "unrecorded") return cancellation;
     const isTried = partition === message.partition && offset === message.offset;
     if (state === "canceled") {

@@ -14,6 +14,7 @@ import {
   checkHeaders,
   type MessageHeaders,
   type ScheduleTiming,
+  withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ScheduledMessage } from "../../queue/format/schedule.ts";
@@ -148,7 +149,9 @@ export function checkSchedule(
   const plain = {
     ...(key === undefined ? {} : { key }),
     // CBOR encodes a Map like an object, so schedules have always accepted one.
-    headers: headers instanceof Map ? headers : checkHeaders(withoutRequestHeaders(headers)),
+    headers: headers instanceof Map
+      ? headers
+      : checkHeaders(withoutJobId(withoutRequestHeaders(headers))),
     body: typeof body === "string" ? encoder.encode(body) : body,
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(priority === 0 ? {} : { priority }),

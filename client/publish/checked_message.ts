@@ -16,6 +16,7 @@ import {
   RequestHeader,
   utf8Length,
   withoutBatchHeaders,
+  withoutJobId,
   withoutRequestHeaders,
 } from "../../wire/mod.ts";
 import type { ClientCore } from "../cluster/core.ts";
@@ -114,7 +115,7 @@ function headersOf(
   if (membership !== undefined && given === undefined && request === undefined) {
     return encodeMembership(membership);
   }
-  let headers = given && withoutBatchHeaders(given);
+  let headers = given && withoutJobId(withoutBatchHeaders(given));
   if (membership !== undefined) headers = withMembership(headers ?? {}, membership);
   if (request !== undefined) return encodeHeaders(withRequestNote(headers ?? {}, request));
   return headers === undefined ? undefined : encodeHeaders(withoutRequestHeaders(headers));

@@ -37,6 +37,8 @@ interface SettleAttempt {
   readonly operation: SettleOperation;
   readonly hasReply: boolean;
   readonly failure: unknown;
+  /** What the call resolved to. A handler that ends with `return job.ack()` returns it. */
+  readonly receipt?: NackResult;
 }
 
 const ACKED: JobResult = { count: "acked" };
@@ -104,7 +106,8 @@ export class Job implements SettleObserver {
   settling(operation: SettleOperation, result: Promise<NackResult>, hasReply: boolean): void {
     if (this.#isSettling) return;
     const attempt = (failure: unknown) => ({ operation, hasReply, failure });
-    (this.#attempts ??= []).push(result.then(({ failure }) => attempt(failure), attempt));
+    const resolved = (receipt: NackResult) => ({ ...attempt(receipt.failure), receipt });
+    (this.#attempts ??= []).push(result.then(resolved, attempt));
   }
 
   /** Aborts the signal on timeout or lease loss, and abandons a handler that ignores the abort. */
@@ -193,7 +196,8 @@ export class Job implements SettleObserver {
     const { operation, hasReply, failure } =
       attempts.find(({ failure }) => failure === undefined) ?? attempts.at(-1)!;
     if (failure === undefined) {
-      const hasValue = outcome.has === "returned" && outcome.value !== undefined;
+      const hasValue = outcome.has === "returned" && outcome.value !== undefined &&
+        !attempts.some(({ receipt }) => receipt === outcome.value);
       if (operation === SettleOperation.ack && hasValue && !hasReply && delivery.isRequest) {
         warnOnce(
           "reply after ack",

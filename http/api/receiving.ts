@@ -49,9 +49,9 @@ function messageResponse(message: LeasedMessage, warn: Warn): Response {
 }
 
 function leasedJson(message: LeasedMessage): Serializable<shapes.Leased> {
-  const { id, leaseId, leaseEndsAtMs } = message;
+  const { id, jobId, leaseId, leaseEndsAtMs } = message;
   const leaseEndsAt = new Date(leaseEndsAtMs).toISOString();
-  return { id, leaseId, leaseEndsAt, ...deliveryJson(message) };
+  return { id, leaseId, leaseEndsAt, jobId, ...deliveryJson(message) };
 }
 
 /** The response to a receiver that no longer has its lease. */

@@ -134,6 +134,7 @@ const delivery = {
 export type Leased = TypeOf<typeof leased>;
 export const leased = named("Leased", {
   id: text,
+  jobId: annotate(text, "The id of its job. It differs from id after a redrive."),
   leaseId: text,
   leaseEndsAt: timestamp,
   ...delivery,

@@ -59,10 +59,14 @@ export class JobsModel {
     return Math.min(...this.#jobs.values().map((job) => this.#expiryOf(job)));
   }
 
-  dropExpired(): void {
-    for (const [offset, job] of this.#jobs) {
-      if (this.#expiryOf(job) <= this.#shard.nowMs) this.#jobs.delete(offset);
-    }
+  /** Drops up to `countMax` expired records in the order in which they ended, and returns their number. */
+  dropExpired(countMax: number): number {
+    const due = [...this.#ended].filter((offset) => {
+      const job = this.#jobs.get(offset);
+      return job !== undefined && this.#expiryOf(job) <= this.#shard.nowMs;
+    }).slice(0, Math.max(0, countMax));
+    for (const offset of due) this.#jobs.delete(offset);
+    return due.length;
   }
 
   applySettings(): void {

@@ -201,14 +201,14 @@ export class PartitionModel {
   }
 
   /**
-   * Processes due deadlines, and returns the number of messages and deduplication windows
-   * processed.
+   * Processes due deadlines, and returns the number of messages, deduplication windows and job
+   * records processed.
    */
   advanceTime(countMax: number): number {
-    const count = this.#advanceHistory(countMax);
-    this.jobs.dropExpired();
+    let count = this.#advanceHistory(countMax);
     this.cancellations.dropExpired(this.#shard.nowMs);
-    return count + this.#texts.dropExpired(countMax - count);
+    count += this.#texts.dropExpired(countMax - count);
+    return count + this.jobs.dropExpired(countMax - count);
   }
 
   #advanceHistory(countMax: number): number {

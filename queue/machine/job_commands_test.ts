@@ -3,8 +3,13 @@ import { JobsShard } from "../_model/jobs_shard.ts";
 import { type QueueSettings, queueSettings } from "../format/settings.ts";
 
 /** A shard with `count` jobs in partition 1, which keeps records, and in partition 2, which does not. */
-function shardWith(count: number, jobRecordBytes: number, settings: Partial<QueueSettings> = {}) {
-  const shard = new JobsShard({ jobRecordBytes });
+function shardWith(
+  count: number,
+  jobRecordBytes: number,
+  settings: Partial<QueueSettings> = {},
+  dueAtOnce = 10_000,
+) {
+  const shard = new JobsShard({ jobRecordBytes, dueAtOnce });
   shard.apply({ kind: "raiseLevel", level: 3 });
   const session = shard.session(600_000);
   for (const partitionId of [1, 2]) {
@@ -69,4 +74,17 @@ Deno.test("records of any size survive a snapshot, whose parts stay small", () =
   }
   const parts = [...shard.machine.capture().parts()].filter((part) => part.kind === "jobRecords");
   assert(parts.length > 1 && parts.every(({ records }) => records.length < 330_000));
+});
+
+Deno.test("lowering the TTL expires a bounded number of records per command", () => {
+  const { shard, ack, job } = shardWith(25, 1 << 28, { resultTtlMs: 60_000 }, 10);
+  for (let offset = 0; offset < 25; offset++) ack(offset);
+  shard.pass(2_000);
+  const settings = queueSettings({ resultTtlMs: 1 });
+  shard.apply({ kind: "updatePartition", partitionId: 1, revision: 1, settings, paused: false });
+  for (const expected of [15, 5, 0]) {
+    shard.apply({ kind: "tick" });
+    const states = Array.from({ length: 25 }, (_, offset) => job(offset).state);
+    assertEquals(states.filter((state) => state === "completed").length, expected);
+  }
 });

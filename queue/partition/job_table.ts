@@ -218,8 +218,13 @@ export class JobTable implements RecordObserver {
     this.#shard.effects.jobsEnded.push(this.#partition.identity.id, offset);
   }
 
-  dropExpired(): void {
-    while (this.firstDeadlineMs <= this.#shard.nowMs) this.#records.shift();
+  /** Drops up to `countMax` expired records, and returns their number. The rest stay readable. */
+  dropExpired(countMax: number): number {
+    let count = 0;
+    for (; count < countMax && this.firstDeadlineMs <= this.#shard.nowMs; count++) {
+      this.#records.shift();
+    }
+    return count;
   }
 
   /** Leaves the shard's budget and wakes all waiters, as when its partition is deleted or moves. */

@@ -516,7 +516,7 @@ export class Partition {
     count += this.jobBatches?.advanceTime(nowMs, countMax - count) ?? 0;
     count += this.#retention.advanceTime(countMax - count);
     count += this.#dedup.dropExpired(nowMs, countMax - count);
-    this.jobs?.dropExpired();
+    count += this.jobs?.dropExpired(countMax - count) ?? 0;
     this.cancellations?.dropExpired(nowMs);
     if (this.cancellations?.firstDeadlineMs === Infinity) this.#outcomes.cancellations = undefined;
     this.freeEnded();

@@ -4,8 +4,12 @@
  * @module
  */
 
-import { assertEquals, assertObjectMatch } from "@std/assert";
+import { assertEquals, assertObjectMatch, assertRejects } from "@std/assert";
+import { flowmq, withDirectory } from "../../cli/_testing.ts";
+import { FlowMQError } from "../../mod.ts";
+import { until } from "../waiting.ts";
 import { HttpNode } from "./http_port.ts";
+import { sqs } from "./sqs_client.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 Deno.test("an HTTP worker reports progress and a result, which ends a long poll", async () => {
@@ -51,4 +55,71 @@ Deno.test("a thousand waiters get their own results from shards on other threads
   }, { concurrency: 300, maxJobs: bodies.length });
   assertEquals(await results, bodies);
   assertEquals((await queue.job(receipts.at(-1)!.id)).progress, 50);
+});
+
+Deno.test("a restore keeps records, redriven ids and an open debounce burst, also under a new name", async () => {
+  await using old = await TestCluster.start(1, { shards: 2 });
+  await using before = await old.connect();
+  await before.createQueue("jobs", { resultTtlMs: 600_000 });
+  const jobs = before.queue("jobs");
+  for (const body of ["done", "redriven", "dead"]) await jobs.publish(body);
+  await jobs.work((job) => job.text() === "done" ? { ok: true } : job.reject("bad"), {
+    maxJobs: 3,
+  });
+  await until("both are dead letters", async () => {
+    return (await Array.fromAsync(before.queue("jobs.dead").peek()).catch(() => [])).length === 2;
+  });
+  await jobs.redrive({ ids: ["jobs/0/1"] });
+  const burst = { unique: "u", debounceMs: 3_600_000 };
+  const { offset } = await jobs.publish("first", burst);
+
+  await using cluster = await TestCluster.start(1);
+  await using client = await cluster.connect();
+  // The restored partitions get higher ids than they had.
+  await client.createQueue("other", { partitions: 4 });
+  await withDirectory(async (directory) => {
+    const path = `${directory}/jobs.backup`;
+    await flowmq(["backup", path, "--server", old.server()]);
+    for (const [name, flags] of [["jobs", []], ["copy", ["--as", "copy"]]] as const) {
+      const { code, stderr } = await flowmq(["restore", path, ...flags, "-s", cluster.server()]);
+      assertEquals(code, 0, stderr.join("\n"));
+      const queue = client.queue(name);
+      assertEquals(await client.waitForJob(`${name}/0/0`), { ok: true });
+      assertObjectMatch(await client.job(`${name}/0/2`), { state: "failed", error: "bad" });
+      const { id: replacedBy } = await queue.publish("second", burst);
+      assertObjectMatch(await client.job(`${name}/0/${offset}`), { state: "replaced", replacedBy });
+      await queue.redrive();
+      await queue.work((job) => job.jobId, { maxJobs: 2 });
+      for (const id of [`${name}/0/1`, `${name}/0/2`]) {
+        assertEquals(await client.waitForJob(id), id);
+      }
+    }
+  });
+});
+
+Deno.test("SQS DeleteMessage of a canceled job succeeds, and the job stays canceled", async () => {
+  await using node = await HttpNode.start();
+  await using client = await node.cluster.connect();
+  await client.createQueue("jobs", { resultTtlMs: 60_000 });
+  const { id } = await client.queue("jobs").publish("job");
+  const { QueueUrl } = await sqs(node.url, "GetQueueUrl", { QueueName: "jobs" });
+  const { Messages } = await sqs<{ Messages: { ReceiptHandle: string }[] }>(
+    node.url,
+    "ReceiveMessage",
+    { QueueUrl, WaitTimeSeconds: 5 },
+  );
+  assertEquals(await client.cancelJob(id), "canceledRunning");
+  await sqs(node.url, "DeleteMessage", { QueueUrl, ReceiptHandle: Messages[0]!.ReceiptHandle });
+  assertEquals((await client.job(id)).state, "canceled");
+  await assertRejects(() => client.cancelJob(undefined!), TypeError, "invalid id");
+});
+
+Deno.test("job settings fail at once while the upgrade is deferred", async () => {
+  await using cluster = await TestCluster.start(1, { holdsUpgrade: true, heldLevel: 2 });
+  await using client = await cluster.connect();
+  await client.createQueue("jobs");
+  for (const settings of [{ resultTtlMs: 1_000 }, { maxConcurrency: 1 }]) {
+    const edit = () => client.editQueue("jobs", settings);
+    await assertRejects(edit, FlowMQError, "flowmq cluster upgrade finish");
+  }
 });

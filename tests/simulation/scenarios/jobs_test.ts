@@ -16,8 +16,8 @@ import {
 } from "../../../mod.ts";
 import { ScenarioHarness } from "./harness.ts";
 
-async function start(settings: CreateQueueOptions = {}, shards = 1) {
-  const stage = new ScenarioHarness(1, { shards });
+async function start(settings: CreateQueueOptions = {}, shards = 1, jobRecordBytes = 1 << 28) {
+  const stage = new ScenarioHarness(1, { shards, limits: { machine: { jobRecordBytes } } });
   await stage.start();
   const { client } = await stage.connect(stage.cluster.nodes, { name: "web" });
   const { client: worker } = await stage.connect(stage.cluster.nodes, { name: "worker" });
@@ -218,5 +218,72 @@ Deno.test("waiters and results survive a move and a failover", async () => {
   await stage.wait(queue.work((job) => job.text(), { maxJobs: 1 }));
   assertEquals(await promptly(stage, result), "late");
   assertEquals(await stage.wait(client.waitForJob(early)), "early");
+  await stage.end();
+});
+
+Deno.test("a dead letter of a deleted queue does not take over the id of a new job", async () => {
+  const settings = { resultTtlMs: 600_000, maxDeliveries: 1 };
+  const { stage, client, worker, publish } = await start(settings, 2);
+  const fail = async (body: string): Promise<string> => {
+    const id = await publish(body);
+    await stage.wait(client.queue("jobs").move({ shards: [1] }));
+    await stage.wait(worker.queue("jobs").work((job) => job.reject(), { maxJobs: 1 }));
+    await stage.pass(1_000);
+    return id;
+  };
+  const id = await fail("old");
+  await stage.wait(client.deleteQueue("jobs"));
+  await stage.wait(client.createQueue("jobs", settings));
+  assertEquals(await fail("new"), id);
+  assertEquals(await stage.wait(client.queue("jobs").redrive()), 2);
+  const received = await stage.wait(worker.queue("jobs").receive({ max: 2 }));
+  assertEquals(received.map((one) => [one.text(), one.jobId]), [["old", "jobs/0/1"], ["new", id]]);
+  assertEquals((await stage.wait(client.job(id))).messageId, "jobs/0/2");
+  await stage.end();
+});
+
+Deno.test("a published message never has the id of another job", async () => {
+  const { stage, queue, publish } = await start();
+  const headers = { "flowmq-job-id": "jobs/0/99", kept: "yes" };
+  await publish("published", { headers });
+  const seen: unknown[] = [];
+  await stage.wait(queue.work((job) => {
+    seen.push([job.jobId, job.headers]);
+    return job.ack({ publish: [{ queue: "jobs", body: "forwarded", headers }] });
+  }, { maxJobs: 2 }));
+  assertEquals(seen, [["jobs/0/0", { kept: "yes" }], ["jobs/0/1", { kept: "yes" }]]);
+  await stage.end();
+});
+
+Deno.test("a worker keeps its job while the memory for records is full, and then recovers", async () => {
+  const { stage, client, queue, publish } = await start({ leaseMs: 2_000 }, 1, 1_000);
+  await publish("large");
+  await stage.wait(queue.work(() => "x".repeat(1_000), { maxJobs: 1 }));
+  const id = await publish("late");
+  const late = queue.work(() => "late", { maxJobs: 1 });
+  await stage.pass(10_000);
+  assertEquals((await stage.wait(client.job(id))).state, "running");
+  await stage.wait(client.editQueue("jobs", { resultTtlMs: 5_000 }));
+  assertEquals(await stage.wait(client.waitForJob(id)), "late");
+  assertEquals((await stage.wait(client.job(id))).attempts, 1);
+  assertEquals((await stage.wait(late)).acked, 1);
+  await stage.end();
+});
+
+Deno.test("progress that does not fit is sent again, and is not confirmed until then", async () => {
+  const { stage, client, queue, publish, codeOf } = await start({}, 1, 2_000);
+  const [, id] = [await publish("a"), await publish("b")];
+  const { leaseId } = (await stage.wait(queue.receive()))[0]!;
+  await stage.wait(queue.progress(leaseId, "a".repeat(300)));
+  const tooMuch = queue.progress(leaseId, "a".repeat(900), { timeoutMs: 1_000 });
+  assertEquals(await codeOf(tooMuch), ErrorCode.jobRecordsFull);
+  await using consumer = queue.consume();
+  (await stage.wait(consumer.next())).value!.progress(50);
+  await stage.pass(2_000);
+  assertEquals((await stage.wait(client.job(id))).progress, undefined);
+  await stage.wait(queue.settle([{ leaseId, operation: "ack" }]));
+  await stage.pass(3_000);
+  assertEquals((await stage.wait(client.job(id))).progress, 50);
+  await stage.wait(consumer.close());
   await stage.end();
 });
