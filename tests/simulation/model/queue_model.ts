@@ -79,7 +79,7 @@ export interface ClusterModel {
   readonly travelling: Map<number, PartitionInTransit>;
   readonly doneAcks: DoneAcks;
   readonly jobBatches: JobBatchModel;
-  /** The redriven and replayed messages, oldest first, by `QUEUE NAME`. */
+  /** The messages that have returned to a queue, oldest first, by `QUEUE NAME`. */
   readonly returns: Map<string, readonly StoredMessage[]>;
   /** The progress of redrives, by partition and id. */
   readonly redrives: Map<string, Pick<Redrive, "moved" | "nextOffset">>;
@@ -780,8 +780,11 @@ export class ShardModel implements PartitionHost, ShardHost {
     if (partition.settings.feeds.length > 0 && areNew === comeBack) {
       this.violated("only new messages are copied", entry, `${names}`);
     }
+    // The ack of a dead letter may also publish new messages, which start new jobs.
+    const known = new Set(comeBack ? names.filter((name) => this.#cluster.places.has(name)) : []);
     this.#store(entry, partition, firstOffset, messages, areNew);
-    for (const message of comeBack ? partition.messages.slice(firstOffset).filter(isAlive) : []) {
+    for (const message of partition.messages.slice(firstOffset)) {
+      if (!known.has(message.id) || !isAlive(message)) continue;
       const { returns } = this.#cluster;
       const name = `${queue} ${message.id}`;
       returns.set(name, [...returns.get(name) ?? [], { partition, message }]);
