@@ -708,7 +708,7 @@ export class Client implements AsyncDisposable {
   /**
    * Returns the state and counts of a job batch. In a handler: `client.batch(job.batchId!)`.
    *
-   * @param id The batch id.
+   * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options Timeout and abort signal.
    * @returns The status.
    * @throws {FlowMQError} with code `batchNotFound` when there is no such batch, or no longer.
@@ -733,7 +733,7 @@ export class Client implements AsyncDisposable {
   /**
    * Waits until a job batch has finished, in whichever state. Its completion job may still run.
    *
-   * @param id The batch id.
+   * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options An abort signal, and a timeout for the whole wait. There is none by default.
    * @returns The final status.
    * @throws The same errors as {@linkcode batch}.
@@ -746,7 +746,7 @@ export class Client implements AsyncDisposable {
    * Cancels a job batch. Its completion job becomes ready, and the cluster cancels its waiting and
    * running members shortly afterward. Idempotent.
    *
-   * @param id The batch id.
+   * @param id The batch id, or its ticket, whose secret is then checked.
    * @param options Timeout and abort signal.
    * @returns The status: `canceled`, unless the batch had finished in another state.
    * @throws The same errors as {@linkcode batch}.

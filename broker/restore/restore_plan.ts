@@ -174,7 +174,7 @@ export class RestorePlan {
 
   /** Returns the same object if no header changes. */
   #renamedHeaders(given: MessageHeaders): MessageHeaders {
-    const headers = renamedBatchHeaders(given, (queue) => this.#renamed(queue));
+    const headers = renamedBatchHeaders(given, this.nameOf);
     const diedIn = headers[DeadLetterHeader.queue] ?? "";
     const name = this.#renamed(diedIn);
     return name === diedIn ? headers : { ...headers, [DeadLetterHeader.queue]: name };

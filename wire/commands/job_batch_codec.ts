@@ -108,18 +108,25 @@ export function forwardedBatchHeaders(
 }
 
 /**
- * Renames the completion queue in the batch headers, for a restore.
+ * Renames the completion queue in the batch headers, for a restore. A member whose completion
+ * queue is not restored loses its header.
  *
  * @returns The same object if there is nothing to change.
  */
 export function renamedBatchHeaders(
   headers: MessageHeaders,
-  nameOf: (queue: string) => string,
+  nameOf: (queue: string) => string | undefined,
 ): MessageHeaders {
   const { member, completion } = JobBatchHeader;
   const own = parseMembership(headers[member]);
+  if (own !== undefined && renameTicket(own.ticket, nameOf) === undefined) {
+    return withoutBatchHeaders(headers);
+  }
   const [name, value] = own === undefined
-    ? [completion, headers[completion]?.replace(/^.+(?=\/\d+\/\d+$)/su, (queue) => nameOf(queue))]
+    ? [
+      completion,
+      headers[completion]?.replace(/^.+(?=\/\d+\/\d+$)/su, (queue) => nameOf(queue) ?? queue),
+    ]
     : [member, formatMembership({ ...own, ticket: renameTicket(own.ticket, nameOf)! })];
   return value === undefined || value === headers[name] ? headers : { ...headers, [name]: value };
 }

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { withNode } from "../../_testing.ts";
+import { withDirectory, withNode } from "../../_testing.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
 
 Deno.test("flowmq batch creates, seals, awaits, lists and cancels batches", async () => {
@@ -45,4 +45,16 @@ Deno.test("flowmq export warns about jobs of batches", async () => {
     await call("pub albums ordinary");
     assertMatch((await call("export albums")).stderr.join(), /has 1 job of batches/);
   });
+});
+
+Deno.test("a copy of a member that is restored without its batch is an ordinary job", async () => {
+  await withDirectory((directory) =>
+    withNode(async (call) => {
+      const ticket = (await call("batch create albums")).stdout.trim();
+      await call(`pub photos one --join ${ticket}`);
+      await call(["backup", `${directory}/backup`]);
+      await call(["restore", `${directory}/backup`, "--queue", "photos", "--as", "copy"]);
+      assertEquals(JSON.parse((await call("export copy")).stdout), { body: "one" });
+    })
+  );
 });
