@@ -8,8 +8,12 @@ import type { Delivery } from "../../mod.ts";
 import { deliveryHeaders } from "../../http/api/message_headers.ts";
 import { httpLimits } from "../../http/common/limits.ts";
 import { version } from "../../broker/common/version.ts";
+import { RequestHeader } from "../../wire/mod.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { webhookHeaders, webhookId } from "./webhook_signature.ts";
+
+/** Only the worker replies, and the reply queue's name contains the requester's user name. */
+const replyAddressHeaders: ReadonlySet<string> = new Set(Object.values(RequestHeader));
 
 /**
  * Returns the headers for one attempt. Message headers are untrusted, so only those that the HTTP
@@ -23,7 +27,12 @@ export function requestHeaders(
   endpoint: Endpoint,
   warn: (text: string) => void,
 ): Record<string, string> {
-  const headers = deliveryHeaders(job, (_code, detail) => warn(detail));
+  const { id: messageId, key, deliveryCount, publishedAt } = job;
+  const forwarded = Object.entries(job.headers).filter(([name]) => !replyAddressHeaders.has(name));
+  const headers = deliveryHeaders(
+    { id: messageId, key, deliveryCount, publishedAt, headers: Object.fromEntries(forwarded) },
+    (_code, detail) => warn(detail),
+  );
   if ((headers["flowmq-key"]?.length ?? 0) > httpLimits.headerBytesMax) {
     delete headers["flowmq-key"];
     warn("the key is too large for an HTTP header, and is omitted");

@@ -5,6 +5,7 @@
  */
 
 import { JSON_TYPE } from "../../client/consume/reply.ts";
+import { parseLossless } from "../../http/common/job_json.ts";
 import { concat } from "../terminal/std.ts";
 import type { JobOutput } from "./job_output.ts";
 
@@ -59,19 +60,11 @@ export async function readResult(response: Response, output: JobOutput): Promise
   const value = output.value(false);
   if (value.length === 0) return undefined;
   const isJson = JSON_TYPE.test(response.headers.get("content-type") ?? "");
-  return isJson && typeof value === "string" ? parseLossless(value) : value;
-}
-
-/** Parses JSON so that it serializes to the same numbers, even 64-bit ids. Keeps invalid JSON. */
-function parseLossless(text: string): unknown {
-  const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+  if (!isJson || typeof value !== "string") return value;
   try {
-    return JSON.parse(text, (_name, value, context?: { source: string }) => {
-      const isRounded = typeof value === "number" && `${value}` !== context!.source;
-      return isRounded ? rawJSON(context!.source) : value;
-    });
+    return parseLossless(value.replace(/^\uFEFF/, ""));
   } catch {
-    return text;
+    return value;
   }
 }
 

@@ -105,6 +105,9 @@ export function jobPlace(id: string, queue?: string): MessagePlace {
   );
 }
 
+/** Validates a result, or decodes it in another way. */
+type ResultReader<Result> = MessageSchema<Result> | ((result: Uint8Array) => Result);
+
 /**
  * See `Client.job()`.
  *
@@ -114,7 +117,7 @@ export async function jobStatus<Result>(
   core: ClientCore,
   place: MessagePlace,
   options: WaitOptions,
-  schema?: MessageSchema<Result>,
+  schema?: ResultReader<Result>,
   waitMs = 0,
 ): Promise<JobStatus<Result>> {
   checkOptionNames("find a job", options, waitOptionNames);
@@ -148,7 +151,7 @@ export async function finishedJob<Result>(
   core: ClientCore,
   place: MessagePlace,
   options: WaitForJobOptions,
-  schema?: MessageSchema<Result>,
+  schema?: ResultReader<Result>,
 ): Promise<JobStatus<Result>> {
   checkOptionNames("wait for a job", options, waitOptionNames);
   const { timeoutMs = Infinity } = options;
@@ -259,7 +262,7 @@ async function askPartition(
 async function statusOf<Result>(
   place: MessagePlace,
   { found, partition }: LocatedJob,
-  schema: MessageSchema<Result> | undefined,
+  schema: ResultReader<Result> = decodeResult as (result: Uint8Array) => Result,
 ): Promise<JobStatus<Result>> {
   const id = formatMessageId(place);
   const { state, offset, attempts, error, reason, progress, result, dueAtMs, finishedAtMs } = found;
@@ -273,7 +276,7 @@ async function statusOf<Result>(
     );
   }
   const value = result &&
-    (schema === undefined ? decodeResult(result) : await validateResult({ id }, result, schema));
+    (typeof schema === "function" ? schema(result) : await validateResult({ id }, result, schema));
   return {
     id,
     state,

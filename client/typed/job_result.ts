@@ -43,13 +43,16 @@ export function encodeResult(job: { readonly id: string }, value: unknown): Uint
 }
 
 /** Decodes a result into the value that was passed to {@linkcode encodeResult}. */
-export function decodeResult(result: Uint8Array): unknown {
+export function decodeResult(
+  result: Uint8Array,
+  parse: (json: string) => unknown = JSON.parse,
+): unknown {
   const [type] = result;
   if (type === ResultType.none) return undefined;
   try {
     // Decoding the type too preserves a leading byte order mark.
     if (type === ResultType.text) return decodeUtf8(result).slice(1);
-    if (type === ResultType.json) return JSON.parse(decodeUtf8(result.subarray(1)));
+    if (type === ResultType.json) return parse(decodeUtf8(result.subarray(1)));
   } catch {
     // The broker does not validate results, and another client may have encoded this one.
   }

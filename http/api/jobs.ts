@@ -6,7 +6,7 @@
 
 import { coreOf } from "../../client/client.ts";
 import { jobPlace, jobStatus } from "../../client/jobs/job_status.ts";
-import { anyJson, jobJson, jobShape } from "../common/job_json.ts";
+import { anyJson, jobJson, jobShape, losslessResult } from "../common/job_json.ts";
 import { annotate, text } from "../common/json_schema.ts";
 import { httpLimits } from "../common/limits.ts";
 import { idOf } from "./messages.ts";
@@ -44,7 +44,9 @@ export const jobOperations = [
     },
     async handle({ client, path, query, wait }) {
       const place = jobPlace(idOf(path));
-      return json(jobJson(await jobStatus(coreOf(client), place, wait, undefined, query.wait)));
+      return json(
+        jobJson(await jobStatus(coreOf(client), place, wait, losslessResult, query.wait)),
+      );
     },
   }),
   operation({

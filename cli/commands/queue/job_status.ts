@@ -5,8 +5,8 @@
  */
 
 import { coreOf } from "../../../client/client.ts";
-import { failureOf, finishedJob, jobPlace } from "../../../client/jobs/job_status.ts";
-import { jobJson } from "../../../http/common/job_json.ts";
+import { failureOf, finishedJob, jobPlace, jobStatus } from "../../../client/jobs/job_status.ts";
+import { jobJson, losslessResult } from "../../../http/common/job_json.ts";
 import { type JobStatus, RequestTimeoutError } from "../../../mod.ts";
 import { checkMessageId, messageIdArgument } from "../../flags/common_arguments.ts";
 import { durationFlag, switchFlag } from "../../flags/flags.ts";
@@ -31,7 +31,9 @@ export const jobGet = clusterCommand({
 
   async answer({ flags: { json }, positionals: [text] }, withCluster, { stdout }) {
     const id = checkMessageId(text!);
-    const job = await withCluster((client) => client.job(id));
+    const job = await withCluster((client) =>
+      jobStatus(coreOf(client), jobPlace(id), {}, losslessResult)
+    );
     if (json) stdout.line(JSON.stringify(jobJson(job)));
     else {stdout.text(
         formatTable(["job", id], detailRows(job), stdout.paint.bold).join("\n") + "\n",
@@ -68,7 +70,12 @@ export const jobWait = clusterCommand({
     const place = jobPlace(checkMessageId(text!));
     const job = await withCluster(async (client) => {
       try {
-        return await finishedJob(coreOf(client), place, { signal, timeoutMs: maxWait });
+        return await finishedJob(
+          coreOf(client),
+          place,
+          { signal, timeoutMs: maxWait },
+          losslessResult,
+        );
       } catch (error) {
         if (signal.aborted) return undefined;
         // A timeout with a cause is an outage.

@@ -281,6 +281,7 @@ Deno.test("--reply sends the response body, and an endless body is cut off", () 
     assertEquals((await request("json", " --reply")).stdout, `${json}\n`);
     assertEquals((await request("endless", "")).stdout, "\n");
     assertMatch((await request("endless", " --reply")).stderr[0]!, /the reply has at least 1,/);
+    for (const { headers } of endpoint.requests) assertEquals(headers["flowmq-headers"], undefined);
   }));
 
 Deno.test("flowmq sub --post rejects invalid flags without printing credentials", async () => {
@@ -335,6 +336,18 @@ Deno.test("canceling a job or losing its lease aborts its request", () =>
     const { code, stderr } = await worker;
     assertEquals([code, stderr[0]], [ExitCode.ok, "flowmq: jobs/0/0 was canceled"]);
     assertMatch(stderr[1]!, /jobs\/0\/1 failed: .*lease/);
+  }));
+
+Deno.test("a JSON result keeps its 64-bit integers, and loses a byte order mark", () =>
+  withNode(async (call) => {
+    const json = '{"id":12345678901234567890,"price":1.10}';
+    const headers = { "content-type": "application/json" };
+    await using endpoint = startEndpoint(() => new Response(`\uFEFF${json}`, { headers }));
+    await call("queue add jobs --result-ttl 1m");
+    await call("pub jobs x");
+    await call(`sub jobs --post ${endpoint.url} --count 1`);
+    assertEquals((await call("job wait jobs/0/0")).stdout, `${json}\n`);
+    assertStringIncludes((await call("job get jobs/0/0 --json")).stdout, `"result":${json}`);
   }));
 
 Deno.test("the response body is the job's result, up to resultBytesMax", () =>
