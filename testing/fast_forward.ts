@@ -7,8 +7,10 @@
 
 import type { RunningShard } from "../broker/common/running_shard.ts";
 import { clientLimits } from "../client/common/options.ts";
+import { realMs, realSleep } from "./real_time.ts";
 import { LEASE_MS_MAX, lengthenLeases, type RunningJob, type RunningJobs } from "./running_jobs.ts";
-import { realMs, realSleep, type TestClock } from "./test_clock.ts";
+import type { RunningRelays } from "./running_relays.ts";
+import type { TestClock } from "./test_clock.ts";
 
 const SWEEP_MS = clientLimits.sweepIntervalMs;
 
@@ -18,27 +20,41 @@ const LEASED_JUMP_MS_MAX = LEASE_MS_MAX - 60_000;
 /** How many sweeps a backlog gets to start moving. A worker's time slice takes five. */
 const BACKLOG_SWEEPS_MAX = 10;
 
+/** How long `advance()` waits for a relay's statement, however low `jobWaitMs` is. */
+const STATEMENT_WAIT_MS_MIN = 2_000;
+
 export class FastForward {
   readonly #clock: TestClock;
   readonly #shard: RunningShard;
   readonly #jobs: RunningJobs;
+  readonly #relays: RunningRelays;
   readonly #stopped: AbortSignal;
   /** The last result of `#backlog()`, and for how many sweeps it has not changed. */
   #stalled = { backlog: "", sweeps: 0 };
 
   /** @param stopped Aborted when the broker closes or fails. */
-  constructor(clock: TestClock, shard: RunningShard, jobs: RunningJobs, stopped: AbortSignal) {
+  constructor(
+    clock: TestClock,
+    shard: RunningShard,
+    jobs: RunningJobs,
+    relays: RunningRelays,
+    stopped: AbortSignal,
+  ) {
     this.#clock = clock;
     this.#shard = shard;
     this.#jobs = jobs;
+    this.#relays = relays;
     this.#stopped = stopped;
   }
 
   /** See `TestBroker.advance()`. */
   async advance(ms: number, jobWaitMs: number): Promise<void> {
     const clock = this.#clock;
+    const isQuerying = () => this.#relays.isQuerying(Math.max(jobWaitMs, STATEMENT_WAIT_MS_MIN));
     const settle = () =>
-      this.#settle((jobs) => jobs.some(({ sinceRealMs }) => realMs() < sinceRealMs + jobWaitMs));
+      this.#settle((jobs) =>
+        isQuerying() || jobs.some(({ sinceRealMs }) => realMs() < sinceRealMs + jobWaitMs)
+      );
     let running = await settle();
     const startMs = clock.monotonic();
     const endMs = startMs + ms;
@@ -53,7 +69,7 @@ export class FastForward {
       const stopMs = Math.min(endMs, timeouts.at(-1) ?? Infinity, pollAt(nowMs, startMs, running));
       // A job that has started in the meantime may have a lease of normal length.
       const known = new Set(running);
-      if (this.#jobs.list().every((job) => known.has(job))) {
+      if (this.#jobs.list().every((job) => known.has(job)) && !isQuerying()) {
         clock.jump(this.#untilDeadlineMs(stopMs - nowMs));
       }
       if (running.length > 0) await clock.whenQuiet();
@@ -66,7 +82,14 @@ export class FastForward {
   async idle(timeoutMs: number): Promise<void> {
     const endMs = realMs() + timeoutMs;
     const check = (jobs: readonly RunningJob[]) => {
-      if (jobs.length === 0 || realMs() < endMs) return jobs.length > 0;
+      const isBusy = this.#relays.isQuerying(Infinity) || jobs.length > 0;
+      if (!isBusy || realMs() < endMs) return isBusy;
+      if (jobs.length === 0) {
+        throw new Error(
+          `The test broker is not idle after ${timeoutMs} ms: an outbox relay is waiting for its ` +
+            "database. End open transactions, stop the relay, or raise timeoutMs",
+        );
+      }
       const queues = new Set(jobs.map(({ holder }) => JSON.stringify(holder.queue)));
       throw new Error(
         `The test broker is not idle after ${timeoutMs} ms: queue ${[...queues].join(", ")} ` +
@@ -80,11 +103,13 @@ export class FastForward {
   /**
    * Waits until all work that is due has finished.
    *
-   * @param waitsFor Whether to keep waiting for these running jobs.
+   * @param waitsFor Whether to keep waiting for these running jobs, or for a relay.
    * @returns The jobs that are still running.
    */
   async #settle(waitsFor: (jobs: readonly RunningJob[]) => boolean): Promise<RunningJob[]> {
     const [clock, shard] = [this.#clock, this.#shard];
+    /** The commit index when the relays were last woken. */
+    let polledIndex: number | undefined;
     for (;;) {
       await clock.whenQuiet();
       this.#stopped.throwIfAborted();
@@ -96,16 +121,24 @@ export class FastForward {
         shard.proposeOwn({ kind: "tick" });
       } else if (shortMs !== undefined) clock.jump(shortMs);
       else if (this.#needsSweep()) clock.jump(SWEEP_MS);
-      else return running;
+      else if (!this.#relays.isEmpty && polledIndex !== shard.status().commitIndex) {
+        // The test, or a job that has finished since the last poll, may have inserted rows.
+        polledIndex = shard.status().commitIndex;
+        this.#relays.wake();
+      } else return running;
     }
   }
 
-  /** The time until the next delay, lease, TTL or schedule is due, up to `msMax`. */
+  /** The time until the next delay, lease, TTL, schedule or redrive step is due, up to `msMax`. */
   #untilDeadlineMs(msMax: number): number {
     const { machine, nowMs, calendarMs } = this.#shard;
     const deadlineMs = machine.nextDeadlineMs(nowMs + msMax) ?? Infinity;
     // A schedule that is overdue is blocked, for example by a full disk.
     const scheduleMs = (machine.schedules.firstDueMs ?? Infinity) - calendarMs;
+    for (const { restsUntilMs = 0 } of machine.redrives.running) {
+      // Log time is rounded, so the reconciler's timer can be up to a millisecond later.
+      if (restsUntilMs > nowMs) msMax = Math.min(msMax, restsUntilMs - nowMs + 1);
+    }
     return Math.min(msMax, deadlineMs - nowMs, scheduleMs > 0 ? scheduleMs : Infinity);
   }
 
@@ -118,14 +151,20 @@ export class FastForward {
 
   /**
    * Describes the work that should be moving but is not: transfers between queues, unreported counts
-   * of job batches, and ready messages of a queue whose consumers are all idle. A worker moves its
-   * capacity from one partition to another only in its sweeps.
+   * of job batches, redrives, added partitions, and ready messages of a queue whose consumers are
+   * all idle. A worker moves its capacity from one partition to another only in its sweeps.
    */
   #backlog(): string {
-    const { machine } = this.#shard;
+    const { machine, nowMs } = this.#shard;
     let backlog = machine.outbox.size > 0 ? `outbox ${machine.outbox.size}` : "";
     for (const task of machine.jobBatches.tasks()) {
       if ("source" in task) backlog += `${task.source.ticket} ${task.source.counts.encode()}`;
+    }
+    for (const { id, nextOffset, restsUntilMs = 0 } of machine.redrives.running) {
+      if (restsUntilMs <= nowMs) backlog += `redrive ${id} ${nextOffset}`;
+    }
+    if (machine.drainingCount > 0) {
+      backlog += `growth ${machine.drainingCount} ${JSON.stringify(machine.drained())}`;
     }
     for (const { partitions } of machine.catalog!.list()) {
       if (!partitions.some(({ id }) => machine.available(id) > 0)) continue;

@@ -6,7 +6,8 @@
  */
 
 import type { LeaseHolder } from "../client/consume/lease_holder.ts";
-import { realMs, type TestClock } from "./test_clock.ts";
+import { realMs } from "./real_time.ts";
+import type { TestClock } from "./test_clock.ts";
 
 /** The longest lease that a consumer can request. */
 export const LEASE_MS_MAX = 86_400_000;

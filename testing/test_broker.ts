@@ -7,13 +7,16 @@
 import { EARLIEST_MS } from "../broker/cluster/cluster_clock.ts";
 import { checkOptionNames } from "../client/common/option_names.ts";
 import type { LeaseWatchingRuntime } from "../client/consume/lease_holder.ts";
+import type { RelayWatchingRuntime } from "../client/outbox/watched_relay.ts";
 // The npm package replaces this import with its client module, so that both share one copy.
 import { type Client, connect, type ConnectOptions } from "../mod.ts";
 import { formatAddress } from "../runtime/address.ts";
 import { isDate, showValue } from "../runtime/realms.ts";
 import { FastForward } from "./fast_forward.ts";
 import { ADDRESS, type MemoryNode, startMemoryNode } from "./memory_node.ts";
+import { checkRealTimers } from "./real_time.ts";
 import { RunningJobs } from "./running_jobs.ts";
+import { RunningRelays } from "./running_relays.ts";
 import { TestClock } from "./test_clock.ts";
 
 /** Options for {@linkcode startTestBroker}. */
@@ -29,7 +32,8 @@ export interface TestBrokerOptions {
 export interface AdvanceOptions {
   /**
    * How long to wait for each running job, in real time, before the clock moves on while the job
-   * keeps running. Use 0 if the test blocks a handler on purpose. @default {2_000}
+   * keeps running, until its `timeoutMs` expires. Use 0 if the test blocks a handler on purpose.
+   * @default {2_000}
    */
   readonly jobWaitMs?: number | undefined;
 }
@@ -54,7 +58,7 @@ export interface TestBroker extends AsyncDisposable {
   advance(ms: number, options?: AdvanceOptions): Promise<void>;
   /**
    * Waits until no job is running and no consumer has a message left to receive. Does not wait for
-   * delayed messages, such as retries, or for queues without consumers.
+   * delayed messages, such as retries, for rate limits, or for queues without consumers.
    *
    * @throws {Error} when jobs are still running at the timeout.
    */
@@ -75,9 +79,11 @@ const CLOSE_MS = 200;
  * needs no port, file or permission.
  *
  * @throws {RangeError} when `now` is invalid or before 2020.
+ * @throws {Error} when fake timers were installed before this module was imported.
  */
 export async function startTestBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
   checkOptionNames<TestBrokerOptions>("start a test broker", options, ["now"], ["now"]);
+  checkRealTimers();
   const clock = new TestClock(startTimeOf(options));
   clock.keepAlive(clock, true);
   try {
@@ -114,6 +120,7 @@ class InProcessBroker implements TestBroker {
   readonly #clock: TestClock;
   readonly #memory: MemoryNode;
   readonly #jobs: RunningJobs;
+  readonly #relays = new RunningRelays();
   readonly #fastForward: FastForward;
   readonly #clients = new Set<Client>();
   readonly #stopped = new AbortController();
@@ -127,7 +134,13 @@ class InProcessBroker implements TestBroker {
     this.#clock = clock;
     this.#memory = memory;
     this.#jobs = new RunningJobs(clock);
-    this.#fastForward = new FastForward(clock, memory.shard, this.#jobs, this.#stopped.signal);
+    this.#fastForward = new FastForward(
+      clock,
+      memory.shard,
+      this.#jobs,
+      this.#relays,
+      this.#stopped.signal,
+    );
     void memory.node.failed.then((cause) => {
       this.#stopped.abort(new Error(`The test broker has failed: ${cause.message}`, { cause }));
     });
@@ -135,12 +148,13 @@ class InProcessBroker implements TestBroker {
 
   connect(options: ConnectOptions = {}): Promise<Client> {
     return this.#call(async () => {
-      const runtime: LeaseWatchingRuntime = {
+      const runtime: LeaseWatchingRuntime & RelayWatchingRuntime = {
         clock: this.#clock.forClients,
         dialer: this.#memory.dialer,
         random: Math.random,
         keepAlive: (isNeeded) => this.#clock.keepAlive(runtime, isNeeded),
         watchLeases: (holder) => this.#jobs.watch(holder),
+        watchRelay: (relay, stopped) => this.#relays.watch(relay, stopped),
       };
       // TLS is ignored, so that a test can pass the application's own options.
       const client = await connect(formatAddress(ADDRESS), { ...options, tls: false, runtime });

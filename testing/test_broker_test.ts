@@ -1,8 +1,16 @@
 import { assert, assertAlmostEquals, assertEquals, assertRejects } from "@std/assert";
-import { connect, LeaseExpiredError, QueueNotFoundError, RequestTimeoutError } from "../mod.ts";
+import { DatabaseSync } from "node:sqlite";
+import {
+  connect,
+  LeaseExpiredError,
+  QueueNotFoundError,
+  RequestTimeoutError,
+  UnrecoverableError,
+} from "../mod.ts";
 import { startMemoryNode } from "./memory_node.ts";
 import { startTestBroker } from "./mod.ts";
-import { realSleep, TestClock } from "./test_clock.ts";
+import { realSleep } from "./real_time.ts";
+import { TestClock } from "./test_clock.ts";
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -277,4 +285,106 @@ Deno.test("idle() waits for the completion job of a batch", async () => {
     await broker.idle();
     assertEquals(completions, round);
   }
+});
+
+test("advance() reports a batch's outcomes before it moves on", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  const startMs = broker.now();
+  const ends: [string, number][] = [];
+  void client.queue("parts").work(() => {});
+  void client.queue("done").work(async (job) => {
+    const { state } = await client.batch(job.batchId!);
+    ends.push([state, Math.round((broker.now() - startMs) / HOUR)]);
+  });
+  const completion = { queue: "done", body: "x" };
+  const batch = await client.createBatch({ completion, expiresInMs: 25 * HOUR });
+  for (const part of [1, 2, 3]) await batch.add("parts", part, { delayMs: DAY });
+  await batch.seal();
+  await broker.advance(2 * DAY);
+  assertEquals(ends, [["completed", 24]]);
+});
+
+test("advance() keeps the pace of a rate-limited redrive", async () => {
+  await using broker = await startTestBroker();
+  const queue = (await broker.connect()).queue("jobs");
+  let calls = 0;
+  void queue.work(() => {
+    if (++calls <= 30) throw new UnrecoverableError("down");
+  }, { onFailure() {} });
+  await queue.publishBatch(Array.from({ length: 30 }, () => ({ body: "x" })));
+  await broker.idle();
+  await queue.startRedrive({ ratePerSecond: 1 });
+  await broker.advance(35_000);
+  assertEquals(calls, 60);
+});
+
+test("idle() leaves rate-limited messages to advance()", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.ensureQueue("jobs", { ratePerSecond: 1 });
+  let count = 0;
+  void client.queue("jobs").work(() => void count++);
+  await client.queue("jobs").publishBatch(Array.from({ length: 30 }, () => ({ body: "x" })));
+  await broker.idle();
+  assert(count > 0 && count < 30, `${count} jobs`);
+  await broker.advance(MINUTE);
+  assertEquals(count, 30);
+});
+
+test("idle() waits for the messages in added partitions", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  const queue = client.queue("jobs");
+  const messages = Array.from({ length: 9 }, (_, i) => ({ body: "x", key: `k${i}` }));
+  await queue.publishBatch(messages);
+  await client.editQueue("jobs", { partitions: 4 });
+  await queue.publishBatch(messages);
+  let count = 0;
+  void queue.work(() => void count++);
+  await broker.idle();
+  assertEquals(count, 18);
+});
+
+test("a relay with a slow database keeps up with idle() and advance()", async () => {
+  const db = new DatabaseSync(":memory:");
+  db.exec(`
+    CREATE TABLE flowmq_outbox (
+      id INTEGER PRIMARY KEY,
+      token TEXT NOT NULL UNIQUE DEFAULT (lower(hex(randomblob(16)))),
+      queue TEXT NOT NULL,
+      body TEXT, body_bytes BLOB, key TEXT, headers TEXT,
+      priority INTEGER, delay_ms INTEGER, deliver_at INTEGER, ttl_ms INTEGER,
+      created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
+      attempts INTEGER NOT NULL DEFAULT 0, error TEXT, retry_at INTEGER, failed_at INTEGER,
+      CHECK ((body IS NULL) <> (body_bytes IS NULL))
+    ) STRICT;
+    CREATE INDEX flowmq_outbox_pending ON flowmq_outbox (queue, id) WHERE failed_at IS NULL;
+  `);
+  const insert = (delayMs: number) =>
+    db.exec(`INSERT INTO flowmq_outbox (queue, body, delay_ms) VALUES ('jobs', 'x', ${delayMs})`);
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  const errors: unknown[] = [];
+  let isHung = false;
+  void client.relay({
+    dialect: "sqlite",
+    query: async (text, values) => {
+      await (isHung ? new Promise(() => {}) : realSleep(2));
+      return db.prepare(text).all(...values as string[]);
+    },
+    onError: (error) => void errors.push(error),
+  });
+  let runs = 0;
+  void client.queue("jobs").work(() => void (runs++, insert(HOUR)));
+  await broker.idle();
+  insert(0);
+  await broker.idle();
+  assertEquals(runs, 1);
+  await broker.advance(6.5 * HOUR, { jobWaitMs: 30_000 });
+  assertEquals([runs, errors], [7, []]);
+  isHung = true;
+  await assertRejects(() => broker.idle({ timeoutMs: 5 }), Error, "relay is waiting");
+  await broker.close();
+  db.close();
 });

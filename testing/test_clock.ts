@@ -8,14 +8,15 @@
  * @module
  */
 
-import { performance } from "node:perf_hooks";
-import timers from "node:timers";
 import { clientLimits } from "../client/common/options.ts";
 import type { Clock, TimerId } from "../runtime/runtime.ts";
-
-// Captured on import, so that fake timers that a test installs later do not stop the broker.
-const { clearTimeout, setImmediate, setTimeout } = timers;
-export const realMs: () => number = performance.now.bind(performance);
+import {
+  clearRealTimeout,
+  nextMacrotask,
+  realMs,
+  type RealTimer,
+  setRealTimeout,
+} from "./real_time.ts";
 
 /** Timers up to this length continue work in progress. Longer ones are periodic, or timeouts. */
 const SHORT_MS_MAX = 10;
@@ -39,16 +40,6 @@ interface Timer {
   readonly rank: number;
 }
 
-/** Resolves in the next macrotask, after all pending promise callbacks. */
-function nextMacrotask(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
-}
-
-/** Waits in real time. */
-export function realSleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
 export class TestClock {
   readonly forNode: Clock = this.#view(() => Rank.node);
   readonly forClients: Clock = this.#view((ms) =>
@@ -58,7 +49,7 @@ export class TestClock {
   #offsetMs = -realMs();
   readonly #timers = new Map<TimerId, Timer>();
   #lastId = 0;
-  #systemTimer: ReturnType<typeof setTimeout> | undefined;
+  #systemTimer: RealTimer | undefined;
   #systemDueMs = Infinity;
   /** Set while timers are due or running. */
   #running: Promise<void> | undefined;
@@ -159,7 +150,7 @@ export class TestClock {
     if (systemDueMs >= this.#systemDueMs) return;
     this.#stopSystemTimer();
     this.#systemDueMs = systemDueMs;
-    this.#systemTimer = setTimeout(() => {
+    this.#systemTimer = setRealTimeout(() => {
       this.#stopSystemTimer();
       this.#wakeAt(this.#firstDueMs());
     }, Math.min(Math.ceil(waitMs), TIMER_MS_MAX));
@@ -194,7 +185,7 @@ export class TestClock {
   }
 
   #stopSystemTimer(): void {
-    clearTimeout(this.#systemTimer);
+    clearRealTimeout(this.#systemTimer);
     this.#systemTimer = undefined;
     this.#systemDueMs = Infinity;
   }

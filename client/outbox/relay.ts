@@ -31,6 +31,7 @@ import {
   type RelayOptions,
   type RelayReport,
 } from "./relay_options.ts";
+import type { RelayWatchingRuntime, WatchedRelay } from "./watched_relay.ts";
 
 /** The most concurrent rounds that read a whole batch. */
 const BATCHES_MAX = 8;
@@ -49,6 +50,9 @@ const STATEMENT_TIMEOUT_MS = 30_000;
 
 const BACKOFF = { msMin: 50, msMax: 5_000, factor: 2 } as const;
 
+/** A timer can fire slightly before the database's clock reaches a row's `retry_at`. */
+const RETRY_MARGIN_MS = 10;
+
 /** Starts a relay; see `Client.relay()`. */
 export function startRelay(
   core: ClientCore,
@@ -61,8 +65,10 @@ export function startRelay(
   return Object.assign(core.keepAlive.during(() => relay.run()), { wake: relay.wake });
 }
 
-class OutboxRelay implements ClientPart, RoundHost {
+class OutboxRelay implements ClientPart, RoundHost, WatchedRelay {
   readonly isDormant = true;
+  statementCount = 0;
+  #pendingStatements = 0;
   readonly #table: OutboxTable;
   readonly #counts = { published: 0, failed: 0 };
   /** The running rounds, by queue. */
@@ -97,6 +103,10 @@ class OutboxRelay implements ClientPart, RoundHost {
     return this.#abandoned.signal;
   }
 
+  get isQuerying(): boolean {
+    return this.#pendingStatements > 0;
+  }
+
   readonly wake = (): void => {
     this.#mustList = true;
     this.#endPause?.();
@@ -108,6 +118,7 @@ class OutboxRelay implements ClientPart, RoundHost {
     const onAbort = () => void this.shutDown(Infinity);
     addAbortCallback(signal, onAbort);
     this.core.parts.add(this);
+    (this.core.runtime as RelayWatchingRuntime).watchRelay?.(this, this.#done.promise);
     try {
       await this.#poll();
     } finally {
@@ -255,6 +266,10 @@ class OutboxRelay implements ClientPart, RoundHost {
       const { msMin, msMax, factor } = BACKOFF;
       const delayMs = Math.min(msMin * factor ** Number(head.attempts), msMax);
       await this.#retry(() => table.postpone(blocked, delayMs));
+      if (!this.options.drain && delayMs < this.options.pollMs) {
+        const { clock } = this.core.runtime;
+        sleep(clock, delayMs + RETRY_MARGIN_MS, this.#stopping.signal).then(this.wake, () => {});
+      }
       this.#report(blocked.error, { token: blocked.token, queue, willRetry: true });
     }
     // With a synchronous driver, a run of invalid rows would never yield to the event loop.
@@ -298,6 +313,7 @@ class OutboxRelay implements ClientPart, RoundHost {
 
   /** Runs a statement after the previous one has finished or timed out. */
   #execute<T>(statement: () => Promise<T>): Promise<T> {
+    this.#pendingStatements++;
     const result = this.#lastStatement.then(async () => {
       this.abandoned.throwIfAborted();
       const { clock } = this.core.runtime;
@@ -312,7 +328,8 @@ class OutboxRelay implements ClientPart, RoundHost {
         deadline.end();
       }
     });
-    this.#lastStatement = result.then(() => {}, () => {});
+    this.#lastStatement = result.then(() => this.statementCount++, () => {})
+      .then(() => this.#pendingStatements--);
     return result;
   }
 

@@ -26,6 +26,7 @@ async function scenario(startTestBroker, { QueueNotFoundError }, realSleep) {
   await broker.advance(86_400_000);
   assert.equal(seen.join(), "bad,".repeat(10) + "daily,delayed");
   assert.equal((await jobs.deadLetters()).length, 1);
+  assert.equal((await jobs.redriveDeadLetters()).moved, 1);
   await broker.close();
 }
 const { setTimeout: realSetTimeout } = globalThis;
@@ -49,8 +50,9 @@ export const testBrokerFiles: Readonly<Record<string, string>> = {
       await (await (await startTestBroker()).connect()).queue("jobs").publish("x");
     });`,
   "broker/bun.mjs": `${imports}
-    import { test } from "bun:test";
-    test("runs", run, 60_000);`,
+    import { jest, test } from "bun:test";
+    test("runs", run, 60_000);
+    test("runs with fake timers", () => (jest.useFakeTimers(), run()), 60_000);`,
   "broker.test.js": `
     const assert = require("node:assert");
     const flowmq = require("@flowmq/flowmq");
