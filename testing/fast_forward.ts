@@ -20,6 +20,9 @@ const LEASED_JUMP_MS_MAX = LEASE_MS_MAX - 60_000;
 /** How many sweeps a backlog gets to start moving. A worker's time slice takes five. */
 const BACKLOG_SWEEPS_MAX = 10;
 
+/** The same for transfers, which are retried at least every 2 seconds. */
+const TRANSFER_SWEEPS_MAX = 21;
+
 /** How long `advance()` waits for a relay's statement, however low `jobWaitMs` is. */
 const STATEMENT_WAIT_MS_MIN = 2_000;
 
@@ -146,7 +149,10 @@ export class FastForward {
   #needsSweep(): boolean {
     const backlog = this.#backlog();
     if (backlog !== this.#stalled.backlog) this.#stalled = { backlog, sweeps: 0 };
-    return backlog !== "" && this.#stalled.sweeps++ < BACKLOG_SWEEPS_MAX;
+    const sweepsMax = this.#shard.machine.outbox.size > 0
+      ? TRANSFER_SWEEPS_MAX
+      : BACKLOG_SWEEPS_MAX;
+    return backlog !== "" && this.#stalled.sweeps++ < sweepsMax;
   }
 
   /**
@@ -166,7 +172,13 @@ export class FastForward {
     if (machine.drainingCount > 0) {
       backlog += `growth ${machine.drainingCount} ${JSON.stringify(machine.drained())}`;
     }
-    for (const { partitions } of machine.catalog!.list()) {
+    const targets = new Set(machine.outbox.lanes.map(({ target }) => target.queue));
+    for (const { name, partitions } of machine.catalog!.list()) {
+      // A blocked transfer can continue when its target has fewer messages.
+      for (const { id } of targets.has(name) ? partitions : []) {
+        const { ready = 0, delayed = 0, leased = 0 } = machine.stats(id) ?? {};
+        backlog += ` ${ready + delayed + leased}`;
+      }
       if (!partitions.some(({ id }) => machine.available(id) > 0)) continue;
       const stats = partitions.flatMap(({ id }) => machine.stats(id) ?? []);
       if (stats.some((one) => one.consumers > 0) && stats.every((one) => one.leased === 0)) {

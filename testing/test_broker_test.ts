@@ -20,6 +20,24 @@ function test(name: string, fn: () => Promise<void>): void {
   Deno.test({ name, permissions: "none", sanitizeOps: true, sanitizeResources: true, fn });
 }
 
+function outboxDatabase(): DatabaseSync {
+  const db = new DatabaseSync(":memory:");
+  db.exec(`
+    CREATE TABLE flowmq_outbox (
+      id INTEGER PRIMARY KEY,
+      token TEXT NOT NULL UNIQUE DEFAULT (lower(hex(randomblob(16)))),
+      queue TEXT NOT NULL,
+      body TEXT, body_bytes BLOB, key TEXT, headers TEXT,
+      priority INTEGER, delay_ms INTEGER, deliver_at INTEGER, ttl_ms INTEGER,
+      created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
+      attempts INTEGER NOT NULL DEFAULT 0, error TEXT, retry_at INTEGER, failed_at INTEGER,
+      CHECK ((body IS NULL) <> (body_bytes IS NULL))
+    ) STRICT;
+    CREATE INDEX flowmq_outbox_pending ON flowmq_outbox (queue, id) WHERE failed_at IS NULL;
+  `);
+  return db;
+}
+
 test("time runs normally, and idle() waits for handlers that do real I/O", async () => {
   await using broker = await startTestBroker();
   const queue = (await broker.connect()).queue("jobs");
@@ -347,20 +365,7 @@ test("idle() waits for the messages in added partitions", async () => {
 });
 
 test("a relay with a slow database keeps up with idle() and advance()", async () => {
-  const db = new DatabaseSync(":memory:");
-  db.exec(`
-    CREATE TABLE flowmq_outbox (
-      id INTEGER PRIMARY KEY,
-      token TEXT NOT NULL UNIQUE DEFAULT (lower(hex(randomblob(16)))),
-      queue TEXT NOT NULL,
-      body TEXT, body_bytes BLOB, key TEXT, headers TEXT,
-      priority INTEGER, delay_ms INTEGER, deliver_at INTEGER, ttl_ms INTEGER,
-      created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
-      attempts INTEGER NOT NULL DEFAULT 0, error TEXT, retry_at INTEGER, failed_at INTEGER,
-      CHECK ((body IS NULL) <> (body_bytes IS NULL))
-    ) STRICT;
-    CREATE INDEX flowmq_outbox_pending ON flowmq_outbox (queue, id) WHERE failed_at IS NULL;
-  `);
+  const db = outboxDatabase();
   const insert = (delayMs: number) =>
     db.exec(`INSERT INTO flowmq_outbox (queue, body, delay_ms) VALUES ('jobs', 'x', ${delayMs})`);
   await using broker = await startTestBroker();
@@ -385,6 +390,43 @@ test("a relay with a slow database keeps up with idle() and advance()", async ()
   assertEquals([runs, errors], [7, []]);
   isHung = true;
   await assertRejects(() => broker.idle({ timeoutMs: 5 }), Error, "relay is waiting");
+  await broker.close();
+  db.close();
+});
+
+test("a transfer to a full queue continues when a job frees capacity", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.ensureQueue("full", { maxMessages: 1 });
+  await client.queue("full").publish("first", { delayMs: DAY });
+  const startMs = broker.now();
+  const minutes: number[] = [];
+  void client.queue("full").work(() => {
+    minutes.push(Math.floor((broker.now() - startMs + MINUTE / 2 - DAY) / MINUTE));
+  });
+  void client.queue("jobs").work((job) =>
+    job.ack({ publish: [{ queue: "full", body: "second" }] })
+  );
+  await client.queue("jobs").publish("x");
+  await broker.advance(2 * DAY);
+  assertEquals(minutes, [0, 0]);
+});
+
+test("a relay retries a blocked queue after its backoff, not after pollMs", async () => {
+  const db = outboxDatabase();
+  db.exec("INSERT INTO flowmq_outbox (queue, body) VALUES ('jobs', 'x')");
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  let failures = 0;
+  void client.relay({
+    dialect: "sqlite",
+    query: (text, values) => db.prepare(text).all(...values as string[]),
+    create: false,
+    pollMs: HOUR,
+    onError: () => void failures++,
+  });
+  for (let i = 0; i < 2_000 && failures < 3; i++) await realSleep(10);
+  assert(failures >= 3, `${failures} attempts`);
   await broker.close();
   db.close();
 });
