@@ -4,7 +4,11 @@
  * @module
  */
 
-import { JOB_BATCH_STATES, type JobBatchInfo } from "../../queue/format/job_batch.ts";
+import {
+  type BatchFailureRule,
+  JOB_BATCH_STATES,
+  type JobBatchInfo,
+} from "../../queue/format/job_batch.ts";
 import {
   boolean,
   bytes,
@@ -17,10 +21,13 @@ import {
   word,
 } from "../format/readers.ts";
 
+const failureRule: Reader<BatchFailureRule> = word("continue", "cancel");
+const headers: Reader<Record<string, string>> = mapOf(text);
+
 export const jobBatchInfo: Reader<JobBatchInfo> = record({
   offset: uint,
   state: word(...JOB_BATCH_STATES),
-  onFailure: word("continue", "cancel"),
+  onFailure: failureRule,
   total: uint,
   pending: uint,
   succeeded: uint,
@@ -46,10 +53,10 @@ export const jobBatchRequests = {
       partitionId: u32,
       /** 32 random lowercase hex digits. */
       token: text,
-      onFailure: word("continue", "cancel"),
+      onFailure: failureRule,
       expiresInMs: uint,
       body: bytes,
-      headers: mapOf(text),
+      headers,
       priority: uint,
     },
     "batchReply",

@@ -5,11 +5,30 @@
  */
 
 import { type FoundJob, JOB_STATES, type JobSettings } from "../../queue/format/job_status.ts";
-import { bytes, record, text, u32, uint, uintTo, word } from "../format/readers.ts";
+import { bytes, type Reader, record, text, u32, uint, uintTo, word } from "../format/readers.ts";
 import { deathReason } from "./redrive_messages.ts";
 import { QUEUE_SETTINGS } from "../../queue/format/settings.ts";
 
-export const jobSettings = record<JobSettings>({ maxDeliveries: uint, resultBytesMax: uint });
+export const jobSettings: Reader<JobSettings> = record({
+  maxDeliveries: uint,
+  resultBytesMax: uint,
+});
+
+const partitionNumber: Reader<number> = uintTo(QUEUE_SETTINGS.partitions.max - 1);
+
+const foundJob: Reader<FoundJob> = record({
+  state: word(...JOB_STATES, "unknown", "unrecorded"),
+  offset: uint,
+  attempts: uint,
+  resultTtlMs: uint,
+  "error?": text,
+  "reason?": deathReason,
+  "progress?": text,
+  "result?": bytes,
+  "dueAtMs?": uint,
+  "replacedBy?": text,
+  "finishedAtMs?": uint,
+});
 
 export const jobRequests = {
   /** Reads the status of a job. If it was redriven, that is the status of its newest message. */
@@ -19,7 +38,7 @@ export const jobRequests = {
       partitionId: u32,
       offset: uint,
       /** The number of the partition that the job was published to, if it is not this one. */
-      "home?": uintTo(QUEUE_SETTINGS.partitions.max - 1),
+      "home?": partitionNumber,
       /** Long-polls until the job has finished, if its queue keeps job records. */
       "waitMs?": uint,
     },
@@ -46,22 +65,7 @@ export const jobRequests = {
 } as const;
 
 export const jobReplies = {
-  jobFound: [
-    170,
-    record<FoundJob>({
-      state: word(...JOB_STATES, "unknown", "unrecorded"),
-      offset: uint,
-      attempts: uint,
-      resultTtlMs: uint,
-      "error?": text,
-      "reason?": deathReason,
-      "progress?": text,
-      "result?": bytes,
-      "dueAtMs?": uint,
-      "replacedBy?": text,
-      "finishedAtMs?": uint,
-    }),
-  ],
+  jobFound: [170, foundJob],
   /** One byte per job: its status, as in `settled`. */
   progressReported: [171, { statuses: bytes, term: uint, index: uint }],
 } as const;

@@ -51,6 +51,8 @@ export const sessionReplies = {
   done: [140, { term: uint, index: uint }],
 } as const;
 
+const releaseCount: Reader<readonly [number, number]> = pair(uint, uint);
+
 export const sessionPushes = {
   /** A consumer attached with `drain` has received all available messages. */
   drained: [201, {
@@ -80,7 +82,7 @@ export const sessionPushes = {
     partitionId: uint,
     settings: jobSettings,
     /** Offsets, each with its number of deliveries that were released without a failure. */
-    releases: [pair(uint, uint)],
+    releases: [releaseCount],
   }],
   /** A message that was delivered to the consumer has been canceled. */
   jobCanceled: [205, { consumerId: uint, partitionId: uint, offset: uint }],
