@@ -17,7 +17,7 @@ import type { ShardTables } from "./shard_tables.ts";
 export function ackRejection(
   tables: ShardTables,
   partition: Partition,
-  { offsets, results }: Pick<SettleCommand, "offsets" | "results">,
+  { sessionId, offsets, results }: Pick<SettleCommand, "sessionId" | "offsets" | "results">,
 ): Reply | undefined {
   const { queueName, number, settings: { resultBytesMax } } = partition.identity;
   // A retry of an ack that was applied stores nothing, and must succeed.
@@ -34,8 +34,9 @@ export function ackRejection(
     );
   }
   if (!tables.jobBudget.isFull || !offsets.some(isNew)) return undefined;
-  // Clients that send no results may be older, and then retry only the errors that they know.
-  return recordsFull(tables, results === undefined ? "overloaded" : "jobRecordsFull");
+  // Consumers that send no results may be older, and then retry only the errors that they know.
+  const mayBeOlder = results === undefined && sessionId !== 0;
+  return recordsFull(tables, mayBeOlder ? "overloaded" : "jobRecordsFull");
 }
 
 /** Stores the progress of jobs for their lease holder. */

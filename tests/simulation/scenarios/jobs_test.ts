@@ -270,6 +270,17 @@ Deno.test("a worker keeps its job while the memory for records is full, and then
   await stage.end();
 });
 
+Deno.test("a sessionless ack without a result learns that the memory for records is full", async () => {
+  const { stage, queue, publish, codeOf } = await start({}, 1, 2_000);
+  for (const body of ["a", "b"]) await publish(body);
+  const [first, second] = await stage.wait(queue.receive({ max: 2 }));
+  const answer = "a".repeat(2_000);
+  await stage.wait(queue.settle([{ leaseId: first!.leaseId, operation: "ack", answer }]));
+  const ack = queue.settle([{ leaseId: second!.leaseId, operation: "ack" }]);
+  assertEquals(await codeOf(ack), ErrorCode.jobRecordsFull);
+  await stage.end();
+});
+
 Deno.test("progress that does not fit is sent again, and is not confirmed until then", async () => {
   const { stage, client, queue, publish, codeOf } = await start({}, 1, 2_000);
   const [, id] = [await publish("a"), await publish("b")];
