@@ -64,7 +64,14 @@ export class FastForward {
     // Only the timeouts that are pending now are stops. Later ones include those of long polls,
     // which repeat forever.
     const timeouts = clock.clientTimeouts();
+    let counts: string | undefined;
+    let retryAtMs = Infinity;
     while (clock.monotonic() < endMs) {
+      // A retry or poll can have a new outcome only after a change. Stopping for every one would
+      // cost time proportional to the jump.
+      const previousCounts = counts;
+      counts = this.#messageCounts();
+      if (counts !== previousCounts) retryAtMs = clock.lastRetryDueMs ?? Infinity;
       const restoreLeases = lengthenLeases(running);
       if (running.length > 0) await clock.whenQuiet();
       const nowMs = clock.monotonic();
@@ -73,7 +80,8 @@ export class FastForward {
       // A job that has started in the meantime may have a lease of normal length.
       const known = new Set(running);
       if (this.#jobs.list().every((job) => known.has(job)) && !isQuerying()) {
-        clock.jump(this.#untilDeadlineMs(stopMs - nowMs));
+        clock.jump(this.#untilDeadlineMs(Math.max(0, Math.min(stopMs, retryAtMs) - nowMs)));
+        if (clock.monotonic() >= retryAtMs) retryAtMs = Infinity;
       }
       if (running.length > 0) await clock.whenQuiet();
       restoreLeases();
@@ -143,6 +151,23 @@ export class FastForward {
       if (restsUntilMs > nowMs) msMax = Math.min(msMax, restsUntilMs - nowMs + 1);
     }
     return Math.min(msMax, deadlineMs - nowMs, scheduleMs > 0 ? scheduleMs : Infinity);
+  }
+
+  /**
+   * Changes when messages are published, delivered or removed. The commit index would not do, because
+   * rejected publishes and lease extensions also advance it.
+   */
+  #messageCounts(): string {
+    const { machine } = this.#shard;
+    let counts = "";
+    for (const { partitions } of machine.catalog!.list()) {
+      for (const { id } of partitions) {
+        const stats = machine.stats(id);
+        if (stats === undefined) continue;
+        counts += `${stats.nextOffset} ${stats.ready} ${stats.delayed} ${stats.leased},`;
+      }
+    }
+    return counts;
   }
 
   /** Whether a backlog may be waiting for a periodic check. */

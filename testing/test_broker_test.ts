@@ -430,3 +430,33 @@ test("a relay retries a blocked queue after its backoff, not after pollMs", asyn
   await broker.close();
   db.close();
 });
+
+test("a publish to a full queue continues when a job frees capacity", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  await client.ensureQueue("full", { maxMessages: 1, delayMs: HOUR });
+  const queue = client.queue("full");
+  const startMs = broker.now();
+  const hours: number[] = [];
+  void queue.work(() => void hours.push(Math.round((broker.now() - startMs) / HOUR)));
+  const published = (async () => {
+    for (let i = 0; i < 6; i++) await queue.publish("x", { timeoutMs: DAY });
+  })();
+  published.catch(() => {});
+  await broker.advance(12 * HOUR, { jobWaitMs: 30_000 });
+  assertEquals(hours, [1, 2, 3, 4, 5, 6]);
+  await published;
+});
+
+test("waitForBatch() resolves before the clock moves far past the end of the batch", async () => {
+  await using broker = await startTestBroker();
+  const client = await broker.connect();
+  void client.queue("members").work(() => {});
+  const batch = await client.createBatch({ completion: { queue: "done", body: "x" } });
+  await batch.add("members", "x", { delayMs: 10 * HOUR });
+  await batch.seal();
+  const startMs = broker.now();
+  const finishedMs = client.waitForBatch(batch.id).then(() => broker.now());
+  await broker.advance(DAY, { jobWaitMs: 30_000 });
+  assertAlmostEquals(await finishedMs - startMs, 10 * HOUR, 5 * MINUTE);
+});

@@ -21,6 +21,9 @@ import {
 /** Timers up to this length continue work in progress. Longer ones are periodic, or timeouts. */
 const SHORT_MS_MAX = 10;
 
+/** The clients pause for at most this long before they retry a rejected request or poll again. */
+const RETRY_MS_MAX = 1_000;
+
 /** The longest delay that system timers support. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
@@ -74,6 +77,16 @@ export class TestClock {
   clientTimeouts(): number[] {
     return [...this.#timers.values()].filter(({ rank }) => rank === Rank.clientTimeout)
       .map(({ dueMs }) => dueMs).sort((a, b) => b - a);
+  }
+
+  /** The monotonic due time of the clients' last pending retry or poll; `undefined` if none. */
+  get lastRetryDueMs(): number | undefined {
+    let lastMs: number | undefined;
+    for (const { ms, dueMs, rank } of this.#timers.values()) {
+      if (rank === Rank.node || ms > RETRY_MS_MAX || ms === clientLimits.sweepIntervalMs) continue;
+      lastMs = Math.max(lastMs ?? dueMs, dueMs);
+    }
+    return lastMs;
   }
 
   /** The time until the next short timer; `undefined` if there is none. */
