@@ -576,10 +576,11 @@ export class Cluster {
 
   /**
    * Whether a node may belong to a recreated cluster that has no uid yet. It gets one within
-   * moments, unless it has older nodes, so the wait is limited.
+   * moments, unless it has older nodes, so the wait is limited. While another node is connected, the
+   * cluster still exists, and this node has only not caught up.
    */
   #mustWaitForUid(uid: string | undefined): boolean {
-    if (uid !== "" || this.#uid === "") {
+    if (uid !== "" || this.#uid === "" || this.#connections.size > 0) {
       this.#uidMissingSinceMs = undefined;
       return false;
     }
