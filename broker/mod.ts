@@ -4,8 +4,7 @@
  * @module
  */
 
-export { ReplicaLostError } from "./node/node.ts";
-export { startNode } from "./node/start_node.ts";
+export { ReplicaLostError, startNode } from "./node/node.ts";
 export type { RunningNode } from "./node/node.ts";
 export {
   checkConfig,

@@ -54,18 +54,14 @@ export async function makeClientModule(): Promise<ClientModule> {
 }
 
 /**
- * Bundles an entry point's type declarations. `deno bundle --declaration` omits types that modules
+ * Bundles the client's type declarations. `deno bundle --declaration` omits types that modules
  * import from each other.
- *
- * @param external The import specifiers to keep.
  */
-export async function bundleTypes(entry = "mod.ts", external: string[] = []): Promise<string> {
+export async function bundleTypes(): Promise<string> {
   const [{ rollup }, { dts }] = await Promise.all([import(tools.rollup), import(tools.dts)]);
   const compilerOptions = { allowImportingTsExtensions: true, skipLibCheck: true, types: [] };
   const types = await rollup({
-    input: repositoryRoot + entry,
-    external,
-    makeAbsoluteExternalsRelative: false,
+    input: `${repositoryRoot}mod.ts`,
     plugins: [dts({ compilerOptions })],
   });
   // Needed for `await using`, whose types TypeScript loads only on request.

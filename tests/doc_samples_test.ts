@@ -10,11 +10,9 @@ import { repositoryRoot } from "./paths.ts";
 
 const PAGES = [
   "../README",
-  "BATCHES",
   "DEDUPLICATION",
   "FAN_OUT",
   "GETTING_STARTED",
-  "JOBS",
   "ORDERING",
   "PUBLISHING",
   "QUEUES",

@@ -30,7 +30,6 @@ const SUGGESTED_FIXES: {
   keyLeased: seeConsumers,
   keyRate: changeSettings,
   queueRate: changeSettings,
-  queueConcurrency: changeSettings,
   noQuorum: seeNodes,
   noLeader: seeNodes,
   heldBack: seeConsumers,
@@ -49,7 +48,7 @@ function seeConsumers(queue: string) {
 
 function changeSettings(queue: string) {
   return hasPermission("manage", queue) &&
-    <a class="button small" href={queueLink(queue, "settings")}>Change the limit</a>;
+    <a class="button small" href={queueLink(queue, "settings")}>Change the rate limit</a>;
 }
 
 function seeNodes() {

@@ -21,11 +21,11 @@ export interface Resource<T> {
 }
 
 /** When a response becomes stale. */
-export interface Freshness<T> {
+export interface Freshness {
   /** A value that changes whenever the response would. */
   readonly stamp?: unknown;
-  /** The maximum age of the response. A function must keep its identity between renders. */
-  readonly everyMs?: number | ((last: Resource<T>) => number);
+  /** The maximum age of the response. */
+  readonly everyMs?: number;
 }
 
 /**
@@ -36,7 +36,7 @@ export interface Freshness<T> {
 export function useResource<T>(
   what: Endpoint<T> | undefined,
   query: RequestOptions["query"] = {},
-  { stamp, everyMs }: Freshness<NoInfer<T>> = {},
+  { stamp, everyMs }: Freshness = {},
 ): Resource<T> {
   const loader = useMemo(
     () => new ResourceLoader<T>(what, query, everyMs),
@@ -51,7 +51,7 @@ class ResourceLoader<T> {
   readonly resource: Signal<Resource<T>>;
   readonly #endpoint: Endpoint<T> | undefined;
   readonly #query: RequestOptions["query"];
-  readonly #everyMs: Freshness<T>["everyMs"];
+  readonly #everyMs: number | undefined;
   readonly #closed = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
   #requestedAtMs = -Infinity;
@@ -61,7 +61,7 @@ class ResourceLoader<T> {
   constructor(
     what: Endpoint<T> | undefined,
     query: RequestOptions["query"],
-    everyMs: Freshness<T>["everyMs"],
+    everyMs: number | undefined,
   ) {
     this.#endpoint = what;
     this.#query = query;
@@ -90,13 +90,12 @@ class ResourceLoader<T> {
   }
 
   async #load(): Promise<void> {
-    if (this.#endpoint === undefined) return;
     this.#state = "asking";
     this.#requestedAtMs = performance.now();
     const { signal } = this.#closed;
     const { reload } = this.resource.value;
     try {
-      const value = await fetchJson(this.#endpoint, { query: this.#query ?? {}, signal });
+      const value = await fetchJson(this.#endpoint!, { query: this.#query ?? {}, signal });
       this.resource.value = { value, reload };
     } catch (error) {
       if (signal.aborted) return;
@@ -105,9 +104,7 @@ class ResourceLoader<T> {
     }
     const isStale = this.#state as string === "again";
     this.#state = "idle";
-    const everyMs = this.#everyMs;
     if (isStale) this.refresh();
-    else if (typeof everyMs === "function") this.#wait(everyMs(this.resource.value));
-    else if (everyMs !== undefined) this.#wait(everyMs);
+    else if (this.#everyMs !== undefined) this.#wait(this.#everyMs);
   }
 }

@@ -4,12 +4,7 @@
  * @module
  */
 
-import type {
-  CanceledDelivery,
-  ConsumerRef,
-  ReservedEffect,
-  RevokedLogins,
-} from "../messages/effects.ts";
+import type { ConsumerRef, ReservedEffect, RevokedLogins } from "../messages/effects.ts";
 import type { MachineLimits } from "../format/limits.ts";
 import type { AccessModel } from "./access_model.ts";
 import type { OutboxModel } from "./outbox_model.ts";
@@ -35,7 +30,6 @@ export interface ModelEffects {
   sessionsEnded: { sessionId: number }[];
   consumersEnded: ConsumerRef[];
   queuesGrown: ConsumerRef[];
-  canceled: CanceledDelivery[];
   loginsEnded: RevokedLogins[];
 }
 
@@ -69,7 +63,6 @@ export function noEffects(): ModelEffects {
     sessionsEnded: [],
     consumersEnded: [],
     queuesGrown: [],
-    canceled: [],
     loginsEnded: [],
   };
 }

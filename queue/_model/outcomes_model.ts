@@ -13,7 +13,6 @@ import { isParked, type ModelMessage } from "./message_model.ts";
 import type { ModelShard } from "./model_shard.ts";
 import type { QueueSettings } from "../format/settings.ts";
 import type { DeathCause } from "../format/transfer.ts";
-import type { JobsModel } from "./jobs_model.ts";
 
 export interface OwnerModel {
   readonly id: number;
@@ -22,7 +21,6 @@ export interface OwnerModel {
   readonly settings: QueueSettings;
   readonly messages: readonly ModelMessage[];
   readonly keys: KeyModel;
-  readonly jobs: JobsModel;
   note(kind: HistoryEventKind, event: PartialEvent): void;
 }
 
@@ -172,7 +170,6 @@ export class OutcomesModel {
     if (level < 3) return false;
     message.deliveryCount = deliveryCount;
     this.#delay(message, Infinity);
-    this.#owner.jobs.set(message.offset, { reason });
     const group = this.#parked.find(({ cause }) =>
       cause.reason === reason && cause.detail === detail
     );
@@ -189,15 +186,7 @@ export class OutcomesModel {
       target: { queue: this.#deadLetterQueue, partition: 0 },
       entryIndex,
       position,
-      death: {
-        queue,
-        partition,
-        offset,
-        deliveryCount,
-        ...cause,
-        atMs,
-        ...this.#owner.jobs.originOf(offset),
-      },
+      death: { queue, partition, offset, deliveryCount, ...cause, atMs },
     });
     this.#owner.note(HistoryEventKind.dead, { offset, deliveryCount, detail: cause.reason });
     message.state = "dead";

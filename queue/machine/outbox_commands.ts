@@ -20,8 +20,6 @@ import { OK, refused, type Reply, sessionNotFound } from "../format/replies.ts";
 import { QUEUE_SETTINGS } from "../format/settings.ts";
 import type { ShardTables } from "./shard_tables.ts";
 import { hasFeature } from "../format/feature_level.ts";
-import { ackRejection } from "./job_commands.ts";
-import { arrivingMembers, notUpgraded } from "./job_batch_commands.ts";
 
 /**
  * Atomically acks messages and publishes others. Does nothing if any lease is lost.
@@ -51,12 +49,10 @@ export function settleAndPublish(
   for (let at = 0; at < offsets.length; at++) {
     const isHeld = consumer !== undefined &&
       partition.isHeld(consumer, offsets[at]!, deliveryCounts[at]!);
-    statuses[at] = isHeld ? SettleStatus.notDone : partition.lostStatus(offsets[at]!);
+    statuses[at] = isHeld ? SettleStatus.notDone : SettleStatus.leaseLost;
     isLost ||= !isHeld;
   }
   if (isLost) return { kind: "settled", statuses };
-  const rejection = partition.jobs && ackRejection(tables, partition, command);
-  if (rejection !== undefined) return rejection;
   const { outbox } = tables;
   if (outbox.freeCapacity < targets.length) {
     return refused(
@@ -70,12 +66,7 @@ export function settleAndPublish(
     ? "return"
     : undefined;
   if (as !== undefined || !storeReplies(tables, meta, command)) {
-    const members = as === undefined && command.batchMembers !== undefined
-      ? partition.jobBatches?.members.addChildren(offsets, command.batchMembers, targets.length)
-      : undefined;
-    targets.forEach((target, position) =>
-      outbox.post(target, meta.index, position, members?.has(position) ? "member" : as)
-    );
+    targets.forEach((target, position) => outbox.post(target, meta.index, position, as));
   }
   settles.add(command.sequence);
   tables.touch(partition);
@@ -83,12 +74,7 @@ export function settleAndPublish(
     kind: "settled",
     statuses: partition.settle(
       consumer,
-      {
-        operation: SettleOperation.ack,
-        offsets,
-        deliveryCounts,
-        ...command.results && { results: command.results },
-      },
+      { operation: SettleOperation.ack, offsets, deliveryCounts },
       tables.nowMs,
     ),
   };
@@ -135,10 +121,6 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
   if (hasMovedKey(tables, partition, count, command.keys)) {
     return { kind: "transferred", takenId, grownTo: partition.identity.settings.partitions };
   }
-  const { batchMembers } = command;
-  if (batchMembers !== undefined && !hasFeature(tables.level, "jobBatches")) {
-    return notUpgraded(tables);
-  }
   if (partition.isFull) return queueFull(partition.identity);
   const mustFit = count > COMMAND_BOUNDS.smallTransferCountMax &&
     hasFeature(tables.level, "largeTransfers");
@@ -154,9 +136,7 @@ export function transfer(tables: ShardTables, meta: CommandMeta, command: Transf
     tables.nowMs,
     0,
     command.labels,
-    batchMembers && arrivingMembers(tables, batchMembers, true),
   );
-  if (command.returning !== undefined) partition.linkJobs(count, command.returning);
   tables.transferMarks.set(partitionId, sourceShard, lastId);
   tables.touch(partition);
   return { kind: "transferred", takenId: lastId, firstOffset };

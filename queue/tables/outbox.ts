@@ -99,7 +99,7 @@ export class Outbox {
     if (this.freeCapacity <= 0) return false;
     const target = { queue: deadLetterQueue, partition: 0 };
     const { queue, partition, offset, entryIndex, position } = death;
-    const { deliveryCount, reason, detail, stack, origin, atMs } = death;
+    const { deliveryCount, reason, detail, stack, atMs } = death;
     this.#add({
       id: this.#nextId++,
       target,
@@ -113,7 +113,6 @@ export class Outbox {
         reason,
         ...(detail === undefined ? {} : { detail }),
         ...(stack === undefined ? {} : { stack }),
-        ...(origin === undefined ? {} : { origin }),
         atMs,
       },
     });
@@ -138,7 +137,7 @@ export class Outbox {
     target: TransferTarget,
     entryIndex: number,
     position: number,
-    as?: "return" | "redrive" | "member",
+    as?: "return" | "redrive",
   ): void {
     invariant(this.freeCapacity > 0, "The caller checks the outbox capacity first");
     const kind = as === undefined ? {} : { as };

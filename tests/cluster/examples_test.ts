@@ -29,8 +29,7 @@ const examples: Record<string, { readonly input?: string; readonly says: readonl
 
 Deno.test("there is a test for each example", () => {
   const names = [...Deno.readDirSync(`${repositoryRoot}examples`)].map(({ name }) => name);
-  // The photo album has its own tests.
-  assertEquals(names.sort(), [...Object.keys(examples), "photo_album"].sort());
+  assertEquals(names.sort(), Object.keys(examples).sort());
 });
 
 for (const [name, { input = "", says }] of Object.entries(examples)) {

@@ -4,10 +4,7 @@
  * @module
  */
 
-import { connect, type Receipt } from "../../mod.ts";
-
-/** How long results are kept. None expires during a run. */
-const resultSeconds = 3_600;
+import { connect } from "../../mod.ts";
 
 export interface Payload {
   readonly id: number;
@@ -21,25 +18,20 @@ export interface QueueOptions {
   readonly name: string;
   /** The number of jobs that the worker may hold at once. */
   readonly concurrency: number;
-  /** Whether the queue stores the return value of `handle`. pg-boss is not measured this way. */
-  readonly keepsResults: boolean;
-  readonly handle: (payload: Payload) => unknown;
+  readonly handle: (payload: Payload) => void;
 }
 
 /** A new queue with a running worker. The producer and the worker have separate connections. */
 export interface JobQueue {
   /** Resolves when the job is synced to disk. */
   publish(payload: Payload): Promise<unknown>;
-  /** Reads a result from the server, given the value that `publish()` resolved with. */
-  storedResult?(receipt: unknown): Promise<unknown>;
   close(): Promise<void>;
 }
 
-async function openFlowMq(options: QueueOptions): Promise<JobQueue> {
-  const { servers, name, concurrency, keepsResults, handle } = options;
+async function openFlowMq({ servers, name, concurrency, handle }: QueueOptions): Promise<JobQueue> {
   const producer = await connect([...servers]);
   const consumer = await connect([...servers]);
-  await producer.ensureQueue(name, keepsResults ? { resultTtlMs: resultSeconds * 1_000 } : {});
+  await producer.ensureQueue(name);
   const queue = producer.queue(name);
   const stop = new AbortController();
   const working = consumer.queue(name).work((job) => handle(job.json() as Payload), {
@@ -48,7 +40,6 @@ async function openFlowMq(options: QueueOptions): Promise<JobQueue> {
   });
   return {
     publish: (payload) => queue.publish(payload),
-    storedResult: async (receipt) => (await producer.job((receipt as Receipt).id)).result,
     async close() {
       stop.abort();
       await working;
@@ -68,18 +59,16 @@ function importInstalled<Module>(specifier: string): Promise<Module> {
 interface BullMq {
   Queue: new (name: string, options: object) => {
     add(name: string, data: Payload, options: object): Promise<unknown>;
-    getJob(id: string): Promise<{ returnvalue: unknown } | undefined>;
     close(): Promise<void>;
   };
   Worker: new (
     name: string,
-    processor: (job: { data: Payload }) => Promise<unknown>,
+    processor: (job: { data: Payload }) => Promise<void>,
     options: object,
   ) => { waitUntilReady(): Promise<unknown>; close(): Promise<void> };
 }
 
-async function openBullMq(options: QueueOptions): Promise<JobQueue> {
-  const { servers, name, concurrency, keepsResults, handle } = options;
+async function openBullMq({ servers, name, concurrency, handle }: QueueOptions): Promise<JobQueue> {
   const { Queue, Worker } = await importInstalled<BullMq>("bullmq");
   // The auto-pipelining of ioredis is off by default, and makes this load slower.
   const connection = hostAndPort(servers);
@@ -89,10 +78,8 @@ async function openBullMq(options: QueueOptions): Promise<JobQueue> {
     concurrency,
   });
   await worker.waitUntilReady();
-  const removeOnComplete = keepsResults ? { age: resultSeconds } : true;
   return {
-    publish: (payload) => queue.add("job", payload, { removeOnComplete }),
-    storedResult: async (job) => (await queue.getJob((job as { id: string }).id))?.returnvalue,
+    publish: (payload) => queue.add("job", payload, { removeOnComplete: true }),
     async close() {
       await Promise.all([worker.close(), queue.close()]);
     },
@@ -156,10 +143,4 @@ export const clientSettings: Readonly<Record<ClientName, string>> = {
   "flowmq": "concurrency: n",
   "bullmq": "concurrency: n, removeOnComplete: true",
   "pg-boss": "batchSize: n, notifyWorker() after each send and each full batch",
-};
-
-/** The settings with results kept. */
-export const resultSettings: Readonly<Partial<Record<ClientName, string>>> = {
-  flowmq: `concurrency: n, resultTtlMs: ${resultSeconds * 1_000}`,
-  bullmq: `concurrency: n, removeOnComplete: { age: ${resultSeconds} }`,
 };

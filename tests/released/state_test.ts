@@ -72,17 +72,6 @@ function withSettings(command: Command, fill: Fill): Command {
   } as Command;
 }
 
-/** A command without debounce options, which the leader rejects before the upgrade is complete. */
-function withoutDebounce(command: Command): Command {
-  if (!("details" in command) || command.details === undefined) return command;
-  const { details } = command;
-  const at = (position: number) => {
-    const { debounceMs: _, debounceMaxMs: __, ...known } = details.at(position);
-    return known;
-  };
-  return { ...command, details: { hasOptions: details.hasOptions, at } };
-}
-
 /** Snapshot parts as one version reads them. `fill` adds that version's default settings. */
 function readBy(fill: Fill, parts: Iterable<SnapshotPart>): SnapshotPart[] {
   return Array.from(parts, (part) => {
@@ -105,11 +94,6 @@ function textOf(outcome: unknown): string {
   );
 }
 
-/** Selects the kinds of effects that the released version has. Effects are not state. */
-function pick(effects: object, kinds: readonly string[]): object {
-  return Object.fromEntries(kinds.map((kind) => [kind, Reflect.get(effects, kind)]));
-}
-
 /** One state machine of each version. */
 class Versions {
   #before = new released.ShardMachine(OPTIONS);
@@ -128,7 +112,7 @@ class Versions {
     }
     this.#nowMs += step.passMs;
     const command = commandOf(step, this.#model, this.#index);
-    if (command !== undefined && !isLater(command)) this.apply(withoutDebounce(command));
+    if (command !== undefined && !isLater(command)) this.apply(command);
   }
 
   apply(command: Command): void {
@@ -138,7 +122,7 @@ class Versions {
     const machines = [[this.#before, releasedSettings], [this.#today, queueSettings]] as const;
     const [before, today] = machines.map(([machine, fill]) => ({
       reply: machine.apply(meta, withSettings(command, fill)),
-      effects: pick(machine.effects, Object.keys(this.#before.effects)),
+      effects: machine.effects,
       nextDeadlineMs: machine.nextDeadlineMs(),
       stateHash: hashAll(readBy(releasedSettings, machine.capture().parts())),
     }));

@@ -66,9 +66,7 @@ export class FileNode {
   reserve(size: number): void {
     if (size <= this.bytes.length) return;
     const length = Math.max(size, this.bytes.length * 2, fileBytesFirst);
-    const bytes = new Uint8Array(length);
-    bytes.set(this.bytes);
-    this.bytes = bytes;
+    this.bytes = new Uint8Array(this.bytes.buffer.transfer(length));
   }
 
   resize(size: number): void {
